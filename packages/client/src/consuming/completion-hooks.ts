@@ -1,9 +1,10 @@
 import type { Delivery } from './delivery.ts';
 import { type HandlerCall, HandlerContext } from './handler-context.ts';
 
-/** Runs a consumer's `onCompleted` hook, and tracks the calls that a stopping consumer must wait for. */
+export type Hook = (job: Delivery, outcome: unknown) => unknown;
+
+/** Runs a consumer's hooks `onCompleted` and `onFailed`, and tracks the calls that a stopping consumer must wait for. */
 export class CompletionHooks {
-  readonly #hook: (job: Delivery, result: unknown) => unknown;
   readonly #onError: (error: unknown, job: Delivery) => void;
   readonly #context = new HandlerContext();
   readonly #running = new Set<HandlerCall | undefined>();
@@ -11,24 +12,20 @@ export class CompletionHooks {
   #isAbandoned = false;
   #onIdle: (() => void) | undefined;
 
-  constructor(
-    hook: (job: Delivery, result: unknown) => unknown,
-    onError: (error: unknown, job: Delivery) => void,
-  ) {
-    this.#hook = hook;
+  constructor(onError: (error: unknown, job: Delivery) => void) {
     this.#onError = onError;
   }
 
-  /** Calls the hook. Never rejects. */
-  async run(job: Delivery, result: unknown): Promise<void> {
-    // A handler can repeat its ack.
+  /** Calls a hook with the result or the error of an attempt. Never rejects. */
+  async run(hook: Hook, job: Delivery, outcome: unknown): Promise<void> {
+    // A handler can repeat its settlement.
     if (this.#completed.has(job)) return;
     this.#completed.add(job);
     let call: HandlerCall | undefined;
     const handler = (): unknown => {
       call = this.#context.current;
       this.#running.add(call);
-      return this.#hook(job, result);
+      return hook(job, outcome);
     };
     try {
       await this.#context.run({ handler }, undefined);

@@ -14,14 +14,14 @@ import {
 } from '../platform/timers.ts';
 import type { DurableOptions, Ending } from '../steps/execution-host.ts';
 import type { Execution } from '../steps/execution.ts';
-import { CompletionHooks } from './completion-hooks.ts';
+import { CompletionHooks, type Hook } from './completion-hooks.ts';
 import type { MakePrefetcher } from './consumer.ts';
 import { Delivery } from './delivery.ts';
 import { DurableRuns, type Place } from './durable-runs.ts';
 import { type Activity, joinEmbeddedQueue } from './embedded-link.ts';
 import { type HandlerCall, HandlerContext } from './handler-context.ts';
 import {
-  type Reject,
+  Reject,
   type RetryLater,
   Snooze,
   isExpected,
@@ -31,6 +31,7 @@ import {
 import { findReturnedError } from '../handlers/returned-values.ts';
 import { type IsolationMember, isolation } from './isolation.ts';
 import type { Prefetcher } from './prefetcher.ts';
+import type { Failure } from './settler.ts';
 
 export { Reject, RetryLater, Snooze } from '../handlers/handler-errors.ts';
 
@@ -67,7 +68,8 @@ interface HandlingOptions<Body> {
   readonly urls: readonly string[];
   /** Called when the handler times out or throws anything other than `RetryLater`, `Reject` or `Snooze`. Never throws. */
   onError(error: unknown, delivery: Delivery<Body>): void;
-  readonly onCompleted: ((job: Delivery, result: unknown) => unknown) | undefined;
+  readonly onCompleted: Hook | undefined;
+  readonly onFailed?: Hook | undefined;
   /** `fail` stops the consumer with a permanent error. */
   readonly createCompanion: ((fail: (error: unknown) => void) => Companion) | undefined;
 }
@@ -118,6 +120,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #announcing = new Set<Delivery>();
   readonly #member: IsolationMember;
   readonly #completions: CompletionHooks | undefined;
+  /** What the handlers of failed attempts have thrown, for `onFailed`. */
+  readonly #errors = new WeakMap<Delivery, unknown>();
   readonly #companion: Companion | undefined;
   #concurrency: number;
   /** Set while the consumer is paused. The timer keeps the process alive, as receive requests otherwise do. */
@@ -153,6 +157,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       onChange: () => this.#work(),
       freeSlots: () => this.#concurrency - this.#running,
       prepare: companion && (() => companion.prepare()),
+      onFailed: (failure) => this.#reportFailure(failure),
     });
     this.#runs = new DurableRuns({
       prefetcher: this.#prefetcher,
@@ -163,14 +168,13 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       onError: (error, delivery) => options.onError(error, delivery as Delivery<Body>),
     });
     this.#prefetcher.leases.createExecution = (delivery) => this.#createExecution(delivery);
-    const { onCompleted } = options;
-    if (onCompleted !== undefined) {
-      const completions = new CompletionHooks(onCompleted, (error, job) =>
+    const { onCompleted, onFailed } = options;
+    if (onCompleted !== undefined || onFailed !== undefined)
+      this.#completions = new CompletionHooks((error, job) =>
         options.onError(error, job as Delivery<Body>),
       );
-      this.#completions = completions;
-      this.#prefetcher.leases.onAcked = (job, result) => void completions.run(job, result);
-    }
+    this.#prefetcher.leases.onAcked =
+      onCompleted && ((job, result) => void this.#completions?.run(onCompleted, job, result));
     this.#member = {
       topic: this.#prefetcher.leases.parts.topic,
       listJobs: () => [
@@ -179,6 +183,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       ],
       isSettling: () => this.#prefetcher.isSettling,
       isStopping: () => this.#stopped !== undefined || this.isPaused,
+      spare: (delivery) => this.#prefetcher.leases.extender.spare(delivery),
     };
     isolation.members.add(this.#member);
     const { jobTimeoutMs } = options;
@@ -559,8 +564,22 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   #failed(error: unknown, delivery: Delivery<Body>): void {
     const { leases } = this.#prefetcher;
+    // If the handler has settled the delivery itself, its error may still be the reason.
+    if (this.#options.onFailed !== undefined && !this.#errors.has(delivery) && !isSnooze(error))
+      this.#errors.set(delivery, error);
     leases.conclude({ ...settlementOf(error, delivery.token), delivery }, delivery);
     if (!isExpected(error) && !leases.wasReported(error)) this.#options.onError(error, delivery);
+  }
+
+  /** Calls `onFailed`. An attempt that failed without throwing, such as through `job.nack()`, gets an error with its reason. */
+  #reportFailure({ kind, item, delivery }: Failure): void {
+    const { onFailed } = this.#options;
+    if (onFailed === undefined || delivery === undefined) return;
+    const { reason = `The handler called ${kind}().` } = item;
+    const error = this.#errors.has(delivery)
+      ? this.#errors.get(delivery)
+      : new (kind === 'reject' ? Reject : Error)(reason);
+    void this.#completions?.run(onFailed, Delivery.open(delivery), error);
   }
 }
 

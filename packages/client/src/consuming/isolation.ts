@@ -26,6 +26,8 @@ export interface IsolationMember {
   listJobs(): readonly RunningJob[];
   isSettling(): boolean;
   isStopping(): boolean;
+  /** Keeps a crash from counting against a job. Never rejects. */
+  spare(delivery: Delivery): Promise<void>;
 }
 
 interface Turn {
@@ -36,72 +38,156 @@ interface Turn {
 }
 
 /**
- * Runs each suspect, which is a job that may be crashing its workers, apart from the other jobs in this process. A job
- * that waits for its turn still counts as prefetched, so a crash counts as a failure only for the suspect.
+ * Keeps a job that crashes the process from making other jobs dead letters.
+ *
+ * A job is a *suspect* after two lease expiries in a row, and then runs alone. A job that waits for its turn still counts
+ * as prefetched, so a crash counts only for the suspect.
+ *
+ * One expiry is normal, so those jobs keep running concurrently, even if they cannot afford another crash. Such a job is
+ * *at risk*. While it shares the process, the jobs that a crash would kill are *spared*, which means that their leases
+ * stay marked as prefetched. A second crash then makes suspects instead of dead letters. Jobs that must never run twice
+ * cannot be spared, so they do not run beside a job that is at risk.
  */
 class Isolation {
   readonly members = new Set<IsolationMember>();
   readonly #waiting = new Set<Turn>();
-  /** Set while a suspect is waiting or running. */
+  readonly #spared = new WeakSet<Delivery>();
+  /** Number of jobs that are being spared. No job starts until the cluster knows about them. */
+  #sparing = 0;
+  /** Set while a suspect or a job at risk is waiting or running. */
   #timer: Timer | undefined;
+  /** When the first of the current suspects arrived. */
+  #suspectedMs: number | undefined;
   #isExclusive = false;
+  /** Whether a job at risk runs alone, so that it must be spared before another job starts. */
+  #isExposed = false;
   /** The last time at which a protected job was known to be working. */
   #workedMs = 0;
 
   /** Returns whether a job must call `enqueue` before it starts. */
   applies(delivery: Delivery): boolean {
-    return this.#timer === undefined ? Delivery.isSuspect(delivery) : this.#isProtected(delivery);
+    if (this.#timer === undefined) return isSuspect(delivery) || isAtRisk(delivery);
+    return this.#isExposed || this.#isProtected(delivery);
   }
 
   /** Waits for a job's turn. If the job may start, `onEnd` must add it to the member's jobs before returning. */
   enqueue(member: IsolationMember, delivery: Delivery, onEnd: Turn['onEnd']): void {
     const sinceMs = performance.now();
     this.#waiting.add({ member, delivery, sinceMs, onEnd });
-    if (this.#timer !== undefined) return;
-    this.#isExclusive = true;
-    this.#workedMs = sinceMs;
-    this.#timer = setInterval(() => this.#review(sinceMs), REVIEW_MS);
+    if (this.#suspectedMs === undefined && isSuspect(delivery)) {
+      this.#isExclusive = true;
+      this.#suspectedMs = this.#workedMs = sinceMs;
+    }
+    this.#timer ??= setInterval(() => this.#review(), REVIEW_MS);
   }
 
   #isProtected(delivery: Delivery): boolean {
-    return this.#isExclusive || Delivery.diesOfCrash(delivery) || Delivery.isSuspect(delivery);
+    return this.#isExclusive || Delivery.diesOfCrash(delivery) || isSuspect(delivery);
   }
 
-  #review(startedMs: number): void {
+  #review(): void {
     const now = performance.now();
-    this.#isExclusive = now - startedMs < EXCLUSIVE_MS;
-    const members = [...this.members];
-    const running = members
-      .flatMap((member) => member.listJobs())
-      .filter(({ delivery }) => isLeased(delivery) && this.#isProtected(delivery));
-    const suspects = running.filter(({ delivery }) => Delivery.isSuspect(delivery));
-    const awaitsAcks =
-      now - this.#workedMs < SETTLING_MS_MAX && members.some((member) => member.isSettling());
-    const awaited = new Set(members.filter((member) => running.some((job) => awaits(job, member))));
-    let isSuspectAhead = false;
-    for (const turn of this.#waiting) {
-      const { member, delivery, sinceMs } = turn;
-      const isSuspect = Delivery.isSuspect(delivery);
-      // A waiting handler must not block a job that it, or another waiting handler, may need.
-      const isBlocked =
-        (isSuspect ? awaitsAcks : isSuspectAhead && !awaited.has(member)) ||
-        (isSuspect ? running : suspects).some((job) => isWorking(job) || !awaited.has(member));
-      const mayStart = isLeased(delivery) && !member.isStopping();
-      if (mayStart && isBlocked && this.#isProtected(delivery) && now - sinceMs < WAIT_MS_MAX) {
-        isSuspectAhead ||= isSuspect;
-        continue;
-      }
-      this.#waiting.delete(turn);
-      if (mayStart) running.push(turn);
-      if (mayStart && isSuspect) suspects.push(turn);
-      turn.onEnd(mayStart);
-    }
-    if (running.some(isWorking)) this.#workedMs = now;
-    if (this.#waiting.size > 0 || suspects.length > 0) return;
+    this.#isExclusive = now - (this.#suspectedMs ?? -Infinity) < EXCLUSIVE_MS;
+    for (const turn of this.#waiting)
+      if (!isLeased(turn.delivery) || turn.member.isStopping()) this.#end(turn, false);
+    const running = [...this.members]
+      .flatMap((member) =>
+        member.listJobs().map(({ delivery, call }) => ({ member, delivery, call })),
+      )
+      .filter(({ delivery }) => isLeased(delivery));
+    const present = [...running, ...this.#waiting].map(({ delivery }) => delivery);
+    const starting = this.#select(running, now);
+    const jobs = [...running, ...starting];
+    const hasRisk = jobs.some(({ delivery }) => isAtRisk(delivery));
+    if (hasRisk && jobs.length > 1) for (const job of jobs) this.#spare(job);
+    this.#isExposed =
+      hasRisk && (this.#sparing > 0 || jobs.some(({ delivery }) => this.#canSpare(delivery)));
+    if (this.#sparing === 0) for (const turn of starting) this.#end(turn, true);
+    if (jobs.some((job) => this.#isProtected(job.delivery) && isWorking(job))) this.#workedMs = now;
+    if (present.some(isSuspect)) return;
+    this.#suspectedMs = undefined;
+    this.#isExclusive = false;
+    if (this.#waiting.size > 0 || present.some(isAtRisk)) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
+
+  /** Returns the waiting jobs that may start beside the running ones. */
+  #select(running: readonly RunningJob[], now: number): Turn[] {
+    const members = [...this.members];
+    const guarded = running.filter(({ delivery }) => this.#isProtected(delivery));
+    const byRole: Record<Role, RunningJob[]> = { suspect: [], 'at-risk': [], once: [], other: [] };
+    for (const job of guarded) byRole[roleOf(job.delivery)].push(job);
+    const awaitsAcks =
+      now - this.#workedMs < SETTLING_MS_MAX && members.some((member) => member.isSettling());
+    const awaited = new Set(members.filter((member) => guarded.some((job) => awaits(job, member))));
+    const ahead = new Set<Role>();
+    return [...this.#waiting].filter((turn) => {
+      const { member, delivery, sinceMs } = turn;
+      if (!this.#isProtected(delivery)) return true;
+      const role = roleOf(delivery);
+      // A waiting handler must not block a job that it, or another waiting handler, may need.
+      const isAwaited = awaited.has(member);
+      const isBlocked =
+        (role === 'suspect' ? awaitsAcks : !isAwaited && RIVALS[role].some((r) => ahead.has(r))) ||
+        RIVALS[role].some((rival) => byRole[rival].some((job) => !isAwaited || isWorking(job)));
+      const mayStart = !isBlocked || now - sinceMs >= WAIT_MS_MAX;
+      if (mayStart) byRole[role].push(turn);
+      // These jobs are few, so letting them go first starves no other job.
+      else if (role === 'suspect' || role === 'at-risk') ahead.add(role);
+      return mayStart;
+    });
+  }
+
+  #canSpare(delivery: Delivery): boolean {
+    const isInDanger = Delivery.diesOfCrash(delivery) && !isSuspect(delivery);
+    return isInDanger && hasFailed(delivery) && !this.#spared.has(delivery);
+  }
+
+  #spare({ member, delivery }: Pick<Turn, 'member' | 'delivery'>): void {
+    if (!this.#canSpare(delivery)) return;
+    this.#spared.add(delivery);
+    this.#sparing++;
+    void member.spare(delivery).then(() => this.#sparing--);
+  }
+
+  #end(turn: Turn, mayStart: boolean): void {
+    this.#waiting.delete(turn);
+    turn.onEnd(mayStart);
+  }
 }
+
+/** `once` is a job that must never run twice. */
+type Role = 'suspect' | 'at-risk' | 'once' | 'other';
+
+/** The roles that cannot run beside each role. */
+const RIVALS: Record<Role, readonly Role[]> = {
+  suspect: ['suspect', 'at-risk', 'once', 'other'],
+  'at-risk': ['suspect', 'once'],
+  once: ['suspect', 'at-risk'],
+  other: ['suspect'],
+};
+
+function roleOf(delivery: Delivery): Role {
+  if (isSuspect(delivery)) return 'suspect';
+  if (isAtRisk(delivery)) return 'at-risk';
+  return Delivery.diesOfCrash(delivery) && !hasFailed(delivery) ? 'once' : 'other';
+}
+
+/** Returns whether anything has counted toward the limit that a crash of the job counts toward. */
+const hasFailed = (delivery: Delivery): boolean =>
+  (Delivery.crashLimitOf(delivery) === undefined ? delivery.failures : delivery.crashes) > 0;
+
+function isSuspect(delivery: Delivery): boolean {
+  if (Delivery.expiredLeasesOf(delivery) < 2) return false;
+  // If every start of a job is announced and none has failed, the job was only prefetched when its leases expired.
+  const isAnnounced =
+    Delivery.crashLimitOf(delivery) !== undefined || Delivery.diesOfCrash(delivery);
+  return !isAnnounced || hasFailed(delivery);
+}
+
+const isAtRisk = (delivery: Delivery): boolean =>
+  Delivery.expiredLeasesOf(delivery) === 1 && Delivery.diesOfCrash(delivery) && hasFailed(delivery);
 
 const isLeased = (delivery: Delivery): boolean => Delivery.leaseOf(delivery) !== undefined;
 

@@ -1,3 +1,4 @@
+import { LEASE_MS_MIN } from '@rrmq/contract';
 import { type RrmqError, amended } from '../common/error.ts';
 import type { Settlement } from '../messages/message-codec.ts';
 import { delay } from '../platform/delay.ts';
@@ -8,6 +9,7 @@ import {
   setInterval,
   setTimeout,
 } from '../platform/timers.ts';
+import { UNOBSERVED } from './blocked-acks.ts';
 import { Delivery, type Lease } from './delivery.ts';
 import type { SharedLeaseTable } from './lease-thread.ts';
 import type { SettleWaiter } from './settle-batch.ts';
@@ -64,6 +66,7 @@ export interface LeaseExtenderOptions {
 export class LeaseExtender {
   readonly #options: LeaseExtenderOptions;
   readonly #leases = new Set<Lease>();
+  readonly #spared = new WeakSet<Delivery>();
   #timer: Timer | undefined;
   #leaseMs = 0;
   #isStopped = false;
@@ -151,6 +154,16 @@ export class LeaseExtender {
   begin(delivery: Delivery): void {
     const index = this.#options.leaseTable.add(delivery.token, Delivery.runOf(delivery));
     Delivery.setTableIndex(delivery, index);
+    // A resumed job has a new lease.
+    if (this.#spared.has(delivery)) void this.spare(delivery);
+  }
+
+  /** Marks a lease as prefetched for as long as it lasts, so that its expiry is not counted. Resolves after one attempt. */
+  spare(delivery: Delivery): Promise<void> {
+    this.#spared.add(delivery);
+    if (Delivery.leaseOf(delivery) !== undefined)
+      this.#options.leaseTable.spare(Delivery.tableIndexOf(delivery) ?? -1);
+    return this.verify(delivery);
   }
 
   /**
@@ -197,7 +210,7 @@ export class LeaseExtender {
   async renew(): Promise<void> {
     const { settler, prefetchSettler } = this.#options;
     const extend = (delivery: Delivery): Promise<void> =>
-      (isHandled(delivery) ? settler : prefetchSettler).settle({
+      (isHandled(delivery) && !this.#spared.has(delivery) ? settler : prefetchSettler).settle({
         kind: 'extend',
         item: { token: delivery.token, leaseMs: this.#leaseMs },
       });
@@ -208,8 +221,13 @@ export class LeaseExtender {
   /** Records that the application has extended a lease itself. */
   extended(delivery: Delivery, endsMs: number): void {
     const sinceMs = Delivery.leaseOf(delivery)?.sinceMs;
-    if (sinceMs !== undefined && this.#leave(delivery))
-      this.keep(delivery, newLease(sinceMs, endsMs));
+    if (sinceMs === undefined || !this.#leave(delivery)) return;
+    this.keep(delivery, newLease(sinceMs, endsMs));
+    if (!this.#spared.has(delivery)) return;
+    // That extension has marked the lease as started.
+    const leaseMs = Math.max(Math.floor(endsMs - performance.now()), LEASE_MS_MIN);
+    const item = { token: delivery.token, leaseMs };
+    this.#options.prefetchSettler.add({ kind: 'extend', item }, UNOBSERVED);
   }
 
   /** Stops extending a delivery's lease. Returns whether the lease was still held. */
@@ -302,6 +320,7 @@ export class LeaseExtender {
     let extended: Lease | undefined;
     for (const delivery of deliveries) {
       const item = { token: delivery.token, leaseMs: this.#leaseMs };
+      const isSpared = this.#spared.has(delivery);
       const waiter: SettleWaiter = {
         settled: (settlement) => {
           // The job has been suspended and resumed since, so this result concerns an earlier lease.
@@ -309,13 +328,14 @@ export class LeaseExtender {
           if (settlement.ok && this.#leave(delivery)) {
             this.keep(delivery, (extended ??= newLease(sinceMs, endsMs)));
             // The duration changed while this request was in flight, so the next periodic check could be too late.
-            if (item.leaseMs < this.#leaseMs) this.extendNow([delivery]);
+            const isTooShort = item.leaseMs < this.#leaseMs;
+            if (isTooShort || isSpared !== this.#spared.has(delivery)) this.extendNow([delivery]);
           }
           return done(delivery, settlement);
         },
         failed: () => done(delivery, undefined),
       };
-      settler.add({ kind: 'extend', item }, waiter);
+      (isSpared ? this.#options.prefetchSettler : settler).add({ kind: 'extend', item }, waiter);
     }
   }
 

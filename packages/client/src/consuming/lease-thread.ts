@@ -16,6 +16,8 @@ interface SharedLeaseMemory {
   /** Heartbeat counter, which keeps changing unless the main thread is blocked. */
   readonly beats: Int32Array;
   readonly parts: Int32Array;
+  /** Has 1 for each slot whose lease must stay marked as prefetched. */
+  readonly spared: Uint8Array;
   /** Lease tokens, `TOKEN_LENGTH` bytes per slot. */
   readonly tokens: Uint8Array;
 }
@@ -29,6 +31,7 @@ export class SharedLeaseTable {
   shared: SharedLeaseMemory = {
     beats: new Int32Array(new SharedArrayBuffer(4)),
     parts: new Int32Array(),
+    spared: new Uint8Array(),
     tokens: new Uint8Array(),
   };
   readonly #free: number[] = [];
@@ -42,14 +45,16 @@ export class SharedLeaseTable {
 
   /** Enlarges the table to `size` slots. This replaces `shared`, so the thread must watch the table again. */
   grow(size: number): void {
-    const { beats, parts, tokens } = this.shared;
+    const { beats, parts, spared, tokens } = this.shared;
     if (size <= parts.length) return;
     this.shared = {
       beats,
       parts: new Int32Array(new SharedArrayBuffer(4 * size)).fill(LeaseSlot.free),
+      spared: new Uint8Array(new SharedArrayBuffer(size)),
       tokens: new Uint8Array(new SharedArrayBuffer(size * TOKEN_LENGTH)),
     };
     this.shared.parts.set(parts);
+    this.shared.spared.set(spared);
     this.shared.tokens.set(tokens);
     for (let index = size - 1; index >= parts.length; index--) {
       this.#free.push(index);
@@ -78,9 +83,14 @@ export class SharedLeaseTable {
     return index;
   }
 
+  spare(index: number): void {
+    if (index >= 0) this.shared.spared[index] = 1;
+  }
+
   remove(index: number): void {
     if (index < 0) return;
     this.shared.parts[index] = LeaseSlot.free;
+    this.shared.spared[index] = 0;
     this.#free.push(index);
   }
 }
@@ -251,13 +261,18 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
     },
 
     /** Sends a POST, or a GET if there is no body. Returns whether the status was 200. */
-    ask(url: string, path: string, body?: string): Promise<boolean> {
+    ask(url: string, path: string, body?: string, prefer?: object): Promise<boolean> {
       return new Promise((resolve) => {
         const method = body === undefined ? 'GET' : 'POST';
         const prefix = new URL(url).pathname.replace(/\/$/, '');
         const login = logins.has(url) ? { authorization: logins.get(url) } : {};
         const signal = AbortSignal.timeout(timeoutMs);
-        const options = { method, path: prefix + path, headers: { ...headers, ...login }, signal };
+        const options = {
+          method,
+          path: prefix + path,
+          headers: { ...headers, ...login, ...prefer },
+          signal,
+        };
         const request =
           router?.request(new URL(url), options) ?? extender.requestDirectly(url, options);
         request.on('error', () => resolve(false));
@@ -273,12 +288,12 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
      * Asks one node after another until one succeeds. Extensions are safe to repeat, so the next node is asked after
      * `patienceMs`, while the earlier requests continue.
      */
-    async askAny(path: string, body: string, patienceMs: number): Promise<void> {
+    async askAny(path: string, body: string, patienceMs: number, prefer: object): Promise<void> {
       const timers = process.getBuiltinModule('node:timers/promises');
       const successes: Promise<boolean>[] = [];
       let succeeded = Promise.resolve(false);
       for (const url of extender.nodes) {
-        const asked = extender.ask(url, path, body);
+        const asked = extender.ask(url, path, body, prefer);
         successes.push(asked.then((isOk) => isOk || Promise.reject(new Error(`${url} failed.`))));
         succeeded = Promise.any(successes).catch(() => false);
         if (await Promise.race([asked, succeeded, timers.setTimeout(patienceMs, false)])) return;
@@ -286,10 +301,10 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
       await succeeded;
     },
 
-    tokensOf({ parts, tokens }: SharedLeaseMemory): string[] {
+    tokensOf({ parts, spared, tokens }: SharedLeaseMemory, isSpared: boolean): string[] {
       const found: string[] = [];
       for (const [index, part] of parts.entries()) {
-        if (part === kind.free) continue;
+        if (part === kind.free || (spared[index] === 1) !== isSpared) continue;
         const bytes = tokens.slice(index * tokenLength, (index + 1) * tokenLength);
         const text = Buffer.from(bytes).toString('latin1');
         found.push(part === kind.alone ? text : `${text}.${part}`);
@@ -297,12 +312,13 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
       return found;
     },
 
-    async extend(leases: WatchedLeases): Promise<void> {
+    async extend(leases: WatchedLeases, isSpared: boolean): Promise<void> {
       const { path, leaseMs } = leases;
-      const tokens = extender.tokensOf(leases);
+      const tokens = extender.tokensOf(leases, isSpared);
+      const prefer = isSpared ? { prefer: 'fetch=ahead' } : {};
       for (let first = 0; first < tokens.length; first += tokensMax) {
         const body = JSON.stringify({ tokens: tokens.slice(first, first + tokensMax), leaseMs });
-        await extender.askAny(path, body, Math.min(staggerMs, leaseMs / 10));
+        await extender.askAny(path, body, Math.min(staggerMs, leaseMs / 10), prefer);
       }
     },
 
@@ -318,7 +334,8 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
         if (blockedMs < leaseMs * 0.3 || blockedMs > extendForMs) return;
         if (isBusy || now - extendedMs < leaseMs * 0.3) return;
         [isBusy, extendedMs] = [true, now];
-        void extender.extend(leases).finally(() => (isBusy = false));
+        const requests = [extender.extend(leases, false), extender.extend(leases, true)];
+        void Promise.all(requests).finally(() => (isBusy = false));
       }, leaseMs / 10);
     },
   };

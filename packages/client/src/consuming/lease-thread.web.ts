@@ -7,6 +7,7 @@ export class SharedLeaseTable {
   readonly shared = {
     beats: new Int32Array(),
     parts: new Int32Array(),
+    spared: new Uint8Array(),
     tokens: new Uint8Array(),
   };
 
@@ -18,6 +19,8 @@ export class SharedLeaseTable {
   add(): number {
     return -1;
   }
+
+  spare(): void {}
 
   remove(): void {}
 }

@@ -12,6 +12,7 @@ import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow } from './receive-window.ts';
 import { type Receive, type Received, Receiver, type ReceiverOptions } from './receiver.ts';
+import type { SettlerHooks } from './settler.ts';
 import { isBodyRefusal } from '../handlers/settle-errors.ts';
 
 /**
@@ -36,7 +37,7 @@ const CARRY_WAIT_MS_MAX = 250;
 const UNEXPLAINED_MAX = 2;
 
 /** Connects a prefetcher to the consumer that takes its messages. */
-export interface PrefetcherHooks {
+export interface PrefetcherHooks extends Pick<SettlerHooks, 'onFailed'> {
   /** Called when a message may be available, and when the prefetcher stops. */
   readonly onChange: () => void;
   /** Returns the number of messages that the consumer can start immediately. */
@@ -93,6 +94,7 @@ export class Prefetcher<Body> {
     this.leases = new ConsumerLeases(options, {
       isTaken: () => this.#takesSettlements(),
       onDrained: options.onChange,
+      onFailed: options.onFailed,
     });
     this.#receiver = new Receiver(options);
     this.#buffer = new PrefetchBuffer({

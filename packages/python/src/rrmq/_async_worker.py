@@ -8,7 +8,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from typing_extensions import Self, Unpack
 
-from ._completions import HookTasks
+from ._completions import HookTasks, combine_hooks
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
@@ -147,6 +147,8 @@ async def handle(
         return
     host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
     job: AsyncJob = AsyncJob(host, delivery)
+    if host.consumer.options.get("on_failed"):
+        delivery.job = job
     try:
         value = await call_handler_async(middleware, handler, job)
     except BaseException as raised:
@@ -183,14 +185,14 @@ class AsyncWorker:
         self._tasks: dict[asyncio.Task[None], Delivery] = {}
         self._context: Context = owner._context if owner else copy_context()
         settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
-        on_completed, on_dead = options.get("on_completed"), options.get("on_dead")
+        hook, on_dead = combine_hooks(options), options.get("on_dead")
         self._consumer = Consumer(
             topic._transport,
             topic._codec,
             options,
             WAITING_DEFAULT,
             dispatch,
-            start_hook=HookTasks(on_completed, self._schedule).start if on_completed else None,
+            start_hook=HookTasks(hook, self._schedule).start if hook else None,
             run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
             parent=parent,
         )

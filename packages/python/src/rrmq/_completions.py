@@ -1,4 +1,4 @@
-"""Calls the hook `on_completed` beside the handlers, so that a slot never waits for an ack."""
+"""Calls the hooks `on_completed` and `on_failed` beside the handlers, so that no slot waits for an ack."""
 
 import asyncio
 import threading
@@ -10,7 +10,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
-from ._consumer import Consumer
+from ._consumer import Consumer, WorkerOptions
 from ._delivery import current_delivery
 from ._job import BaseJob, current_consumer
 from ._middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
@@ -19,11 +19,22 @@ from ._returned import require_finished, resolve
 from ._settler import log
 
 Hook = Callable[[Any, Any], object]
-SUBJECT = "The hook on_completed"
+
+
+def combine_hooks(options: WorkerOptions) -> Hook | None:
+    """Returns one hook for both outcomes. A result is never an exception, because returning one raises it."""
+    on_completed, on_failed = options.get("on_completed"), options.get("on_failed")
+    if on_completed and on_failed:
+        return lambda job, end: (on_failed if isinstance(end, BaseException) else on_completed)(job, end)
+    return on_completed or on_failed
+
+
+def _name_hook(outcome: object) -> str:
+    return f"The hook {'on_failed' if isinstance(outcome, BaseException) else 'on_completed'}"
 
 
 @contextmanager
-def _running(job: BaseJob[Any]) -> Iterator[None]:
+def _running(job: BaseJob[Any], outcome: object) -> Iterator[None]:
     consumer = job._consumer
     # The observer tracks this copy apart from the handler, which may not have left its slot yet.
     delivery = replace(job._delivery)
@@ -36,7 +47,8 @@ def _running(job: BaseJob[Any]) -> Iterator[None]:
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt | GeneratorExit):
             raise
-        log.exception("%s failed for job %s in %r, which stays completed.", SUBJECT, job.id, job.topic)
+        effect = "changes nothing" if isinstance(outcome, BaseException) else "stays completed"
+        log.exception("%s failed for job %s in %r, which %s.", _name_hook(outcome), job.id, job.topic, effect)
     finally:
         consumer.observer.note_ended(delivery)
 
@@ -45,18 +57,18 @@ def _call(hook: Hook, job: BaseJob[Any], result: object) -> None:
     call: Callable[[], object] = partial(hook, job, result)
     for item in reversed(HOST_MIDDLEWARE):
         call = partial(item, job, call)
-    with _running(job):
-        require_finished(call(), SUBJECT)
+    with _running(job, result):
+        require_finished(call(), _name_hook(result))
 
 
 async def _call_async(hook: Hook, job: BaseJob[Any], result: object) -> None:
     async def call_hook() -> object:
-        return await resolve(hook(job, result), SUBJECT)
+        return await resolve(hook(job, result), _name_hook(result))
 
     call: Callable[[], Any] = call_hook
     for item in reversed(ASYNC_HOST_MIDDLEWARE):
         call = partial(item, job, call)
-    with _running(job):
+    with _running(job, result):
         await call()
 
 

@@ -45,7 +45,7 @@ LEASE_TRUSTED = 0.75
 UNWIND_SECONDS = 1.0
 # Each timed-out handler that never returns keeps a thread and its connections, so their number is limited.
 HUNG_MAX = 64
-# The worker stops receiving while this many calls of `on_completed` wait for their turn.
+# The worker stops receiving while this many calls of `on_completed` or `on_failed` wait for their turn.
 COMPLETIONS_MAX = 1000
 # It also stops while this many large results are unsent, to bound their memory.
 LARGE_RESULTS_MAX = 32
@@ -66,6 +66,7 @@ class WorkerOptions(TypedDict, total=False):
     max_waiting: int
     middleware: Sequence[Middleware] | None
     on_completed: Callable[[Any, Any], object] | None
+    on_failed: Callable[[Any, BaseException], object] | None
     on_dead: Callable[[Any], object] | None
 
 
@@ -90,6 +91,8 @@ class Observer:
 
     def note_started(self, consumer: "Consumer", delivery: Delivery, *, is_new: bool) -> None: ...
 
+    def note_spared(self, delivery: Delivery) -> None: ...
+
     def note_ended(self, delivery: Delivery) -> None: ...
 
 
@@ -112,8 +115,9 @@ class Consumer:
     ) -> None:
         """`on_available` is called when jobs have arrived, or when a slot has become available.
 
-        `start_hook` starts a call of `on_completed`, which must end with `end_hook`. With `run_companions`,
-        no job is received until that coroutine has called `set_companions`. A companion has a `parent`.
+        `start_hook` starts a call of `on_completed` or `on_failed`, which must end with `end_hook`. With
+        `run_companions`, no job is received until that coroutine has called `set_companions`. A companion
+        has a `parent`.
         """
         check_options(options, WorkerOptions.__annotations__)
         self.options = options
@@ -136,6 +140,7 @@ class Consumer:
         # The number of jobs whose suspension the cluster may still refuse.
         self.suspending_count = 0
         self._run_companions = run_companions
+        self._is_prepared = run_companions is None
         self._companions: tuple[Consumer, ...] = ()
         self.start_hook = start_hook
         self.running_hooks = 0
@@ -165,7 +170,7 @@ class Consumer:
         self._is_wake_pending = False
         self._changed = asyncio.Event()
         self._extending_ahead = asyncio.Lock()
-        self._settler = Settler(transport, codec.name, self._forget, self._note_acked)
+        self._settler = Settler(transport, codec.name, self._forget, self._queue_hook)
         self.version = ClusterVersion(transport)
         self.output = OutputWriter(transport, codec.name, lambda: self.is_stopping)
         # The jobs whose settlements wait for their output or for the cluster version.
@@ -209,7 +214,7 @@ class Consumer:
 
     def set_companions(self, companions: Iterable["Consumer"]) -> None:
         """Sets the consumers that pause and stop with this one."""
-        self._companions = tuple(companions)
+        self._companions, self._is_prepared = tuple(companions), True
         if self.is_stopping:
             self.stop()
         self._apply_controls()
@@ -293,6 +298,10 @@ class Consumer:
 
     def hold_lease(self, delivery: Delivery) -> None:
         self.observer.note_held(self, [delivery])
+        if delivery.is_spared:
+            # The new lease is marked as started.
+            delivery.is_extension_due = True
+            self.observer.note_spared(delivery)
         with self._lock:
             self._held.add(delivery)
             if delivery.progress:
@@ -306,6 +315,11 @@ class Consumer:
     async def confirm_lease(self, delivery: Delivery) -> bool:
         """Extends a lease now, and returns whether the cluster responded. A lost lease interrupts the job."""
         return await self._extend([delivery], SILENCE_SECONDS)
+
+    async def spare(self, delivery: Delivery) -> None:
+        """Marks the lease of a spared job as prefetched."""
+        self.observer.note_spared(delivery)
+        await self.confirm_lease(delivery)
 
     def decide(self, settlement: Settlement) -> None:
         """Queues a job's outcome, unless the job already has one."""
@@ -436,8 +450,8 @@ class Consumer:
     def _note_stopped(self, _: object) -> None:
         self._has_stopped = True
 
-    def _note_acked(self, job: object, result: object) -> None:
-        self._completions.append((job, result))
+    def _queue_hook(self, job: object, outcome: object) -> None:
+        self._completions.append((job, outcome))
         self._start_hooks()
 
     def _start_hooks(self) -> None:
@@ -549,8 +563,7 @@ class Consumer:
                 raise error
 
     def _count_wanted(self) -> int:
-        is_unprepared = self._run_companions is not None and not self._companions
-        if self.is_paused or is_unprepared or len(self._completions) >= COMPLETIONS_MAX:
+        if self.is_paused or not self._is_prepared or len(self._completions) >= COMPLETIONS_MAX:
             return 0
         has_backlog = len(self._preparing) >= UNSENT_MAX or len(self._large_results) >= LARGE_RESULTS_MAX
         if has_backlog or self.output.is_full:
@@ -685,6 +698,7 @@ class Consumer:
             if is_late and not delivery.is_decided:
                 reason = f"The handler did not finish within the job timeout of {self._job_timeout:g} s."
                 log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)
+                delivery.error = TimeoutError(reason)
                 self.decide(make_settlement(delivery, "nack", reason=reason))
                 delivery.interrupt()
         self._replace_hung(now - self._job_timeout - UNWIND_SECONDS)
@@ -719,14 +733,15 @@ class Consumer:
                 due = [each for each in self._held if each.confirmed_at <= cutoff or each.is_extension_due]
             for start in range(0, len(due), BATCH_MAX):
                 batch = due[start : start + BATCH_MAX]
-                if started := [each for each in batch if not each.awaits_turn]:
+                if started := [each for each in batch if not (each.awaits_turn or each.is_spared)]:
                     await self._extend(started, max(interval, 1))
                 async with self._extending_ahead:
-                    if ahead := [each for each in batch if each.awaits_turn]:
+                    if ahead := [each for each in batch if each.awaits_turn or each.is_spared]:
                         await self._extend(ahead, max(interval, 1), is_ahead=True)
 
     async def _extend(self, deliveries: list[Delivery], timeout: float, *, is_ahead: bool = False) -> bool:
         sent_at, lease = monotonic(), self.lease
+        is_ahead = is_ahead or all(each.is_spared for each in deliveries)
         tokens = [each.token for each in deliveries]
         body = encode({"tokens": tokens, "leaseMs": to_ms(lease)})
         try:
@@ -747,7 +762,7 @@ class Consumer:
             if each not in self._held or each.token != token:
                 # The job has been suspended in the meantime.
                 continue
-            each.is_extension_due = lease != self.lease
+            each.is_extension_due = lease != self.lease or (each.is_spared and not is_ahead)
             if result["ok"]:
                 each.confirmed_at = sent_at
             elif not each.is_decided:

@@ -41,6 +41,11 @@ class Delivery:
     # Whether the job has a slot but waits for its turn, and the topics whose jobs its handler has waited for.
     awaits_turn: bool = False
     awaited: frozenset[str] = frozenset()
+    # Whether the lease stays marked as prefetched while the handler runs. See `Isolation`.
+    is_spared: bool = False
+    # The job and the exception of its attempt, if the worker has the hook `on_failed`.
+    job: object = None
+    error: BaseException | None = None
     progress: bytes = b""
     # The handler sets the flag before the background loop has created the buffer.
     has_emitted: bool = False
@@ -91,10 +96,23 @@ class Delivery:
 
     @property
     def is_suspect(self) -> bool:
-        """Whether the job may be crashing its workers. A last attempt cannot risk a second expiry."""
-        expired: int = self.fields.get("expiredLeases", 0)
-        is_listed = bool(suspect_ids) and self.id in suspect_ids
-        return is_listed or expired > 1 or (expired == 1 and self.dies_of_crash)
+        """Whether the job may be crashing its workers."""
+        if suspect_ids and self.id in suspect_ids:
+            return True
+        if self.fields.get("expiredLeases", 0) < 2:
+            return False
+        # If every start of a job is announced and none has failed, the job was only prefetched.
+        return self.has_failed or not (self.max_crashes is not None or self.dies_of_crash)
+
+    @property
+    def is_at_risk(self) -> bool:
+        """Whether the job has been through one crash, and cannot afford another."""
+        return self.fields.get("expiredLeases") == 1 and self.dies_of_crash and self.has_failed
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether anything has counted toward the limit that a crash counts toward."""
+        return bool(self.fields.get("failures" if self.max_crashes is None else "crashes"))
 
     def decode(self) -> object:
         if isinstance(self.content, bytes) and self.fields.get("contentType", JSON_TYPE) == JSON_TYPE:

@@ -28,7 +28,7 @@ def _check_function(subject: str, function: object, *, is_async: bool) -> None:
 
 def check_handler(handler: Handler, options: WorkerOptions, *, is_async: bool) -> Handler:
     """Checks the handler and the hooks, and returns a handler that later changes do not affect."""
-    for hook in ("on_completed", "on_dead"):
+    for hook in ("on_completed", "on_failed", "on_dead"):
         if options.get(hook) is not None:
             _check_function(hook, options.get(hook), is_async=is_async)
     if callable(handler) or not isinstance(handler, Mapping):

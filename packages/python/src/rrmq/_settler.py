@@ -1,6 +1,7 @@
 """Reports the outcomes and the progress of jobs in batches."""
 
 import asyncio
+import json
 import logging
 from collections import deque
 from collections.abc import Callable
@@ -9,7 +10,7 @@ from time import monotonic
 from typing import Any, Literal, get_args
 
 from ._delivery import Delivery
-from ._errors import RrmqError
+from ._errors import Reject, RrmqError
 from ._messages import BATCH_BYTES_MAX, BATCH_MAX, Json, encode, to_array
 from ._transport import BLOCKED_CODES, Transport, topic_path
 
@@ -37,6 +38,16 @@ class Settlement:
     completion: tuple[Any, object] | None = None
     # An ack with a large result has this function, which returns the settlement for an older cluster.
     downgrade: Callable[[], "Settlement"] | None = None
+
+    def find_failure(self) -> tuple[Any, BaseException] | None:
+        """Returns the arguments for `on_failed`, if the worker has that hook and the attempt has failed."""
+        job, error = self.delivery.job, self.delivery.error
+        if job is None or self.kind not in ("nack", "reject"):
+            return None
+        if error is None:
+            # The handler has succeeded, but its outcome could not be stored.
+            error = (Reject if self.kind == "reject" else RuntimeError)(json.loads(self.item)["reason"])
+        return job, error
 
 
 def make_settlement(delivery: Delivery, kind: Kind, **fields: object) -> Settlement:
@@ -71,14 +82,14 @@ class Settler:
         transport: Transport,
         topic: str,
         on_settled: Callable[[Delivery], None],
-        on_acked: Callable[[Any, object], None],
+        start_hook: Callable[[Any, object], None],
     ) -> None:
         self.unsent: deque[Settlement] = deque()
         self.wake = asyncio.Event()
         self._transport = transport
         self._topic = topic
         self._on_settled = on_settled
-        self._on_acked = on_acked
+        self._start_hook = start_hook
         self._is_sending = False
         # The time of each blocked ack's next attempt, or `None` while an attempt is under way.
         self._blocked: dict[Settlement, float | None] = {}
@@ -152,8 +163,8 @@ class Settler:
         ordered = (each for group in groups.values() for each in group)
         for each, result in zip(ordered, expand_results(response.json()), strict=True):
             if result["ok"]:
-                if each.completion:
-                    self._on_acked(*each.completion)
+                if arguments := each.completion or each.find_failure():
+                    self._start_hook(*arguments)
                 self._forget(each)
             elif result["code"] == "too-many-copies" and len(batch) > 1:
                 # The acks of a request share the limit, so an ack is at fault only if it exceeds that alone.

@@ -10,7 +10,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from typing_extensions import Self, Unpack
 
-from ._completions import HookThreads
+from ._completions import HookThreads, combine_hooks
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
@@ -138,6 +138,8 @@ def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Seq
         return
     host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
     job: Job = Job(host, delivery)
+    if host.consumer.options.get("on_failed"):
+        delivery.job = job
     try:
         value = call_handler(middleware, handler, job)
     except BaseException as raised:
@@ -160,7 +162,7 @@ class Worker:
         self._threads = 0
         self._lock = threading.Lock()
         settings = parse_settings(options)
-        on_completed, on_dead = options.get("on_completed"), options.get("on_dead")
+        hook, on_dead = combine_hooks(options), options.get("on_dead")
         with self._lock:
             self._consumer = Consumer(
                 topic._transport,
@@ -168,7 +170,7 @@ class Worker:
                 options,
                 WAITING_DEFAULT,
                 self._add_threads,
-                start_hook=HookThreads(on_completed).start if on_completed else None,
+                start_hook=HookThreads(hook).start if hook else None,
                 run_companions=DeadHook(topic.name, on_dead, _start_companion).run if on_dead else None,
                 parent=parent,
             )

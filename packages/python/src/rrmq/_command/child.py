@@ -95,6 +95,10 @@ class Child(Observer):
                 each.set_paused(True)
             submit(self._stop_when_paused())
 
+    def note_spared(self, delivery: Delivery) -> None:
+        if self._settings.hard_timeout:
+            self._send("spare", delivery.token)
+
     def note_ended(self, delivery: Delivery) -> None:
         if self._settings.hard_timeout:
             self._send("end", id(delivery))

@@ -34,7 +34,8 @@ class _Worker:
     topic: str
     client: Json
 
-    async def post(self, action: str, **body: object) -> None:
+    async def post(self, action: str, *, is_ahead: bool = False, **body: object) -> None:
+        headers = {**self.client["header"], **({"Prefer": "fetch=ahead"} if is_ahead else {})}
         context = None
         if self.client["authorities"]:
             context = httpx.create_ssl_context()
@@ -44,9 +45,7 @@ class _Worker:
             self.client["urls"], {"token": token, "ssl_context": context, "timeout": EXIT_SECONDS}
         )
         try:
-            await transport.request(
-                topic_path(self.topic, action), encode(body), headers=self.client["header"]
-            )
+            await transport.request(topic_path(self.topic, action), encode(body), headers=headers)
         except RrmqError as error:
             log.error(
                 "The supervisor cannot %s jobs in %r, so their leases may expire: %s",
@@ -73,6 +72,8 @@ class JobTracker:
         # The leases by token, and the duration of those whose handler has started.
         self._held: dict[str, _Worker] = {}
         self._leases: dict[str, float] = {}
+        # The leases that must stay marked as prefetched.
+        self._spared: set[str] = set()
         # The handlers that occupy a slot, oldest first.
         self._running: dict[int, Running] = {}
         self._beat_at = self._extended_at = monotonic()
@@ -89,6 +90,9 @@ class JobTracker:
             case ["drop", token]:
                 self._held.pop(token, None)
                 self._leases.pop(token, None)
+                self._spared.discard(token)
+            case ["spare", token] if token in self._held:
+                self._spared.add(token)
             case ["start", key, worker, id, token, lease]:
                 self._running[key] = Running(self._workers[worker], id, token, monotonic())
                 if token in self._held:
@@ -113,8 +117,13 @@ class JobTracker:
             self._extended_at = monotonic()
             self._extending = asyncio.gather(
                 *(
-                    worker.post("extend", tokens=tokens, leaseMs=to_ms(self._leases[tokens[-1]]))
-                    for worker, tokens in self._group(self._leases)
+                    worker.post(
+                        "extend", is_ahead=ahead, tokens=tokens, leaseMs=to_ms(self._leases[tokens[-1]])
+                    )
+                    for ahead in (False, True)
+                    for worker, tokens in self._group(
+                        [t for t in self._leases if (t in self._spared) == ahead]
+                    )
                 )
             )
 

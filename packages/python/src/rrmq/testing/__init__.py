@@ -40,10 +40,11 @@ def run_handler(handler: Handler, body: Any = None, **options: Unpack[RunOptions
                     loop.run_until_complete(execution.run_async())
                 else:
                     execution.run()
-            if execution.hook and job.topic.is_async:
-                loop.run_until_complete(_call_async(execution.hook))
-            elif execution.hook:
-                execution.hook()
+            for hook in execution.hooks:
+                if job.topic.is_async:
+                    loop.run_until_complete(_call_async(hook))
+                else:
+                    hook()
     return cluster.describe()
 
 
@@ -57,8 +58,8 @@ async def run_handler_async(handler: Handler, body: Any = None, **options: Unpac
                 await execution.run_async()
             else:
                 execution.run()
-        if execution.hook:
-            await _call_async(execution.hook)
+        for hook in execution.hooks:
+            await _call_async(hook)
     return cluster.describe()
 
 

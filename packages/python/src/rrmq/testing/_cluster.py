@@ -11,6 +11,7 @@ from functools import partial
 from time import monotonic
 from typing import Any, Literal, cast
 
+from .._completions import combine_hooks
 from .._consumer import WorkerOptions
 from .._dead_hook import DeadJob
 from .._delivery import JSON_TYPE, Delivery
@@ -133,13 +134,13 @@ class StoredJob:
         replaced = () if fields.keys() == {"priority"} else ("body", "bodyBase64", "contentType")
         self.message = {name: each for name, each in self.message.items() if name not in replaced} | fields
 
-    def find_hook(self, settlement: Settlement) -> Callable[[], object] | None:
-        """Returns the call of `on_completed` or `on_dead` that a settlement has caused, if any."""
-        on_completed, on_dead = self.topic.options.get("on_completed"), self.topic.options.get("on_dead")
-        if self.state == "completed" and on_completed and settlement.completion:
-            return partial(on_completed, *settlement.completion)
+    def list_hooks(self, settlement: Settlement) -> list[Callable[[], object]]:
+        """Returns the calls of `on_completed`, `on_failed` and `on_dead` that a settlement has caused."""
+        hook, on_dead = combine_hooks(self.topic.options), self.topic.options.get("on_dead")
+        arguments = settlement.completion or settlement.find_failure()
+        calls: list[Callable[[], object]] = [partial(hook, *arguments)] if hook and arguments else []
         if self.state != "dead" or not on_dead:
-            return None
+            return calls
         attributes = self.message.get("attributes", {})
         job = DeadJob(
             id=self.id,
@@ -152,7 +153,7 @@ class StoredJob:
             death="rejected" if settlement.kind == "reject" else "failures",
             reason=self.reason or "",
         )
-        return partial(on_dead, job)
+        return [*calls, partial(on_dead, job)]
 
     def _wake(self) -> None:
         if self.state == "waiting":

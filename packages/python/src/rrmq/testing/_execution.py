@@ -185,8 +185,8 @@ class Execution:
         self._host.api, self._host.watcher = api, Watcher(api)
         self._is_suspended = False
         self._failure: BaseException | None = None
-        # The call of `on_completed` or `on_dead` that is due after the run.
-        self.hook: Callable[[], object] | None = None
+        # The calls of the worker's hooks that are due after the run.
+        self.hooks: list[Callable[[], object]] = []
 
     def __enter__(self) -> Self:
         return self
@@ -369,4 +369,4 @@ class Execution:
             job.make_ready()
         else:
             job.settle(settlement)
-            self.hook = job.find_hook(settlement)
+            self.hooks = job.list_hooks(settlement)
