@@ -57,7 +57,7 @@ export function planConsumers(
       select(methods, 'OnDead', topic).map(({ call }) => call),
     ];
     return plans.map(({ options, ...plan }): ConsumerPlan => {
-      const { jobTimeoutMs, onCompleted, onDead } = options;
+      const { jobTimeoutMs, onCompleted, onFailed, onDead } = options;
       const deadLimit =
         jobTimeoutMs === undefined ? shutdown : shutdown.pipe(timeout(jobTimeoutMs));
       return {
@@ -66,6 +66,7 @@ export function planConsumers(
           ...options,
           middleware: [...middleware, ...(options.middleware ?? [])],
           onCompleted: combineHooks([onCompleted, ...completed], shutdown),
+          onFailed: combineHooks([onFailed], shutdown),
           onDead: combineHooks([onDead, ...dead], deadLimit),
         },
       };

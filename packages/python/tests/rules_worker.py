@@ -445,6 +445,8 @@ class Application:
             options["middleware"] = [create_hook(each, "call_next") for each in hooks["middleware"]]
         if "onCompleted" in hooks:
             options["on_completed"] = create_hook(hooks["onCompleted"], "result")
+        if "onFailed" in hooks:
+            options["on_failed"] = create_hook(hooks["onFailed"], "caught")
         if "onDead" in hooks:
             options["on_dead"] = create_hook(hooks["onDead"])
         return options

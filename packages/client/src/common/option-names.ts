@@ -234,6 +234,7 @@ export const OPTIONS = {
       id: true,
       middleware: true,
       onCompleted: true,
+      onFailed: true,
       onDead: true,
     },
     unsupported: CONSUMER_OPTIONS,

@@ -68,6 +68,11 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
   /** Called in this worker after the cluster has confirmed a job's ack. A crash can skip the call. Errors go to `onError`. */
   readonly onCompleted?: ((job: Delivery<Body>, result: unknown) => unknown) | undefined;
   /**
+   * Called in this worker after the cluster has recorded a failed attempt, including `RetryLater`, `Reject` and timeouts.
+   * It does not see crashes, and a crash can skip the call. Errors go to `onError`.
+   */
+  readonly onFailed?: ((job: Delivery<Body>, error: unknown) => unknown) | undefined;
+  /**
    * Called at least once, in any worker, for each new dead letter. It is retried if it throws. Unless the topic has the
    * setting `copyDeadTo`, the consumer creates the topic `<name>.dead` and sets it.
    */
@@ -94,6 +99,7 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
   /**
    * Called when a settlement, result or progress value could not be stored, when the handler times out, and when it
    * throws anything other than `RetryLater`, `Reject` or `Snooze`. By default, these errors become process warnings.
+   * To observe every failed attempt, use `onFailed`.
    */
   readonly onError?: ((error: unknown, delivery: Delivery<Body>) => void) | undefined;
 }
@@ -126,8 +132,16 @@ export function startHandlerConsumer<Body>(
   options: HandleOptions<Body>,
 ): HandlerConsumer<Body> {
   const { urls } = parts.thread;
-  const { id, onCompleted, onDead, jobTimeoutMs, stepPolicy, drainMs = DRAIN_MS } = options;
-  for (const [name, hook] of Object.entries({ onCompleted, onDead }))
+  const {
+    id,
+    onCompleted,
+    onFailed,
+    onDead,
+    jobTimeoutMs,
+    stepPolicy,
+    drainMs = DRAIN_MS,
+  } = options;
+  for (const [name, hook] of Object.entries({ onCompleted, onFailed, onDead }))
     if (hook !== undefined && typeof hook !== 'function')
       throw invalidCall('invalid-parameter', `${name} must be a function.`);
   const isEmbedded = isEmbeddedQueue(urls);
@@ -143,6 +157,7 @@ export function startHandlerConsumer<Body>(
     onError: reporter.handlerFailed,
     // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
     onCompleted: onCompleted as HandleOptions['onCompleted'],
+    onFailed: onFailed as HandleOptions['onFailed'],
     createCompanion:
       onDead &&
       ((fail: (error: unknown) => void) =>

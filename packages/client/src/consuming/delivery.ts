@@ -157,12 +157,6 @@ export class Delivery<Body = unknown, Result = unknown> {
     return delivery.#output;
   }
 
-  /** Returns whether the job may be crashing its workers. One expiry is normal, but a last attempt cannot risk another. */
-  static isSuspect(delivery: Delivery): boolean {
-    const expired = delivery.#expiredLeases;
-    return expired > 1 || (expired === 1 && Delivery.diesOfCrash(delivery));
-  }
-
   /** Returns how many leases of the job have expired in a row, including those that were only prefetched. */
   static expiredLeasesOf(delivery: Delivery): number {
     return delivery.#expiredLeases;

@@ -261,6 +261,11 @@ class BaseJob(Generic[Body]):
         )
         if isinstance(error, Snooze):
             return make_settlement(self._delivery, "release", delayMs=error.delay_ms)
+        if self._delivery.job is not None:
+            self._delivery.error = error
+        if isinstance(error, Reject) or (isinstance(error, RetryLater) and self._delivery.is_last_attempt):
+            text = "Job %s in %r failed on attempt %d, and becomes a dead letter."
+            log.error(text, self.id, self.topic, self.attempt, exc_info=error)
         if isinstance(error, Reject):
             return make_settlement(self._delivery, "reject", reason=describe(error))
         if isinstance(error, RetryLater):
@@ -308,5 +313,4 @@ class BaseJob(Generic[Body]):
         return self._create_ack(value)
 
     def _reject_result(self, error: Exception) -> Settlement:
-        log.error("Job %s in %r was rejected because its result is invalid: %s", self.id, self.topic, error)
         return self._fail(Reject(f"The result is invalid: {error}"))

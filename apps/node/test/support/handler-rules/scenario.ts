@@ -29,7 +29,12 @@ const options = z
 
 /** The code of a consumer besides its handler. */
 const hooks = z
-  .strictObject({ middleware: z.array(program), onCompleted: program, onDead: program })
+  .strictObject({
+    middleware: z.array(program),
+    onCompleted: program,
+    onFailed: program,
+    onDead: program,
+  })
   .partial();
 
 /** The options of a published job. */

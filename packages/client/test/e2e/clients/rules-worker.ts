@@ -147,7 +147,11 @@ class Worker {
 }
 
 function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program | null> {
-  const { handler = [], handlers, hooks: { middleware, onCompleted, onDead } = {} } = setup;
+  const {
+    handler = [],
+    handlers,
+    hooks: { middleware, onCompleted, onFailed, onDead } = {},
+  } = setup;
   const start = (program: Program, job: Scope['job'], extra?: Partial<Scope>): unknown =>
     run(program, { worker, job, branches: new Map(), ...extra });
   const toHandler = (program: Program) => (job: Delivery<Program | null>) =>
@@ -159,6 +163,7 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
       middleware: middleware.map((each) => (job, next) => start(each, job, { next })),
     }),
     ...(onCompleted && { onCompleted: (job, result) => start(onCompleted, job, { result }) }),
+    ...(onFailed && { onFailed: (job, caught) => start(onFailed, job, { caught }) }),
     ...(onDead && { onDead: (dead) => start(onDead, dead) }),
     onError: () => undefined,
     onReceiveError: () => undefined,
