@@ -197,6 +197,11 @@ export {
   /** @internal */ defaultKeySettings,
   /** @internal */ type Rate,
 } from './settings/limit-settings.ts';
+export {
+  /** @internal */ encodeDroppedResult,
+  /** @internal */ explainDroppedResult,
+  /** @internal */ isDroppedResult,
+} from './message/dropped-result.ts';
 export { /** @internal */ PatternMatcher } from './message/pattern-matcher.ts';
 export {
   /** @internal */ attributeNamesIn,

@@ -27,7 +27,8 @@ export function addWaitCommand(program: RrmqCommand): void {
   addWaitTimeout(command)
     .details(`
 The topic needs retention. The command exits with code 1 if the message becomes
-a dead letter or expires, and with code 3 if it was canceled or is gone.
+a dead letter or expires, and with code 3 if it was canceled or is gone. It also
+exits with code 1 if the job completed but its result could not be stored.
 
 ${ID_HELP}
 
@@ -68,6 +69,11 @@ export async function waitForResult(
     .topic(topic)
     .waitFor(id, { ...call, timeoutMs })
     .catch((error: unknown) => {
+      if (error instanceof RrmqError && error.code === 'result-dropped')
+        throw new Failure(
+          `${onOneLine(error.reason)} [${error.code}]`,
+          'Change the handler so that it returns a result that can be stored.',
+        );
       if (!(error instanceof JobFailed))
         throw unfinished(error, `message ${id}`, `rrmq wait ${address}`);
       const hint = error.job.removed

@@ -148,7 +148,14 @@ function MessageActions({ message, topic: { name }, isGone }: Loaded) {
   );
 }
 
-function Result({ id, resultText }: Message) {
+function Result({ id, resultText, droppedResult }: Message) {
+  if (droppedResult !== undefined)
+    return (
+      <section class="card" aria-labelledby="result">
+        <h2 id="result">Result</h2>
+        <p>The job completed, but its result was not stored. {droppedResult.reason}</p>
+      </section>
+    );
   if (resultText === undefined) return null;
   const bytes = new TextEncoder().encode(resultText);
   return (

@@ -1,6 +1,8 @@
 import { pathOf } from '../transport/api-caller.ts';
-import { RrmqError, amended, hasCode } from '../common/error.ts';
-import { encodeResult } from '../messages/json-value.ts';
+import { RrmqError, amended, hasCode, reasonOf } from '../common/error.ts';
+import { isLiveObject } from '../transport/body-json.ts';
+import { withDroppedResult } from './dropped-result.ts';
+import { RawJson, encodeResult } from '../messages/json-value.ts';
 import { clearInterval, performance, setInterval } from '../platform/timers.ts';
 import { BLOCKED_ACKS_MAX, BlockedAcks, UNOBSERVED } from './blocked-acks.ts';
 import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
@@ -208,7 +210,7 @@ export class ConsumerLeases implements DeliverySettler {
   }
 
   /**
-   * Acks a delivery whose handler returned `value`. If the value cannot be stored, the message is acked without it. A
+   * Acks a delivery whose handler returned `value`. If the value cannot be stored, the ack says why. A
    * flow step is rejected instead, because its dependents would otherwise run with a missing result.
    */
   complete(delivery: Delivery, value: unknown): void {
@@ -220,17 +222,26 @@ export class ConsumerLeases implements DeliverySettler {
     try {
       item = Delivery.ackOf(delivery, hasResult ? encodeResult(value) : undefined);
     } catch (error) {
-      item = this.#dropResult(error, delivery);
+      const incidental = !(value instanceof RawJson) && isLiveObject(value, error);
+      item = this.#dropResult(error, delivery, incidental);
     }
     this.conclude(item, delivery, waiter);
   }
 
   /** Reports a result that cannot be stored, and returns the settlement that replaces its ack. */
-  #dropResult(error: unknown, delivery: Delivery): SettleItem {
+  #dropResult(error: unknown, delivery: Delivery, incidental = false): SettleItem {
     this.#options.onLostValue(error, delivery);
-    if (delivery.flow === undefined) return Delivery.ackOf(delivery);
-    const item = { token: delivery.token, reason: failureReason(error) };
-    return { kind: 'reject', item, delivery };
+    const reason = reasonOf(error);
+    if (delivery.flow === undefined) {
+      const ack = { ...Delivery.ackOf(delivery), delivery };
+      return withDroppedResult(ack, this.#options.api, { reason, incidental });
+    }
+    const text = `${reason} The handler has finished its work, which a redrive would repeat.`;
+    return {
+      kind: 'reject',
+      item: { token: delivery.token, reason: describeFailure(text) },
+      delivery,
+    };
   }
 
   progressOf(delivery: Delivery): ProgressReporter {

@@ -1,4 +1,4 @@
-import { asSentence, RrmqError } from '../common/error.ts';
+import { asSentence, hasCode, RrmqError } from '../common/error.ts';
 
 /**
  * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or
@@ -198,6 +198,28 @@ function describeObjectLoss(value: object): string | undefined {
   if (Array.isArray(value) || Object.keys(value).length > 0) return undefined;
   if (!hasMembers(value)) return undefined;
   return `an instance of ${nameOf(value)} with no enumerable properties. Convert it to a plain object`;
+}
+
+/**
+ * Returns whether a value that `encodeJson` has refused with `error` is something other than data, such as a logger or an
+ * HTTP response. Such a value is circular, or contains a function or an object with methods.
+ */
+export function isLiveObject(value: unknown, error: unknown): boolean {
+  if (!hasCode(error, 'invalid-body')) return false;
+  if ((error as RrmqError).cause !== undefined) return true;
+  const parts = new Set([value]);
+  try {
+    for (const part of parts) {
+      if (typeof part === 'function') return true;
+      if (typeof part !== 'object' || part === null || 'toJSON' in part) continue;
+      if (isBinary(part) || /^(?:Map|Set)$/.test(tagOf(part))) continue;
+      if (!Array.isArray(part) && hasMembers(part)) return true;
+      for (const each of Object.values(part)) if (Object(each) === each) parts.add(each);
+    }
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 /** Returns whether the value's class has methods or accessors, which suggests internal state that JSON cannot see. */

@@ -7,6 +7,7 @@ import { RrmqError, amended, asSentence, invalidCall } from '../common/error.ts'
 import type { PublishReceipt } from '../messages/message-codec.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
 import type { CallOptions } from '../common/options.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { type Validator, validBody } from '../common/schema.ts';
 
@@ -59,6 +60,9 @@ const retainingTopics = new WeakMap<ApiCaller, Map<string, number>>();
 /** Makes the next `publishAndWait` check a topic again, because this client is changing the topic. */
 export const forgetRetention = (api: ApiCaller, topic: string): void =>
   void retainingTopics.get(api)?.delete(topic);
+
+/** The clients that have warned about a dropped result. A handler that returns a logger does so for every job. */
+const warnedClients = new WeakSet<ApiCaller>();
 
 export type Publish = (signal: AbortSignal) => Promise<PublishReceipt>;
 
@@ -138,6 +142,20 @@ export class JobResults<Result> {
     this.#noteRetention();
     if ('state' in job && job.state === 'dead')
       throw new JobFailed(this.#topic, storedMessage(job));
+    if (job.droppedResult !== undefined) {
+      const { reason, incidental } = job.droppedResult;
+      const text = `Message ${id} in topic ${JSON.stringify(this.#topic)} completed, but its result was not stored. ${asSentence(reason)} Publishing the job again would repeat its work.`;
+      // Callers of a handler that returns no data wait only for its completion.
+      if (incidental !== true)
+        throw new RrmqError(text, {
+          code: 'result-dropped',
+          outcome: 'unknown',
+          retryable: false,
+          messageId: id,
+        });
+      if (!warnedClients.has(this.#api)) emitWarning(text, 'RRMQ_RESULT_DROPPED');
+      warnedClients.add(this.#api);
+    }
     if (this.#schema === undefined) return job.result as Result;
     const validated = Promise.resolve(this.#schema.validate(job.result, 'result'));
     return validBody(await scope.race(validated));
@@ -145,7 +163,7 @@ export class JobResults<Result> {
 
   /** Adds the message ID to an error, so that the caller can resume waiting instead of publishing again. */
   #about(messageId: string, error: unknown, wasPublished: boolean): unknown {
-    if (!(error instanceof RrmqError)) return error;
+    if (!(error instanceof RrmqError) || error.code === 'result-dropped') return error;
     const reason = wasPublished
       ? `${asSentence(error.reason)} Message ${messageId} was published, but its result is unknown.`
       : error.reason;

@@ -1,3 +1,4 @@
+import { Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import {
@@ -7,6 +8,7 @@ import {
   Reject,
   RetryLater,
   type RrmqClient,
+  type RrmqError,
   Snooze,
   type StoredMessage,
   type Topic,
@@ -116,15 +118,80 @@ describe("a handler's return value", () => {
 
   it.each([
     ['too large', 'é'.repeat(1024 * 1024), 'body-too-large'],
+    [
+      'a total that is NaN',
+      new (class Invoice {
+        totals = [Number.NaN];
+        at = new Date();
+      })(),
+      'invalid-body',
+    ],
+    ['a BigInt', { id: 1n }, 'invalid-body'],
     ['not JSON', { at: new Map() }, 'invalid-body'],
     ['a Buffer', Buffer.from('hi'), 'invalid-body'],
     ['an object with a Buffer', { image: Buffer.from('hi') }, 'invalid-body'],
     ['too deep', JSON.parse(nested(509)) as unknown, 'invalid-body'],
     ['raw JSON that is too deep', new RawJson(nested(600)), 'invalid-body'],
   ])('is reported and left out if it is %s', async (_, value, code) => {
+    proxy.showsCluster = true;
+    const topic = await topicWith(KEEP);
+    const { id } = await topic.publish(1);
+    const errors = await drain(topic, () => value);
+    expect(errors).toMatchObject([{ code }]);
+    const { reason } = errors[0] as RrmqError;
+    const completed = await listed(topic, 'completed');
+    expect(completed).toMatchObject([{ droppedResult: { reason } }]);
+    expect(completed[0]).not.toHaveProperty('result');
+    await expect(topic.waitFor(id)).rejects.toMatchObject({
+      code: 'result-dropped',
+      retryable: false,
+      messageId: id,
+      message: `Message ${id} in topic "${topic.name}" completed, but its result was not stored. ${reason} Publishing the job again would repeat its work.`,
+    });
+  });
+
+  it('fails publishAndWait if it is dropped, although the job and its follow-up message complete once', async () => {
+    proxy.showsCluster = true;
+    const [topic, next] = [await topicWith(KEEP), await topicWith()];
+    let runs = 0;
+    const handler: Handler<unknown> = (job) => {
+      job.publish(next, ++runs);
+      return Number.NaN;
+    };
+    await using _ = topic.consume(handler, { onError: () => undefined });
+    await expect(topic.publishAndWait(1)).rejects.toThrow(
+      /completed, .* result is NaN\. Publishing the job again would repeat its work\.$/,
+    );
+    expect([runs, (await listed(next, 'ready')).length]).toEqual([1, 1]);
+  });
+
+  it.each<[string, () => unknown]>([
+    ['an HTTP response', () => new Response('sent')],
+    ['an HTTP response in a plain object', () => ({ data: Buffer.of(1), request: new Socket() })],
+    ['a logger', () => ({ level: Infinity, info: () => undefined })],
+    ['a timer', () => setTimeout(() => undefined)],
+  ])('does not fail a caller if it is %s', async (_, handler) => {
+    proxy.showsCluster = true;
+    const topic = await topicWith(KEEP);
+    await using __ = topic.consume(handler, { onError: () => undefined });
+    expect(await topic.publishAndWait(1)).toBeUndefined();
+    expect(await listed(topic, 'completed')).toMatchObject([
+      { droppedResult: { incidental: true } },
+    ]);
+  });
+
+  it('is dropped without an explanation if the cluster version is unknown', async () => {
     const topic = await topicWith(KEEP, 1);
-    expect(await drain(topic, () => value)).toMatchObject([{ code }]);
-    expect((await listed(topic, 'completed')).map((each) => 'result' in each)).toEqual([false]);
+    await drain(topic, () => Number.NaN);
+    expect(JSON.stringify(sent())).not.toContain('droppedResult');
+    expect(await listed(topic, 'completed')).toHaveLength(1);
+  });
+
+  it('fails the call of a parent if it is dropped, with a reason that says that the work is done', async () => {
+    const [parent, child] = [await topicWith(KEEP), await topicWith()];
+    await using _ = child.consume(() => Number.NaN, { onError: () => undefined });
+    await using __ = parent.consume((job) => job.call('sum', child, 1).catch(String));
+    expect(await parent.publishAndWait(1)).toMatch(/result is NaN\. The handler has finished/);
   });
 
   it('may reach the depth limit, to which brackets in strings do not count', async () => {

@@ -21,6 +21,22 @@ import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
 const deathReason = z.enum(['failures', 'rejected', 'expired', 'overflow']);
 
+const droppedResultFields = {
+  reason: [anyString, 'Why the result could not be stored.'],
+  incidental: [
+    z.boolean().exactOptional(),
+    'Whether the value was not data, like a logger or a connection. The SDKs then warn a waiting caller instead of failing it.',
+  ],
+} as const;
+
+/** The `droppedResult` of an ack. */
+export const newDroppedResultSchema = strictObject(droppedResultFields);
+
+export const droppedResultField = [
+  object(droppedResultFields).exactOptional(),
+  'Replaces `result` if the job completed with a result that could not be stored.',
+] as const;
+
 export const crashesField = [
   integer.exactOptional(),
   'Number of expired leases that counted toward `maxCrashes` instead of `failures`. Omitted if it is 0.',
@@ -146,6 +162,7 @@ export const peekedSchema = object({
   completedAt: [timeSchema.exactOptional(), 'Time the message was acked.'],
   worker: [anyString.exactOptional(), 'Name of the worker that acked the message.'],
   result: [z.unknown().exactOptional(), 'Result that the message was acked with.'],
+  droppedResult: droppedResultField,
   resultBytes: [
     integer.exactOptional(),
     'Size of the result. Replaces `result` if the result is longer than the requested `preview`.',

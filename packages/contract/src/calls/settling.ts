@@ -21,6 +21,7 @@ import {
   REASON_BYTES_MAX,
   LARGE_RESULT_BYTES_MAX,
 } from '../limits.ts';
+import { newDroppedResultSchema } from './messages.ts';
 import { checkMessage, newMessageFields, targetTopicField, uniqueJobFields } from './publishing.ts';
 
 const token = [tokenSchema, 'Lease token of the delivery.'] as const;
@@ -56,6 +57,10 @@ const ackFields = {
     z.unknown().exactOptional(),
     `Result of at most ${LARGE_RESULT_BYTES_MAX} bytes. It is stored if the topic has \`retention\` or the message is a flow step.`,
   ],
+  droppedResult: [
+    newDroppedResultSchema.exactOptional(),
+    `Explains why the job's result cannot be sent, and is stored in its place. The reason is truncated to ${REASON_BYTES_MAX} bytes. It is ignored if there is a \`result\`, and below cluster version ${FEATURES.droppedResults}.`,
+  ],
   publish: [
     listOf(followUpSchema).exactOptional(),
     'Messages to publish atomically with the ack. A client token needs the `publish` scope on their topics.',
@@ -68,14 +73,20 @@ const ackFields = {
 
 /** Checks that an ack with a result or follow-up messages covers a single delivery. */
 function checkAck(
-  ack: { readonly result?: unknown; readonly publish?: unknown },
+  ack: Partial<Record<keyof typeof ackFields, unknown>>,
   tokens: readonly string[],
   context: Pick<z.RefinementCtx, 'addIssue'>,
 ): void {
-  if (ack.result === undefined && ack.publish === undefined) return;
+  const field = (['result', 'droppedResult', 'publish'] as const).find(
+    (name) => ack[name] !== undefined,
+  );
+  if (field === undefined) return;
   if (tokens.length === 1 && deliveriesOf(tokens[0] ?? '') === 1) return;
-  const path = [ack.result === undefined ? 'publish' : 'result'];
-  context.addIssue({ code: 'custom', path, message: 'needs a token for exactly one delivery' });
+  context.addIssue({
+    code: 'custom',
+    path: [field],
+    message: 'needs a token for exactly one delivery',
+  });
 }
 
 const releaseDelayMs = [

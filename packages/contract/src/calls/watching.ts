@@ -16,7 +16,7 @@ import {
 } from '../limits.ts';
 import type { Problem } from '../problems.ts';
 import type { FlowBody } from './flows.ts';
-import type { PeekedBody } from './messages.ts';
+import { type PeekedBody, droppedResultField } from './messages.ts';
 import type { JobStepBody } from './step-bodies.ts';
 
 /** The data of an event about a watched job. */
@@ -32,6 +32,8 @@ export interface JobStatusBody {
   readonly reason?: string;
   readonly progress?: unknown;
   readonly result?: unknown;
+  /** Replaces `result` if the job completed with a result that could not be stored. */
+  readonly droppedResult?: PeekedBody['droppedResult'];
   /** The durable steps, without their results. */
   readonly steps: readonly JobStepBody[];
   /** Set if the steps exceed 1 MiB. Their reasons are then shortened, and the last steps may be missing. */
@@ -144,6 +146,7 @@ export const watchingEndpoints = {
             object({
               id: [anyString, 'The ID as it was given in the request.'],
               result: [z.unknown().exactOptional(), 'The result, if the job has one.'],
+              droppedResult: droppedResultField,
             }),
           ),
           'The completed jobs.',

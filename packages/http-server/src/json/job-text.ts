@@ -1,6 +1,6 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
-import { type JobFields, messageId } from '@rrmq/queue';
+import { type JobFields, explainDroppedResult, isDroppedResult, messageId } from '@rrmq/queue';
 import { overridesBody } from '../calls/shared/retry-fields.ts';
 import { typedAttributesBody } from '../calls/shared/typed-attributes.ts';
 
@@ -19,8 +19,12 @@ export function fieldsText(fields: object): string {
 }
 
 /** Serializes a property whose value is stored JSON, preceded by a comma. Returns nothing if there is no value. */
-export const storedText = (name: 'result' | 'progress', json: Buffer | undefined): string =>
-  json === undefined ? '' : `,"${name}":${json.toString()}`;
+export function storedText(name: 'result' | 'progress', json: Buffer | undefined): string {
+  if (json === undefined) return '';
+  return isDroppedResult(json)
+    ? `,"droppedResult":${explainDroppedResult(json)}`
+    : `,"${name}":${json.toString()}`;
+}
 
 /** Serializes the options, the typed attributes, the flow and the original IDs of a message. */
 export function jobText(job: JobFields): string {
@@ -41,7 +45,8 @@ export function jobText(job: JobFields): string {
 
 /** Serializes a result, or its preview if it is longer than `previewBytes`. */
 export function resultText(result: Buffer | undefined, previewBytes = Infinity): string {
-  if (result === undefined || result.length <= previewBytes) return storedText('result', result);
+  if (result === undefined || result.length <= previewBytes || isDroppedResult(result))
+    return storedText('result', result);
   return fieldsText({ resultBytes: result.length, resultPreview: textStart(result, previewBytes) });
 }
 

@@ -1,7 +1,9 @@
 """Publishes messages, waits for results and sends signals."""
 
+import logging
 from functools import partial
 from typing import Any, Generic
+from weakref import WeakSet
 
 from ._delivery import note_wait
 from ._errors import JobFailed, RrmqError
@@ -24,6 +26,9 @@ from ._transport import POLL_SECONDS, Transport, topic_path
 # A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
 ROUND_SECONDS = 3
 RETRY_SECONDS = 0.1
+
+# The clients that have warned about a dropped result. A handler that returns a logger does so for every job.
+_warned_clients: WeakSet[Transport] = WeakSet()
 
 _DEATHS = {
     "failures": "The message reached its maximum number of failures.",
@@ -117,9 +122,23 @@ class BaseTopic(Generic[Body, Result]):
             if pinned.startswith("dedup:"):  # A later poll must not find a newer job.
                 pinned = message.get("originalId", message["id"])
             if message["state"] == "completed":
+                if dropped := message.get("droppedResult"):
+                    self._report_dropped(id, dropped)
                 return require_parsed(message.get("result"))
             if message["state"] == "dead":
                 raise JobFailed(self.name, id, _describe_death(message))
+
+    def _report_dropped(self, id: str, dropped: Json) -> None:
+        text = (
+            f'Message {id} in topic "{self.name}" completed, but its result was not stored. '
+            f"{dropped['reason'].removesuffix('.')}. Publishing the job again would repeat its work."
+        )
+        if not dropped.get("incidental"):
+            raise RrmqError(text, "result-dropped", outcome="unknown")
+        # Callers of a handler that returns no data wait only for its completion.
+        if self._transport not in _warned_clients:
+            _warned_clients.add(self._transport)
+            logging.getLogger("rrmq").warning("%s", text)
 
     def _load_result(self, value: object) -> Result:
         result: Result = self._codec.result.load(value)

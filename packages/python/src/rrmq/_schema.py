@@ -2,16 +2,24 @@
 
 import dataclasses
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
-from datetime import date, time
+from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import lru_cache, partial
+from numbers import Number
 from typing import Any, cast
 from uuid import UUID
 
 from ._models import find_change, find_ignored_field, get_field_infos, get_fields, restore_input
+
+# Types that hold data although JSON lacks them. The arrays of NumPy and pandas do too.
+_DATA_TYPES = (bytes, bytearray, memoryview, Set, Mapping, Sequence, Number, timedelta)
+
+
+class NotData(TypeError):
+    """A value contains an object that is not data, such as a logger or an HTTP response."""
 
 
 class ValueChanged(ValueError):
@@ -29,7 +37,10 @@ def _to_display(value: Any) -> object:
         return str(value)
     if isinstance(value, Enum):
         return value.value
-    raise TypeError(f"A value of type {type(value).__name__} cannot be converted to JSON.")
+    is_data = isinstance(value, _DATA_TYPES) or hasattr(type(value), "__array__")
+    raise (TypeError if is_data else NotData)(
+        f"A value of type {type(value).__name__} cannot be converted to JSON."
+    )
 
 
 def _to_plain(value: Any) -> object:

@@ -3,12 +3,14 @@
 import asyncio
 from time import monotonic
 
+from ._errors import RrmqError
 from ._messages import RESULT_BYTES_MAX
 from ._transport import Transport
 
 STEPS_VERSION = 12
 PROTOCOL_VERSION = 14
-OUTPUT_VERSION = REPEATED_SIGNALS_VERSION = LARGE_RESULTS_VERSION = LATEST_VERSION = 16
+OUTPUT_VERSION = REPEATED_SIGNALS_VERSION = LARGE_RESULTS_VERSION = 16
+DROPPED_RESULTS_VERSION = LATEST_VERSION = 17
 # The version can only rise, so it is fetched again only while it is too low, and at most this often.
 VERSION_SECONDS = 1.0
 
@@ -34,3 +36,10 @@ class ClusterVersion:
                 self.known = max(self.known, cluster.get("clusterVersion", {}).get("current", 0))
                 self._expires_at = monotonic() + VERSION_SECONDS
         return self.known
+
+    async def has_reached(self, version: int) -> bool:
+        """Returns whether the cluster is known to have `version`. A failed request counts as no."""
+        try:
+            return await self.fetch() >= version
+        except RrmqError:
+            return False

@@ -3,6 +3,7 @@
 import { Cron } from 'croner';
 import { Cache } from '../collections/cache.ts';
 import { dateOf } from '../views/schedule-view.ts';
+import { describeAwsCron } from './aws-cron.ts';
 import {
   DAY_MS,
   type TimeZone,
@@ -62,19 +63,21 @@ function parse(text: string): Expression | string {
 
 /**
  * Validates a cron expression and its time zone. Returns an error message for the user, or `undefined` if both are
- * valid. A schedule may keep its `currentTimeZone` even if that is not an IANA name, because applications declare their
- * schedules on every startup and earlier releases accepted such names.
+ * valid. A schedule may keep a `currentTimeZone` that is not an IANA name, and a `currentCron` in the form of AWS,
+ * because applications declare their schedules on every startup and earlier releases accepted both.
  */
 export function findCronProblem(
   cron: string,
   timeZone: string,
   currentTimeZone?: string,
+  currentCron?: string,
 ): string | undefined {
   if (isNonIanaName(timeZone) && timeZone !== currentTimeZone)
     return `The time zone "${timeZone}" is not an IANA name, and could mean several regions. Set timeZone to a full IANA name, such as Europe/London or America/New_York.`;
   if (zoneOf(timeZone) === undefined)
     return `The time zone "${timeZone}" is unknown. Set timeZone to an IANA name, such as Europe/Berlin.`;
-  const parsed = parse(cron);
+  const isValid = (text: string): boolean => typeof parse(text) !== 'string';
+  const parsed = (cron === currentCron ? undefined : describeAwsCron(cron, isValid)) ?? parse(cron);
   if (typeof parsed === 'string') return `The cron expression "${cron}" ${parsed}.`;
   return parsed.cron.nextRun(dateOf(0)) === null
     ? `The cron expression "${cron}" never matches a date.`

@@ -1,3 +1,4 @@
+import { isDroppedResult } from '../message/dropped-result.ts';
 import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/contract/features';
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
@@ -412,8 +413,11 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'dead':
       return newerFeature(value.timing ? 'jobIdentity' : 'base', messagesFeature([value.message]));
     case 'completed':
+      if (value.some(({ completion }) => isDroppedResult(completion.result)))
+        return 'droppedResults';
       return messagesFeature(value.map(({ message }) => message));
     case 'attempt':
+      if (isDroppedResult(value.ack?.result)) return 'droppedResults';
       if (value.revokedThrough !== undefined) return 'uniqueJobs';
       if (value.ownFlow !== undefined) return 'durableSteps';
       return value.firstDeliveredAt === undefined ? 'jobs' : 'firstDeliveryTimes';

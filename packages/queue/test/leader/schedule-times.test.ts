@@ -155,6 +155,35 @@ describe('cron run times', () => {
   ])('%s in %s is rejected', (cron, timeZone, words) => {
     expect(findCronProblem(cron, timeZone)).toMatch(words);
   });
+
+  it.each([
+    ['0 12 * * ? *', 'Use "0 12 * * *" instead.'],
+    ['0/15 * * * ? *', 'Use "0/15 * * * *" instead.'],
+    ['0 18 ? * MON-FRI *', 'Use "0 18 * * MON-FRI" instead.'],
+    ['0 18 ? * 2-6 *', 'Use "0 18 * * 1-5" instead.'],
+    ['0 9 ? * 1,7 *', 'Use "0 9 * * 0,6" instead.'],
+    ['0 9 ? * 2/2 *', 'Use "0 9 * * 1-6/2" instead.'],
+    ['0 9 ? * 3#2 *', 'Use "0 9 * * 2#2" instead.'],
+    ['0 9 ? * L *', 'Use "0 9 * * 6" instead.'],
+    ['15 10 ? * 6L 2027-2029', 'Use "15 10 * * 5L" instead, which runs in every year.'],
+    ['cron(0 8 1 * ? *)', 'Use "0 8 1 * *" instead.'],
+    ['0 25 * * ? *', 'Remove the year'],
+    ['rate(5 minutes)', 'Set everyMs instead, to an interval of 5 minutes.'],
+    ['at(2027-01-01T00:00:00)', 'Schedule a single run'],
+  ])('%s from AWS is rejected with its equivalent', (cron, advice) => {
+    expect(findCronProblem(cron, 'UTC')).toContain(advice);
+  });
+
+  it.each(['0 0 12 * * ?', '0 15 10 ? * *', '0 0/5 14 ? * MON-FRI', '0 12 * * * *', '0 12 * * ?'])(
+    '%s is not mistaken for an expression of AWS',
+    (cron) => expect(findCronProblem(cron, 'UTC')).toBeUndefined(),
+  );
+
+  it('keeps running and accepting a stored expression of AWS', () => {
+    const cron = '0 12 * * ? *';
+    expect(findCronProblem(cron, 'UTC', 'UTC', cron)).toBeUndefined();
+    expect(iso(nextTime({ cron, timeZone: 'UTC' }, 0))).toBe('1970-01-01T00:12:00.000Z');
+  });
 });
 
 const problemsOf = (names: readonly string[]) =>

@@ -2,13 +2,20 @@
 import {
   LARGE_RESULT_BYTES_MAX,
   PROGRESS_BYTES_MAX,
+  REASON_BYTES_MAX,
   RESULT_BYTES_MAX,
   type SettleBody,
   TOKEN_LENGTH,
   partOfToken,
 } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import { type FollowUp, type Settlement, leaseTerms, reasonBytesMax } from '@rrmq/queue';
+import {
+  type FollowUp,
+  type Settlement,
+  encodeDroppedResult,
+  leaseTerms,
+  reasonBytesMax,
+} from '@rrmq/queue';
 import { assert } from '@rrmq/raft';
 import { forbidden } from '../../access/guard.ts';
 import type { Call } from '../../call.ts';
@@ -64,13 +71,16 @@ function ackOf(text: string): AckDraft {
 }
 
 function parseAck(call: Call, item: AckItem, path: string): AckDraft | ErrorReply {
-  const { token, result, publish, runMs } = item;
+  const { token, result, droppedResult, publish, runMs } = item;
   const ack = ackOf(token);
   if (runMs !== undefined) ack.runMs = runMs;
   if (result !== undefined) {
     const json = storedResult(call, result, path);
     if (json instanceof ErrorReply) return json;
     ack.result = json;
+  } else if (droppedResult !== undefined && has(call.node.queue, 'droppedResults')) {
+    const reason = truncateReason(droppedResult.reason, REASON_BYTES_MAX);
+    ack.result = encodeDroppedResult({ ...droppedResult, reason });
   }
   if (publish === undefined || publish.length === 0) return ack;
   const denied = publish.find(({ topic }) => !call.grant.may('publish', topic));

@@ -121,8 +121,8 @@ export function timingOf(
 ): ScheduleTiming | ErrorReply {
   if (everyMs !== undefined) return { everyMs };
   if (cron === undefined) return { at: Math.min(Math.max(Date.parse(at ?? ''), 1), LATEST) };
-  const currentTimeZone = known && 'cron' in known.timing ? known.timing.timeZone : undefined;
-  const problem = findCronProblem(cron, timeZone, currentTimeZone);
+  const current = known && 'cron' in known.timing ? known.timing : undefined;
+  const problem = findCronProblem(cron, timeZone, current?.timeZone, current?.cron);
   if (problem !== undefined) return invalidBody(problem);
   // A leader that runs an older release would stop a schedule that uses seconds or `@midnight`.
   const outdated =
