@@ -29,6 +29,8 @@ export interface WorkerOptions {
 export type Outcome =
   /** `result` is JSON text within the size limit of a result. */
   | { readonly kind: 'done'; readonly result?: string | undefined }
+  /** The work is done, but its result cannot be stored. `reason` is a sentence. */
+  | { readonly kind: 'dropped'; readonly reason: string }
   /** The attempt did not start, so the message is released without counting a failure. */
   | { readonly kind: 'skipped' }
   | { readonly kind: 'postponed'; readonly reason: string; readonly delayMs: number }
@@ -305,6 +307,7 @@ class Worker {
 
   async #settle(delivery: Delivery, outcome: Outcome): Promise<void> {
     if (outcome.kind === 'done') return this.#complete(delivery, outcome.result);
+    if (outcome.kind === 'dropped') return this.#dropResult(delivery, outcome.reason);
     if (outcome.kind === 'skipped' || this.#isKilling) return delivery.release();
     const { reason } = outcome;
     const delayMs =
@@ -333,7 +336,6 @@ class Worker {
     return Math.max(delayMsMin, computeBackoffMs(this.#settings, delivery));
   }
 
-  /** Acks a message. As in the SDK, an invalid result fails only a flow step. */
   async #complete(delivery: Delivery, result: string | undefined): Promise<void> {
     const isStored = result !== undefined && delivery.keepsResult;
     try {
@@ -341,12 +343,19 @@ class Worker {
       this.#counts.done += 1;
     } catch (error) {
       if (!isStored || !(error instanceof RrmqError) || error.code !== 'invalid-body') throw error;
-      const { reason } = error;
-      if (delivery.flow === undefined) {
-        this.#log(`Message ${delivery.id} is acked without a result. ${reason}`);
-        await this.#complete(delivery, undefined);
-      } else await this.#settle(delivery, { kind: 'rejected', summary: 'invalid result', reason });
+      await this.#dropResult(delivery, error.reason);
     }
+  }
+
+  /** Acks a message with the reason why it has no result. As in the SDK, only a flow step fails because of that. */
+  async #dropResult(delivery: Delivery, reason: string): Promise<void> {
+    if (delivery.flow !== undefined) {
+      const text = `${reason} The handler has finished its work, which a redrive would repeat.`;
+      return this.#settle(delivery, { kind: 'rejected', summary: 'invalid result', reason: text });
+    }
+    this.#log(`Message ${delivery.id} is acked without a result. ${reason}`);
+    await delivery.ack({ droppedResult: { reason } });
+    this.#counts.done += 1;
   }
 
   #log(sentence: string): void {

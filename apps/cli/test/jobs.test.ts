@@ -187,20 +187,26 @@ describe('settling', () => {
 
 describe('rrmq work --result', () => {
   it.each([
-    [`echo '${BIG}'`, `,"result":${BIG}`, ''],
-    ['echo 42', ',"result":42', ''],
-    ['printf "a\\nb"', ',"result":"a\\nb"', ''],
-    ['true', '', ''],
-    ['seq 200000', '', 'exceeds 1048576 bytes'],
-    ['printf "\\377"', '', 'is not UTF-8 text'],
-  ])('stores the output of %s', async (script, member, warning) => {
+    ['seq 200000', 'The result exceeds 1048576 bytes.'],
+    ['printf "\\377"', 'The result is not UTF-8 text.'],
+  ])('tells a waiting caller why the output of %s was not stored', async (script, reason) => {
     const { id } = await topic.publish('job');
     const ran = await work(script, '--result');
-    expect([ran.code, ran.out, ran.err.replace(/^.* because the result (.*)\.\n$/, '$1')]).toEqual([
-      0,
-      '',
-      warning,
-    ]);
+    expect([ran.code, ran.out, ran.err]).toEqual([0, '', expect.stringContaining(reason)]);
+    const { code, out, err } = await run(`wait T ${id}`);
+    expect([code, out]).toEqual([1, '']);
+    expect(err).toContain(`completed, but its result was not stored. ${reason}`);
+  });
+
+  it.each([
+    [`echo '${BIG}'`, `,"result":${BIG}`],
+    ['echo 42', ',"result":42'],
+    ['printf "a\\nb"', ',"result":"a\\nb"'],
+    ['true', ''],
+  ])('stores the output of %s', async (script, member) => {
+    const { id } = await topic.publish('job');
+    const ran = await work(script, '--result');
+    expect([ran.code, ran.out, ran.err]).toEqual([0, '', '']);
     expect((await run(`wait T ${id} -o jsonl`)).out).toBe(
       `{"topic":"${topic.name}","id":"${id}"${member}}\n`,
     );

@@ -75,12 +75,25 @@ def test_invalid_bodies_and_results_fail_only_their_own_job(client: rrmq.Client,
     assert typed.publish_and_wait(date(2020, 1, 1), timeout=TIMEOUT) == 2020
 
 
-@pytest.mark.parametrize("result", [object(), ["x" * 1_100_000]])
+@pytest.mark.parametrize(
+    ("result", "reason"),
+    [(object(), None), (["x" * 1_100_000], "1100004 bytes"), (float("nan"), "float"), ({"a": {1}}, "set")],
+    ids=["object", "large", "nan", "set"],
+)
 def test_a_result_that_cannot_be_stored_fails_only_a_flow_step(
-    cluster: Cluster, topic: rrmq.Topic, result: object
+    cluster: Cluster, topic: rrmq.Topic, result: object, reason: str | None, caplog: pytest.LogCaptureFixture
 ) -> None:
     topic.start(lambda job: result)
-    assert topic.publish_and_wait(1, timeout=TIMEOUT) is None
+    if reason is None:
+        assert topic.publish_and_wait(1, timeout=TIMEOUT) is None
+        assert "completed, but its result was not stored" in caplog.text
+    else:
+        with pytest.raises(
+            rrmq.RrmqError, match=f"completed, but its result was not stored.*{reason}"
+        ) as raised:
+            topic.publish_and_wait(1, timeout=TIMEOUT)
+        assert (raised.value.code, raised.value.retryable) == ("result-dropped", False)
+        assert cluster.api("GET", f"topics/{topic.name}/messages/{raised.value.message_id}")["failures"] == 0
     flow = cluster.api("POST", "flows", messages=[{"name": "a", "topic": topic.name, "body": 1}])
     with pytest.raises(rrmq.JobFailed, match="result is invalid"):
         topic.wait_for(flow["messages"][0]["id"], timeout=TIMEOUT)

@@ -245,6 +245,7 @@ function jobFacts(message: StoredMessage): Facts {
     ['waiting for', waitingFor === undefined ? undefined : formatQuantity(waitingFor, 'step')],
     ['progress', valueCell(message.progress)],
     ['result', valueCell(message.result)],
+    ['dropped result', message.droppedResult?.reason],
   ];
 }
 

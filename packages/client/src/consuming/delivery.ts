@@ -36,6 +36,7 @@ import type {
   ReleaseOptions,
 } from '../handlers/job.ts';
 import { type Dependency, fetchDependencies, resultsOf, updateJob } from '../handlers/job.ts';
+import { withDroppedResult } from './dropped-result.ts';
 import { noteWait } from './handler-context.ts';
 import type { ProgressReporter } from './progress-reporter.ts';
 import { type LeaseOf, type SettlementOf, releaseOf } from '../handlers/settlements.ts';
@@ -628,7 +629,10 @@ export class Delivery<Body = unknown, Result = unknown> {
       const all = publish && new FollowUps(settler.parts.publishing, this.#staged).addAll(publish);
       return [this.keepsResult ? json : undefined, all] as const;
     });
-    const acked = this.#settle(() => this.#checked(() => Delivery.ackOf(this, kept, followUps)));
+    const dropped = kept === undefined && this.keepsResult ? options.droppedResult : undefined;
+    const create = (): SettleItem =>
+      withDroppedResult(Delivery.ackOf(this, kept, followUps), settler.parts.api, dropped);
+    const acked = this.#settle(() => this.#checked(create));
     return this.#noteAck(acked, options.result);
   }
 

@@ -32,6 +32,8 @@ export interface JobUpdate extends Pick<MessageFields, 'priority' | 'contentType
 export interface AckOptions<Result = unknown> {
   /** A JSON value of at most 1 MiB. It is stored if the topic has retention or the message is a flow step. */
   readonly result?: Result | RawJson | undefined;
+  /** Explains why there is no `result`. Callers that wait for the job then get the error `result-dropped`. */
+  readonly droppedResult?: { readonly reason: string } | undefined;
   /** Messages to publish atomically with the ack, after those that `delivery.publish` has staged. */
   readonly publish?: readonly FollowUp[] | undefined;
 }

@@ -19,7 +19,7 @@ from ._output.writer import OutputWriter
 from ._settler import UNSENT_MAX, Settlement, Settler, expand_results, log, make_settlement
 from ._steps.policy import StepPolicy
 from ._transport import SILENCE_SECONDS, Transport, topic_path
-from ._version import LARGE_RESULTS_VERSION, ClusterVersion
+from ._version import DROPPED_RESULTS_VERSION, LARGE_RESULTS_VERSION, ClusterVersion
 
 # A stopping worker lets its last poll finish, because an aborted poll could leave messages leased.
 POLL_SECONDS = 1.0
@@ -331,7 +331,7 @@ class Consumer:
             self._flush_progress(delivery)
             if settlement.downgrade:
                 self._large_results.add(delivery)
-            if delivery.has_emitted or settlement.downgrade:
+            if delivery.has_emitted or settlement.downgrade or settlement.dropped_result:
                 self._preparing[delivery] = submit(self._prepare(settlement))
             else:
                 self._settler.unsent.append(settlement)
@@ -405,6 +405,8 @@ class Consumer:
                 await output.flush()
             if settlement.downgrade and await self.version.fetch() < LARGE_RESULTS_VERSION:
                 settlement = settlement.downgrade()
+            if settlement.dropped_result and await self.version.has_reached(DROPPED_RESULTS_VERSION):
+                settlement.item = with_field(settlement.item, b"droppedResult", settlement.dropped_result)
         except Exception as error:
             if settlement.kind == "ack":
                 settlement = self._withhold_ack(delivery, error)

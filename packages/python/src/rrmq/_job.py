@@ -32,7 +32,7 @@ from ._messages import (
 )
 from ._output.buffer import VALUE_BYTES_MAX, VALUE_DEPTH_MAX
 from ._producer import BaseTopic, to_codec
-from ._schema import ValueChanged
+from ._schema import NotData, ValueChanged
 from ._settler import Settlement, log, make_settlement
 from ._steps.caller import Caller
 from ._steps.host import StepHost
@@ -40,6 +40,9 @@ from ._transport import topic_path
 from ._version import explain_large_result
 
 T = TypeVar("T")
+
+# A node stores only the start of the reason for a dropped result.
+REASON_LENGTH_MAX = 512
 
 # The default body of `job.update`, because `None` is a valid body.
 UNCHANGED: Any = object()
@@ -310,7 +313,11 @@ class BaseJob(Generic[Body]):
         if "flow" in self._delivery.fields or isinstance(error, ValueChanged):
             return self._reject_result(error)
         log.warning("The result of job %s in %r was not stored: %s", self.id, self.topic, error)
-        return self._create_ack(value)
+        ack = self._create_ack(value)
+        is_incidental = isinstance(error, NotData) or str(error) == "Circular reference detected"
+        ack.dropped_result = encode({"reason": str(error)[:REASON_LENGTH_MAX], "incidental": is_incidental})
+        return ack
 
     def _reject_result(self, error: Exception) -> Settlement:
-        return self._fail(Reject(f"The result is invalid: {error}"))
+        advice = "The handler has finished its work, which a redrive would repeat."
+        return self._fail(Reject(f"The result is invalid: {str(error).removesuffix('.')}. {advice}"))

@@ -38,6 +38,8 @@ class Settlement:
     completion: tuple[Any, object] | None = None
     # An ack with a large result has this function, which returns the settlement for an older cluster.
     downgrade: Callable[[], "Settlement"] | None = None
+    # The encoded reason why an ack has no result. An older cluster would refuse it.
+    dropped_result: bytes = b""
 
     def find_failure(self) -> tuple[Any, BaseException] | None:
         """Returns the arguments for `on_failed`, if the worker has that hook and the attempt has failed."""

@@ -9,7 +9,6 @@ import { OutputClosed, reasonOf, write } from '../../io.ts';
 import { jsonTextOf } from '../../job-values.ts';
 import { textOf } from '../../message-content.ts';
 import { type Session, WORKER_VARIABLE } from '../../session.ts';
-import { asSentence } from '../../terminal/text.ts';
 import type { Attempt, Outcome, WorkerControl } from '../../worker.ts';
 import { LEASE_TOKEN_VARIABLE } from '../settle.ts';
 import { type HandlerExit, HandlerProcess } from './handler-process.ts';
@@ -143,7 +142,7 @@ export class Handlers {
       : outcome;
   }
 
-  /** Turns a handler's output into a result. As in the SDK, an unusable result fails only a flow step. */
+  /** Turns a handler's output into a result. */
   #withResult({ delivery, control }: Run, output: Buffer): Outcome {
     if (!delivery.keepsResult) {
       if (!this.#hasWarnedOfLostResults)
@@ -157,11 +156,8 @@ export class Handlers {
     const isTooLarge =
       output.length > STDOUT_BYTES_MAX || Buffer.byteLength(result) > LARGE_RESULT_BYTES_MAX;
     if (!isTooLarge && isUtf8(output)) return { kind: 'done', result };
-    const summary = `the result ${isTooLarge ? `exceeds ${LARGE_RESULT_BYTES_MAX} bytes` : 'is not UTF-8 text'}`;
-    if (delivery.flow !== undefined)
-      return { kind: 'rejected', summary, reason: asSentence(summary) };
-    control.log(`Message ${delivery.id} is acked without a result, because ${summary}.`);
-    return { kind: 'done' };
+    const problem = isTooLarge ? `exceeds ${LARGE_RESULT_BYTES_MAX} bytes` : 'is not UTF-8 text';
+    return { kind: 'dropped', reason: `The result ${problem}.` };
   }
 }
 
