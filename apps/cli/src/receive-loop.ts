@@ -58,7 +58,9 @@ export async function* receiveBatches(
       else if (untilEmpty && (await isEmpty(session, name))) return;
     } catch (error) {
       if (signal.aborted) return;
-      if (!(error instanceof RrmqError) || !error.retryable) throw error;
+      // A leader with no disk space at all refuses even receive requests.
+      if (!(error instanceof RrmqError) || !(error.retryable || error.code === 'disk-full'))
+        throw error;
       await log(io, `Cannot receive from "${name}", retrying. ${describeError(error)}`);
       await pause(RETRY_MS, signal);
     }

@@ -12,6 +12,7 @@ from cluster import TIMEOUT, Cluster, until
 import rrmq
 from rrmq._consumer import Consumer
 from rrmq._loop import submit
+from rrmq._transport import Transport
 from rrmq.testing import run_handler
 
 
@@ -147,6 +148,101 @@ def test_on_dead_gets_an_invalid_body_and_is_retried(
     assert calls == [rrmq.DeadJob(*fields, "rejected", calls[0].reason)] * 2
     assert calls[0].reason.startswith("The body is invalid")
     assert cluster.api("GET", f"topics/{topic.name}.dead")["settings"]["maxFailures"] is None
+
+
+def test_on_failed_gets_the_exception_of_each_attempt_and_dead_letters_are_logged(
+    client: rrmq.Client, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    failures: list[tuple[str, type]] = []
+
+    def handle(job: rrmq.Job[str]) -> None:
+        if job.body == "slow":
+            until(lambda: job.cancelled)
+        elif job.body == "follow-up":
+            job.publish("missing", 1)
+        else:
+            raise rrmq.RetryLater(0) if job.body == "busy" else rrmq.Reject("Invalid.")
+
+    busy, rejected = topic.publish_many(["busy", "bad"], max_failures=2)
+    slow, refused, invalid = topic.publish_many(["slow", "follow-up", 1], max_failures=1)
+    with client.topic(topic.name, schema=str).start(
+        handle, job_timeout=1, on_failed=lambda job, error: failures.append((job.id, type(error)))
+    ):
+        until(lambda: len(failures) == 6)
+    assert dict(failures) == {
+        busy.id: rrmq.RetryLater,
+        rejected.id: rrmq.Reject,
+        slow.id: TimeoutError,
+        refused.id: RuntimeError,
+        invalid.id: rrmq.Reject,
+    }
+    logged = [each.split()[1] for each in caplog.messages if "becomes a dead letter" in each]
+    assert sorted(logged) == sorted([busy.id, rejected.id, invalid.id])
+
+
+def test_the_test_helper_calls_on_failed_before_on_dead() -> None:
+    calls: list[object] = []
+    run_handler(
+        lambda job: rrmq.RetryLater(60),
+        max_failures=2,
+        on_failed=lambda job, error: calls.append(job.attempt),
+        on_dead=lambda dead: calls.append(dead.death),
+    )
+    assert calls == [1, 2, "failures"]
+
+
+def test_on_dead_unblocks_a_key_in_the_target_of_an_earlier_release(
+    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("rrmq._dead_hook.CHECK_SECONDS", 0.05)
+    cluster.api("PUT", f"topics/{topic.name}.dead", maxFailures="unlimited")
+    bodies: Queue[str] = Queue()
+
+    def on_dead(dead: rrmq.DeadJob) -> None:
+        if dead.body == "deleted":
+            raise rrmq.RetryLater(0.1)
+        bodies.put(dead.body)
+
+    topic.publish_many(["deleted", "later"], key="k")
+    with topic.start(lambda job: rrmq.Reject("Invalid."), on_dead=on_dead):
+        assert bodies.get(timeout=TIMEOUT) == "later"
+
+
+def test_a_worker_with_on_dead_runs_its_jobs_on_a_full_disk(
+    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    request, has_space = Transport.request, threading.Event()
+    dead: Queue[rrmq.DeadJob] = Queue()
+
+    async def refuse(self: Transport, path: str, *args: Any, **options: Any) -> object:
+        if options.get("method") in ("PUT", "PATCH") and not has_space.is_set():
+            raise rrmq.RrmqError("The disk is full.", "disk-full")
+        return await request(self, path, *args, **options)
+
+    monkeypatch.setattr(Transport, "request", refuse)
+    with topic.start(lambda job: job.body or rrmq.Reject("Invalid."), on_dead=dead.put):
+        assert topic.publish_and_wait(1, timeout=TIMEOUT) == 1
+        has_space.set()
+        until(lambda: "copyDeadTo" in cluster.api("GET", f"topics/{topic.name}")["settings"])
+        assert topic.publish(0).id == dead.get(timeout=TIMEOUT).id
+    assert caplog.text.count("Cannot set up on_dead") == 1
+
+
+def test_a_worker_outlasts_a_leader_that_refuses_every_write(
+    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request, refusals = Transport.request, {"receive": 2, "settle": 2}
+
+    async def refuse(self: Transport, path: str, *args: Any, **options: Any) -> object:
+        if refusals.get(action := path.rpartition("/")[2]):
+            refusals[action] -= 1
+            raise rrmq.RrmqError("The disk is full.", "disk-full")
+        return await request(self, path, *args, **options)
+
+    monkeypatch.setattr(Transport, "request", refuse)
+    with topic.start(lambda job: rrmq.Reject("Invalid."), lease=3600), pytest.raises(rrmq.JobFailed):
+        topic.publish_and_wait(1, timeout=TIMEOUT)
+    assert refusals == {"receive": 0, "settle": 0}
 
 
 def test_on_dead_stops_its_worker_if_the_setup_fails(cluster: Cluster, client: rrmq.Client) -> None:

@@ -6,6 +6,7 @@ import type { ReplyBody } from '../transport/reply.ts';
 import { RrmqError } from '../common/error.ts';
 import { type ReceivedText, decodeReceived, encodeReceive } from '../messages/message-codec.ts';
 import { performance } from '../platform/timers.ts';
+import { asOutage } from '../handlers/settle-errors.ts';
 import type { SettleBatch } from './settle-batch.ts';
 import { settleRequest } from './settler.ts';
 
@@ -153,7 +154,8 @@ export class Receiver {
       this.#failingSinceMs = undefined;
       this.#isReported = false;
       return value;
-    } catch (error) {
+    } catch (thrown) {
+      const error = asOutage(thrown);
       if (error instanceof RrmqError) this.#report(error);
       throw error;
     }

@@ -1,4 +1,4 @@
-import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
+import { RrmqError, type RrmqErrorCode, amended } from '../common/error.ts';
 import type { SettlementOf } from './settlements.ts';
 
 type Texts = ReadonlyMap<string, string>;
@@ -29,6 +29,12 @@ export const isLeaseCode = (code: string): boolean => LEASE_TEXTS.has(code);
 /** Returns whether a failure code means that follow-up messages cannot be stored yet. */
 export const isBlockedCode = (code: string): boolean =>
   code === 'paused' || code === 'topic-full' || code === 'disk-full';
+
+/** Makes `disk-full` retryable. A leader with no space at all refuses even receives and acks, which a worker must outlast. */
+export const asOutage = (error: unknown): unknown =>
+  error instanceof RrmqError && error.code === 'disk-full'
+    ? amended(error, error.reason, { retryable: true })
+    : error;
 
 /** Returns whether a node or a proxy refused a request because of the content or size of its body. */
 export const isBodyRefusal = (error: unknown): boolean =>

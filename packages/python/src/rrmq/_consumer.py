@@ -16,7 +16,7 @@ from ._isolation import get_isolation
 from ._loop import io_loop, submit
 from ._messages import BATCH_MAX, Duration, TopicCodec, check_options, encode, to_ms, with_field
 from ._output.writer import OutputWriter
-from ._settler import UNSENT_MAX, Settlement, Settler, expand_results, log, make_settlement
+from ._settler import UNSENT_MAX, Settlement, Settler, expand_results, is_outage, log, make_settlement
 from ._steps.policy import StepPolicy
 from ._transport import SILENCE_SECONDS, Transport, topic_path
 from ._version import DROPPED_RESULTS_VERSION, LARGE_RESULTS_VERSION, ClusterVersion
@@ -590,7 +590,7 @@ class Consumer:
                 await self._receive()
                 is_reported = False
             except RrmqError as error:
-                if not error.retryable:
+                if not is_outage(error):
                     raise
                 if not is_reported and error.code != "paused":
                     log.warning("Cannot receive from %r, and will keep trying: %s", self.codec.name, error)

@@ -12,7 +12,7 @@ from ._job import BaseJob
 from ._json import Unparsed
 from ._messages import TopicCodec, encode
 from ._producer import BaseTopic
-from ._settler import log
+from ._settler import is_outage, log
 from ._topics import create_if_missing
 from ._transport import Transport, topic_path
 
@@ -55,10 +55,6 @@ def _is_unknown_topic(error: BaseException | None) -> bool:
     return isinstance(error, RrmqError) and error.code == "unknown-topic"
 
 
-def _is_outage(error: RrmqError) -> bool:
-    return error.retryable or error.code == "disk-full"
-
-
 StartWorker = Callable[[BaseTopic, Callable[[Any], object], WorkerOptions, Consumer], Consumer]
 
 
@@ -83,7 +79,7 @@ class DeadHook:
                     await self._prepare(parent)
                 reported = ""
             except RrmqError as error:
-                if not _is_outage(error):
+                if not is_outage(error):
                     raise
                 text = "Cannot set up on_dead for %r, and will keep trying: %s"
                 if error.code == "disk-full":
@@ -163,7 +159,7 @@ class DeadHook:
             f'{error} on_dead needs the topic "{target}", a token that may receive from it, '
             f'and the setting copy_dead_to="{target}" on topic "{self._topic}".'
         )
-        return error if _is_outage(error) else RrmqError(text, error.code, outcome=error.outcome)
+        return error if is_outage(error) else RrmqError(text, error.code, outcome=error.outcome)
 
     def _handle(self, copy: BaseJob[Any]) -> object:
         if copy.key is not None and copy.attempt > 1:

@@ -56,6 +56,11 @@ def make_settlement(delivery: Delivery, kind: Kind, **fields: object) -> Settlem
     return Settlement(delivery, kind, encode({"token": delivery.token, **fields}))
 
 
+def is_outage(error: RrmqError) -> bool:
+    """A leader with no disk space at all refuses even receives and acks, which a worker must outlast."""
+    return error.retryable or error.code == "disk-full"
+
+
 def expand_results(reply: Json) -> list[Json]:
     return [each for each in reply["settled"] for _ in range(each.get("count", 1))]
 
@@ -148,10 +153,12 @@ class Settler:
                 urgent=True,
             )
         except RrmqError as error:
-            if error.retryable and not self._is_closing:
+            # A disk that is only low on space refuses follow-ups, which must not hold up other settlements.
+            is_temporary = error.retryable if any(each.targets for each in batch) else is_outage(error)
+            if is_temporary and not self._is_closing:
                 self.unsent.extendleft(reversed(batch))
                 await asyncio.sleep(0.1)
-            elif error.retryable or error.code in ("unknown-topic", "unauthorized", "closed"):
+            elif is_temporary or error.code in ("unknown-topic", "unauthorized", "closed"):
                 log.warning("Could not settle %d jobs in %r: %s", len(batch), self._topic, error)
                 for each in batch:
                     self._forget(each)
