@@ -3,6 +3,7 @@ import * as http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
+import { problem } from './v1-node.ts';
 
 /** An HTTP proxy in front of one node that records request bodies and can lose a response. */
 export class RecordingProxy implements AsyncDisposable {
@@ -11,6 +12,12 @@ export class RecordingProxy implements AsyncDisposable {
   losesResponseTo: string | undefined;
   /** Requests whose path ends with this suffix wait until the promise resolves. */
   holds: { readonly suffix: string; readonly until: Promise<unknown> } | undefined;
+  /** Whether the next response that has messages never arrives. The proxy then resets this field. */
+  stallsMessages = false;
+  /** Whether to refuse changes to topics and follow-up messages, as a cluster with a full disk does. */
+  isDiskFull = false;
+  /** Whether to refuse receives and settlements too, as a leader with no space at all does. */
+  refusesWrites = false;
   /** Whether to report the cluster's version, which durable steps need. The proxy then poses as the node. */
   showsCluster = false;
   readonly #target: string;
@@ -55,6 +62,9 @@ export class RecordingProxy implements AsyncDisposable {
     }
     const body = await buffer(request);
     this.requests.push({ path, body: body.toString() });
+    const grows = method === 'PUT' || method === 'PATCH' || body.includes('"publish":');
+    const isRefused = this.refusesWrites && /\/(receive|settle)$/.test(path);
+    if ((this.isDiskFull && grows) || isRefused) return problem(response, 'disk-full');
     if (this.holds !== undefined && path.endsWith(this.holds.suffix)) await this.holds.until;
     const isLost = this.losesResponseTo !== undefined && path.endsWith(this.losesResponseTo);
     if (isLost) this.losesResponseTo = undefined;
@@ -62,6 +72,10 @@ export class RecordingProxy implements AsyncDisposable {
     response.on('close', () => forwarded.destroy());
     const [reply] = (await once(forwarded.end(body), 'response')) as [http.IncomingMessage];
     if (isLost) response.destroy();
-    else await pipeline(reply, response.writeHead(reply.statusCode ?? 502, reply.headers));
+    else if (this.stallsMessages && path.endsWith('/receive')) {
+      const text = await buffer(reply);
+      if (text.includes('"token":')) this.stallsMessages = false;
+      else response.writeHead(reply.statusCode ?? 502, reply.headers).end(text);
+    } else await pipeline(reply, response.writeHead(reply.statusCode ?? 502, reply.headers));
   }
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Reject, RetryLater } from '@rrmq/client';
 import {
   bullmq,
   type BullSide,
@@ -223,20 +224,30 @@ export const WORKERS: Scenarios<BullSide> = {
     },
   },
   'React to a failed attempt': {
-    expected: ['Error: bad failed', 'Error: bad failed'],
+    expected: ['bad failed', 'bad failed', 'busy', 'busy', 'invalid'],
     async peer(side) {
       const seen: string[] = [];
-      side.work().on('failed', (_job, error) => seen.push(String(error)));
-      await side.add('bad', { attempts: 2 });
-      await waitUntil('both events', () => seen.length >= 2);
-      return seen;
+      const worker = side.work({ settings: { backoffStrategy: () => 10 } }, async ({ data }) => {
+        if (data.label === 'invalid') throw new bullmq.UnrecoverableError('invalid');
+        if (data.label === 'busy') throw new Error('busy');
+        return side.run(data);
+      });
+      worker.on('failed', (_job, error) => seen.push(error.message));
+      for (const label of ['bad', 'busy', 'invalid'])
+        await side.add(label, { attempts: 2, backoff: { type: 'custom' } });
+      await waitUntil('all events', () => seen.length >= 5);
+      return seen.toSorted();
     },
     async rrmq(side) {
       const seen: string[] = [];
-      side.work({ onError: (error) => void seen.push(String(error)) });
-      await side.add('bad', { maxFailures: 2 });
-      await waitUntil('both errors', () => seen.length >= 2);
-      return seen;
+      side.work({ onFailed: (_job, error) => seen.push((error as Error).message) }, ({ body }) => {
+        if (body.label === 'invalid') throw new Reject('invalid');
+        if (body.label === 'busy') throw new RetryLater(10, 'busy');
+        return side.run(body);
+      });
+      for (const label of ['bad', 'busy', 'invalid']) await side.add(label, { maxFailures: 2 });
+      await waitUntil('all calls', () => seen.length >= 5);
+      return seen.toSorted();
     },
   },
 };
