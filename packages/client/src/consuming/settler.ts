@@ -7,7 +7,7 @@ import { wholeNumber } from '../common/options.ts';
 import { setImmediate } from '../platform/timers.ts';
 import type { SettleItem } from './delivery.ts';
 import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
-import { isBlockedCode, isBodyRefusal, settleError } from '../handlers/settle-errors.ts';
+import { asOutage, isBlockedCode, isBodyRefusal, settleError } from '../handlers/settle-errors.ts';
 import { describeRiskyFeature } from '../handlers/settlements.ts';
 
 /** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
@@ -251,7 +251,11 @@ export class Settler {
   async #send(batch: SettleBatch, isRisky: boolean): Promise<void> {
     const { topic, api, isPrefetch = false } = this.#options;
     const headers = isPrefetch ? { headers: FETCH_AHEAD } : {};
-    const request = { ...settleRequest(topic, batch.text, batch.size), ...headers };
+    // A consumer waits for disk space, because dropping a settlement would repeat the job.
+    const waitsForDisk = !isRisky && this.#hooks !== NO_HOOKS;
+    const shouldRetry = ({ retryable, code }: RrmqError): boolean =>
+      retryable || (waitsForDisk && code === 'disk-full');
+    const request = { ...settleRequest(topic, batch.text, batch.size), ...headers, shouldRetry };
     try {
       const results = await api.pending.runUncounted({}, (scope) => api.send(request, scope));
       // The acks of a request share the limit on copies, so an ack is at fault only if it exceeds that limit alone.
@@ -261,7 +265,7 @@ export class Settler {
       if (isRisky) await this.#recover(batch, error);
       else if (isBodyRefusal(error) && batch.size > 1)
         for (const half of batch.halves()) await this.#send(half, false);
-      else batch.fail(error);
+      else batch.fail(waitsForDisk ? asOutage(error) : error);
     }
   }
 

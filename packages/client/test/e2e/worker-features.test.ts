@@ -3,6 +3,9 @@ import {
   type DeadJob,
   type Middleware,
   Reject,
+  RetryLater,
+  Snooze,
+  type Handler,
   type RrmqClient,
   type Topic,
   type TopicSettings,
@@ -14,6 +17,7 @@ import * as z from 'zod';
 import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 import { until as poll } from '../../../../apps/node/test/support/until.ts';
 import { until } from '../support/fixture.ts';
+import { RecordingProxy } from '../support/recording-proxy.ts';
 
 let queue: Awaited<ReturnType<typeof startEmbedded>>;
 let client: RrmqClient;
@@ -127,6 +131,152 @@ describe('onCompleted', () => {
     await topic.publish(1);
     const consumer = topic.consume(() => 1, { onCompleted: (): Promise<void> => consumer.stop() });
     await expect(consumer.done).resolves.toBeUndefined();
+  });
+});
+
+describe('onFailed', () => {
+  const thrown = [new Error('Down.'), new RetryLater(0, 'Busy.'), new Reject('Invalid.')];
+
+  it.each<[string, Handler<number>, unknown, unknown?]>([
+    ...thrown.map((error): [string, Handler<number>, unknown] => [error.name, () => error, error]),
+    ['a timeout', () => new Promise(() => undefined), { name: 'TimeoutError' }],
+    ['nack()', (job) => job.nack({ reason: 'Busy.' }), { name: 'Error', message: 'Busy.' }],
+    ['reject()', (job) => job.reject('Invalid.'), { name: 'Reject', message: 'Invalid.' }],
+    ['an invalid body', () => undefined, { name: 'Reject' }, 'text'],
+    [
+      'a refused follow-up message',
+      (job) => job.publish('missing', 1),
+      { message: expect.stringContaining('does not exist') },
+    ],
+  ])('runs once after %s has been recorded', async (_title, handler, error, body = 1) => {
+    const topic = await createTopic();
+    const { id } = await topic.publish(body);
+    const seen: unknown[] = [];
+    const typed = client.topic(defineTopic(topic.name, { schema: z.number() }));
+    const consumer = typed.consume(handler, {
+      ...QUIET,
+      jobTimeoutMs: 50,
+      async onFailed(job, failure) {
+        seen.push([job.id, failure, (await topic.message(job.id)).state]);
+      },
+    });
+    await until(() => seen.length > 0);
+    await consumer.stop();
+    expect(seen).toMatchObject([[id, error, 'dead']]);
+  });
+
+  it('does not run for a snooze', async () => {
+    const topic = await createTopic();
+    const onFailed = jest.fn();
+    const consumer = topic.consume((job) => job.deliveries > 1 || new Snooze(0), { onFailed });
+    await topic.publishAndWait(1);
+    await consumer.stop();
+    expect(onFailed).not.toHaveBeenCalled();
+  });
+});
+
+describe('a job that is on its way to a long poll', () => {
+  /** Starts receiving, and returns the function that ends it. */
+  type Start = (topic: Topic, worker: RrmqClient) => () => Promise<unknown>;
+
+  const consume = (topic: Topic) => topic.consume(() => new Reject('The job has run.'));
+  const end =
+    (method: 'stop' | 'pause'): Start =>
+    (topic) => {
+      const consumer = consume(topic);
+      return () => consumer[method]();
+    };
+
+  it.each<[string, Start]>([
+    ['stop()', end('stop')],
+    ['pause()', end('pause')],
+    ['close()', (topic, worker) => (consume(topic), () => worker.close())],
+    [
+      'the end of a loop',
+      (topic) => {
+        const loop = topic.consume()[Symbol.asyncIterator]();
+        const next = loop.next();
+        return () => Promise.all([loop.return?.(), next]);
+      },
+    ],
+    [
+      'an aborted receive()',
+      (topic) => {
+        const stop = new AbortController();
+        const received = topic.receive({ signal: stop.signal });
+        return async () => {
+          stop.abort();
+          await expect(received).rejects.toMatchObject({ code: 'aborted' });
+        };
+      },
+    ],
+  ])('returns to its topic after %s', async (_title, start) => {
+    const topic = await createTopic({ leaseMs: 3_600_000, maxFailures: 1 });
+    await using proxy = await RecordingProxy.start(queue.url);
+    await using worker = connect(proxy.url, { answerTimeoutMs: 600_000, timeoutMs: 600_000 });
+    const stop = start(worker.topic(topic.name), worker);
+    await until(() =>
+      proxy.bodiesOf<{ waitMs: number }>('/receive').some(({ waitMs }) => waitMs > 0),
+    );
+    proxy.stallsMessages = true;
+    const { id } = await topic.publish(1);
+    await until(() => !proxy.stallsMessages);
+    await stop();
+    expect(await topic.receive()).toMatchObject([{ id, failures: 0, deliveries: 2 }]);
+  });
+});
+
+describe('on a full disk', () => {
+  it('a consumer with onDead runs its jobs, warns once, and sets up the hook later', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const topic = await createTopic();
+    await using proxy = await RecordingProxy.start(queue.url);
+    Object.assign(proxy, { isDiskFull: true, showsCluster: true });
+    await using worker = connect(proxy.url);
+    const dead: unknown[] = [];
+    worker.topic(topic.name).consume(({ body }) => (body === 'bad' ? new Reject('No.') : body), {
+      onDead: ({ body }) => dead.push(body),
+    });
+    expect(await topic.publishAndWait('good')).toBe('good');
+    proxy.isDiskFull = false;
+    await poll('the setup', async () => (await client.topics.get(topic)).settings.copyDeadTo);
+    await topic.publish('bad');
+    await until(() => dead.length > 0);
+    expect(dead).toEqual(['bad']);
+    expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('disk space')]);
+  });
+
+  it('a consumer outlasts a leader that refuses every write, and keeps its ack', async () => {
+    const topic = await createTopic({ ...RETAINED, leaseMs: 3_600_000 });
+    await using proxy = await RecordingProxy.start(queue.url);
+    await using worker = connect(proxy.url, { timeoutMs: 500 });
+    const handler = jest.fn(() => void (proxy.refusesWrites = true));
+    const errors: unknown[] = [];
+    const report = (error: unknown): number => errors.push(error);
+    const consumer = worker
+      .topic(topic.name)
+      .consume(handler, { onError: report, onReceiveError: report });
+    const { id } = await topic.publish(1);
+    await until(() => errors.length > 0);
+    const paused = consumer.pause();
+    await until(() => proxy.bodiesOf('/settle').length > 1);
+    proxy.refusesWrites = false;
+    await paused;
+    await topic.waitFor(id);
+    expect(handler).toHaveBeenCalledTimes(1);
+    expect(errors).toMatchObject([{ code: 'disk-full' }]);
+  });
+
+  it('a job with a follow-up message waits for its ack instead of failing', async () => {
+    const [topic, target] = [await createTopic(), await createTopic()];
+    await using proxy = await RecordingProxy.start(queue.url);
+    proxy.isDiskFull = true;
+    await using worker = connect(proxy.url);
+    const handler = jest.fn<Handler<unknown>>((job) => job.publish(target.name, 'next'));
+    worker.topic(topic.name).consume(handler, { onError: () => (proxy.isDiskFull = false) });
+    await topic.publishAndWait(1);
+    expect(handler).toHaveBeenCalledTimes(1);
+    expect(await target.receive()).toMatchObject([{ body: 'next' }]);
   });
 });
 
@@ -308,6 +458,27 @@ describe('onDead', () => {
     );
     const { done } = limited.topic(name).consume(reject, { onDead: () => undefined });
     await expect(done).rejects.toThrow('a token that may receive from it');
+  });
+
+  it('unblocks a key in the target of an earlier release, and only warns about another target', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const dead: unknown[] = [];
+    const start = async (suffix: string) => {
+      const topic = await createTopic();
+      const settings = { maxFailures: 'unlimited', backoff: { initialMs: 100 } } as const;
+      const { name } = await client.topics.create(topic.name + suffix, settings);
+      await client.topics.update(topic, { copyDeadTo: { topic: name } });
+      await topic.publishMany(['deleted', suffix].map((body) => ({ body, key: 'k' })));
+      const onDead = ({ body }: DeadJob): unknown =>
+        body === 'deleted' ? Promise.reject(new Error('No such record.')) : dead.push(body);
+      return topic.consume(reject, { ...QUIET, onDead });
+    };
+    await using own = await start('.dead');
+    await using other = await start('-ordered');
+    await poll('the hook and the warning', () => dead[0] && warn.mock.calls[0]);
+    await Promise.all([own.stop(), other.stop()]);
+    expect(dead).toEqual(['.dead']);
+    expect(warn.mock.calls[0]?.[0]).toContain('-ordered --key-concurrency none');
   });
 
   // The cases share the wait for the periodic check.
