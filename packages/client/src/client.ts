@@ -13,6 +13,7 @@ import { Transport } from './transport/transport.ts';
 import { ClusterClient } from './admin/cluster.ts';
 import { joinEmbeddedQueue } from './consuming/embedded-link.ts';
 import { LeaseThread } from './consuming/lease-thread.ts';
+import { bindMethods } from './common/bound-methods.ts';
 import { RrmqError, invalidCall } from './common/error.ts';
 import { isSendingOutput } from './output/output-batcher.ts';
 import { FlowsClient } from './admin/flows.ts';
@@ -127,6 +128,9 @@ export class RrmqClient {
     this.tokens = new TokensClient(api);
     this.cluster = new ClusterClient({ api, leaders, transport: this.#transport });
     this.backup = new BackupClient({ api, caller, leaders, transport: this.#transport });
+    const { jobs, flows, schedules, tokens, cluster, backup } = this;
+    for (const each of [this, topics, jobs, flows, schedules, tokens, cluster, backup])
+      bindMethods(each);
   }
 
   /** Returns a handle for a definition with `jobs`, which types and validates each job by its name. */

@@ -26,7 +26,12 @@ import type { Delivery } from './consuming/delivery.ts';
 import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
 import { type SettleRequest, settleTokens } from './consuming/manual-settling.ts';
 import { applyMiddleware } from './consuming/middleware.ts';
-import { type Handlers, areHandlers, dispatchByName } from './consuming/named-handlers.ts';
+import {
+  type Handlers,
+  areHandlers,
+  checkConsumeCall,
+  dispatchByName,
+} from './consuming/named-handlers.ts';
 import { noteWait } from './consuming/handler-context.ts';
 import { createReporter } from './consuming/error-reporting.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
@@ -49,10 +54,18 @@ import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
 import { type OutputEvent, type OutputOptions, announceNotice } from './waiting/output-reader.ts';
 import { Moves } from './admin/moves.ts';
+import { bindMethods } from './common/bound-methods.ts';
+import {
+  checkBodyFirst,
+  isIteration,
+  isObject,
+  withBody,
+  wrongCall,
+} from './common/call-shapes.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import { type CallOptions, roundDelay } from './common/options.ts';
-import type { PublishOptions } from './publishing/publishing.ts';
+import { type PublishOptions, notAnArray } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
 import { validatingResults } from './consuming/result-validation.ts';
 import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
@@ -176,6 +189,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     this.deadLetters = new DeadLetters(name, parts.api);
     this.moves = new Moves(name, parts.api);
     this.#results = new JobResults(name, parts.api, parts.waits, result);
+    for (const each of [this, this.deadLetters, this.moves])
+      bindMethods(each, { enumerable: true });
   }
 
   /** Used internally to create the topic. */
@@ -195,14 +210,24 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
 
   /**
    * Publishes a message and resolves when a majority of nodes have stored the message on disk. The client's retries
-   * never create duplicates.
+   * never create duplicates. A missing or `undefined` body is published as `null`.
    *
    * Concurrent calls are batched automatically. Messages that have a `key` are published in call order. If the client
    * has `ordered` set, all messages are published in call order.
    */
-  publish(body: Input, options: PublishOptions = {}): Promise<PublishReceipt> {
-    this.#producer ??= new TopicProducer(this.name, this.#schema, this.#parts.publishing);
-    return this.#producer.publish(body, options);
+  publish(body: Input, options?: PublishOptions): Promise<PublishReceipt>;
+  publish(
+    body: unknown = null,
+    given: PublishOptions = {},
+    extra?: unknown,
+  ): Promise<PublishReceipt> {
+    try {
+      const options = selectOptions('publish', body, given, extra);
+      this.#producer ??= new TopicProducer(this.name, this.#schema, this.#parts.publishing);
+      return this.#producer.publish(body, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**
@@ -217,24 +242,37 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     messages: readonly NewMessage<Input>[],
     options: CallOptions = {},
   ): Promise<PublishReceipt[]> {
-    this.#producer ??= new TopicProducer(this.name, this.#schema, this.#parts.publishing);
-    return this.#producer.publishMany(messages, options);
+    try {
+      if (!Array.isArray(messages)) throw notAnArray();
+      // Unlike `map`, `Array.from` also visits the holes of a sparse array.
+      const complete = Array.from(messages as readonly NewMessage[], (each) =>
+        withBody('A message', each, OPTIONS.message),
+      );
+      this.#producer ??= new TopicProducer(this.name, this.#schema, this.#parts.publishing);
+      return this.#producer.publishMany(complete, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**
    * Publishes a message and waits for its result like `waitFor`. If the topic has no retention, the call rejects with
    * `no-retention` and publishes nothing. If it fails after publishing, the error has the `messageId`.
    */
-  async publishAndWait(body: Input, options: PublishOptions = {}): Promise<Result> {
+  publishAndWait(body: Input, options?: PublishOptions): Promise<Result>;
+  async publishAndWait(
+    body: unknown = null,
+    given: PublishOptions = {},
+    extra?: unknown,
+  ): Promise<Result> {
+    const options = selectOptions('publishAndWait', body, given, extra);
     checkOptions('publishAndWait()', options, OPTIONS.publish);
     noteWait(this.name);
     const prepare = (isDeferred: boolean): Publish => {
       // A publish that starts later gets a copy that is safe from changes by the caller.
-      const sent = isDeferred
-        ? (asReceived(body, options.contentType, 'body').sent as Input)
-        : body;
+      const sent = isDeferred ? asReceived(body, options.contentType, 'body').sent : body;
       const fields = { ...options };
-      return (signal) => this.publish(sent, { ...fields, signal });
+      return (signal) => this.publish(sent as Input, { ...fields, signal });
     };
     const [schema, name] = [this.#resultSchema, jobNameOf(options)];
     const result = await this.#results.publishAndWait(prepare, options);
@@ -266,10 +304,11 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     payload: unknown = null,
     options: SignalOptions = {},
   ): Promise<{ duplicate: boolean }> {
+    if (typeof name !== 'string') throw wrongCall('signal', 'a name', 'id, name, payload');
     checkOptions('signal()', options, OPTIONS.signal);
     // Earlier releases reject the field even if it is `false`.
     const append = options.append === false ? undefined : options.append;
-    const fields = JSON.stringify({ name: name ?? null, append, dedupId: options.dedupId });
+    const fields = JSON.stringify({ name, append, dedupId: options.dedupId });
     const request = {
       name: 'sendSignal',
       params: this.#locate(ref),
@@ -364,6 +403,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async settle(settle: SettleRequest, options: CallOptions = {}): Promise<readonly Settlement[]> {
     checkOptions('settle()', options, OPTIONS.write);
+    const isValid = (list: unknown = []): boolean =>
+      Array.isArray(list) && list.every((item) => typeof item === 'string' || isObject(item));
+    if (!isObject(settle) || !Object.values(settle).every(isValid))
+      throw wrongCall('settle', 'a list for each action', '{ ack: [token] }');
     return settleTokens({ ...this.#parts, topic: this.name }, settle, options);
   }
 
@@ -382,7 +425,9 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   consume(
     first: Handler<Body> | Handlers<Body> | ConsumeOptions<Body> = {},
     second?: HandleOptions<Body>,
+    extra?: unknown,
   ): Consumer<Body> | HandlerConsumer<Body> {
+    checkConsumeCall(first, second, extra);
     const { name: topic } = this;
     const schema = this.#schema;
     const parts = { ...this.#parts, topic, schema };
@@ -398,11 +443,11 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
         topic,
         parts.api.server,
       );
-      return startHandlerConsumer<Body>(parts, handler, options);
+      return bindMethods(startHandlerConsumer<Body>(parts, handler, options));
     }
     checkOptions('consume() without a handler', first, OPTIONS.loop);
     const report = invalidMessageReporter<Body>(topic, first);
-    return wrapLoops(startLoopConsumer<Body>(parts, first), {
+    return wrapLoops(bindMethods(startLoopConsumer<Body>(parts, first)), {
       topic,
       server: parts.api.server,
       admit: schema && ((delivery) => admit(delivery, schema, report)),
@@ -464,6 +509,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     change: MessageChange<Input>,
     options: CallOptions = {},
   ): Promise<void> {
+    if (!isObject(change)) throw wrongCall('change', 'the changes', 'id, { body, delayMs }');
     checkOptions('change()', options, OPTIONS.change);
     const { body, deliverAt, delayMs, ...fields } = change;
     const content = body === undefined ? {} : contentOf(body, fields.contentType);
@@ -531,6 +577,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     key: string,
     options: DryRunOptions = {},
   ): Promise<{ cancelled: number } & Cascading> {
+    // A search without a text would select every message.
+    if (typeof key !== 'string' || key === '') throw wrongCall('cancelKey', 'a key', "'user-7'");
     checkOptions('cancelKey()', options, OPTIONS.dryRun);
     const { dryRun, signal, timeoutMs } = options;
     const selection = {
@@ -548,6 +596,18 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   #locate(ref: JobRef): { topic: string; id: string } {
     return { topic: this.name, id: encodeRef(ref) };
   }
+}
+
+/** Checks the arguments of a publish, and returns its options. */
+function selectOptions(
+  method: string,
+  body: unknown,
+  options: PublishOptions,
+  extra: unknown,
+): PublishOptions {
+  if (isIteration(body, options, extra)) return {};
+  checkBodyFirst(method, '', OPTIONS.publish, [body, options, extra]);
+  return options;
 }
 
 /** Wraps a handler so that its bodies and results are validated. */

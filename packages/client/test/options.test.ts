@@ -44,8 +44,8 @@ const DANGEROUS: [keyof typeof calls, object, string][] = [
   ['publish', { startAfter: 5 }, 'Did you mean "delayMs"'],
   ['publish', { runAt: new Date(0) }, 'Did you mean "deliverAt"?'],
   ['publish', { ttl: 5 }, 'Did you mean "ttlMs"'],
-  ['publish', { expireInSeconds: 5 }, 'Did you mean "ttlMs"'],
-  ['publish', { jobId: 'a' }, 'Did you mean "dedupId"?'],
+  ['publish', { expireInSeconds: 5 }, 'pass jobTimeoutMs to consume()'],
+  ['publish', { jobId: 'a' }, "dedupId with dedupUntil: 'finished'"],
   ['publish', { dedupeId: 'a' }, 'Did you mean "dedupId"?'],
   ['publish', { MessageGroupId: 'a' }, 'Did you mean "key"?'],
   ['publish', { prioirty: 1 }, 'Did you mean "priority"?'],
@@ -165,7 +165,7 @@ describe('an unknown option', () => {
     expect(fixture().cluster.topics.get('t')).toEqual([1, 1]);
     expect(warnings()).toEqual([
       'publish() has no option "removeOnComplete". The option is ignored.',
-      'publish() has no option "timeout". The option is ignored. Did you mean "timeoutMs"?',
+      'publish() has no option "timeout". The option is ignored. To limit an attempt, pass jobTimeoutMs to consume(). To give up on a job that waits too long, use ttlMs.',
     ]);
   });
 
@@ -200,6 +200,7 @@ interface OptionTypes {
   child: Parameters<sdk.Delivery['call']>[3] & object;
   updateJob: sdk.JobUpdate;
   ensureTopics: sdk.CallOptions;
+  ensureCall: sdk.CallOptions;
   publish: sdk.PublishOptions;
   message: sdk.NewMessage;
   stage: sdk.MessageFields;

@@ -1,12 +1,13 @@
 import { Inject } from '@nestjs/common';
-import type {
-  HandleOptions,
-  Handler,
-  JobDefinition,
-  NamedTopic,
-  NamedTopicDefinition,
-  Topic,
-  TopicDefinition,
+import {
+  type HandleOptions,
+  type Handler,
+  type JobDefinition,
+  type NamedTopic,
+  type NamedTopicDefinition,
+  RrmqError,
+  type Topic,
+  type TopicDefinition,
 } from '@rrmq/client';
 
 /** The injection token of the `RrmqClient`. */
@@ -49,7 +50,18 @@ export type JobOf<Definition, Name extends keyof JobsOf<Definition> = never> = [
     ? Parameters<Handler<Body, Result>>[0]
     : never;
 
+/** Creates the error for arguments in a form that `@nestjs/bull` or `@nestjs/bullmq` takes. */
+export const wrongCall = (reason: string): RrmqError =>
+  new RrmqError(reason, { code: 'invalid-parameter', outcome: 'none', retryable: false });
+
+/** Every definition and handle has this key, whichever copy of the SDK created it. */
+const SCHEMA = Symbol.for('rrmq.topic-schema');
+
 export function getTopicName(topic: TopicReference): string {
+  if (typeof topic === 'object' && topic !== null && !Reflect.has(topic, SCHEMA))
+    throw wrongCall(
+      "Pass each topic as a name or as a definition from defineTopic(), as in registerTopics('emails') and @Processor('emails', { concurrency: 5 }).",
+    );
   const name = typeof topic === 'string' ? topic : topic?.name;
   if (typeof name === 'string') return name;
   throw new TypeError(
@@ -100,6 +112,10 @@ export function Processor(
   topic: TopicReference,
   options: ProcessorOptions = {},
 ): ClassDecorator & MethodDecorator {
+  if (typeof options !== 'object' || options === null)
+    throw wrongCall(
+      "@Processor() expects an object with options, as in @Processor('emails', { name: 'welcome', concurrency: 5 }).",
+    );
   return addRole({ decorator: 'Processor', topic, options });
 }
 

@@ -3,7 +3,7 @@ import { type Middleware, type RrmqClient, connect } from '@rrmq/client';
 import { Subject } from 'rxjs';
 import { type ConsumerPlan, checkHooks, checkMiddleware, planConsumers } from './consumer-plans.ts';
 import { ConsumerGroup } from './consumers.ts';
-import { type TopicReference, getTopicName } from './decorators.ts';
+import { type TopicReference, getTopicName, wrongCall } from './decorators.ts';
 import type { RrmqOptions } from './options.ts';
 import { findMethods } from './processors.ts';
 
@@ -27,6 +27,10 @@ export class RrmqLifecycle {
   #phase: 'created' | 'prepared' | 'running' | 'stopped' = 'created';
 
   constructor(options: RrmqOptions, discovery: DiscoveryService) {
+    if (options?.urls === undefined)
+      throw wrongCall(
+        "RrmqModule needs the option urls, as in RrmqModule.forRoot({ urls: 'http://127.0.0.1:7001' }).",
+      );
     const {
       urls,
       ensureTopics,

@@ -1,7 +1,7 @@
 import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, MetadataScanner, ModuleRef } from '@nestjs/core';
 import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
-import { type Role, decoratedClasses, readRoles } from './decorators.ts';
+import { type Role, decoratedClasses, readRoles, wrongCall } from './decorators.ts';
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number];
 type Method = (job: object, ...rest: unknown[]) => unknown;
@@ -55,6 +55,9 @@ function warnOfHiddenProcessors(
   }
 }
 
+/** Matches a method whose second parameter is Bull's callback. The SDK sees only a wrapper, so it cannot check this. */
+const TAKES_CALLBACK = /^[^(]*\([^()]*,\s*(?:done|cb|callback)\s*,?\s*\)/;
+
 function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
   const methods = new MetadataScanner().getAllMethodNames(prototype);
   const candidates = [
@@ -66,6 +69,11 @@ function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
     const { name } = prototype.constructor;
     const owner = isSingleton(wrapper) ? (wrapper.instance as Methods) : prototype;
     if (typeof owner[method] !== 'function') throw createMissingMethodError(name);
+    const isProcessor = roles.some(({ decorator }) => decorator === 'Processor');
+    if (isProcessor && TAKES_CALLBACK.test(String(owner[method])))
+      throw wrongCall(
+        `${name}.${method} must return or throw instead of calling a callback, as in async ${method}(job).`,
+      );
     const found = { label: `${name}.${method}`, call: createCaller(wrapper, name, method) };
     return roles.map((role) => ({ ...role, ...found }));
   });

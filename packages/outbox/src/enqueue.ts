@@ -33,12 +33,14 @@ export async function enqueue<Target extends TopicTarget>(
   body: InputOf<Target>,
   options: MessageFields = {},
 ): Promise<Enqueued> {
-  const { dedupId = GENERATED_ID_PREFIX + randomUUID(), dedupUntil, onDuplicate } = options;
-  // A unique job needs the application's own ID, so a missing one must fail the validation.
-  const isUnique = (dedupUntil ?? onDuplicate) !== undefined;
-  const message = await serializeMessage(topic, body, isUnique ? options : { ...options, dedupId });
+  // The ID is added later, so that the validation sees only the application's options. A unique job needs its own ID.
+  const given = { ...options };
+  const json = await serializeMessage(topic, body, options);
+  const { dedupId = GENERATED_ID_PREFIX + randomUUID(), onDuplicate } = given;
+  const message =
+    given.dedupId === undefined ? `${json.slice(0, -1)},"dedupId":"${dedupId}"}` : json;
   // The relay keeps the order within a key, and the last replacement must win.
-  const { key = onDuplicate === 'replace' ? dedupId : undefined } = options;
+  const { key = onDuplicate === 'replace' ? dedupId : undefined } = given;
   const name = typeof topic === 'string' ? topic : topic.name;
   await execute(transaction, INSERT, [name, key === undefined ? '' : JSON.stringify(key), message]);
   return { dedupId };

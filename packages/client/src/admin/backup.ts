@@ -107,6 +107,11 @@ export class BackupClient {
       throw invalidCall('invalid-parameter', 'The option paused must be true or false.');
     if (typeof onTokensRestored !== 'function')
       throw invalidCall('invalid-parameter', 'The option onTokensRestored must be a function.');
+    if (!source)
+      throw invalidCall(
+        'invalid-parameter',
+        'Pass the backup, as in backup.restore(createReadStream(file)).',
+      );
     const replayable = toReplayable(source);
     const restored = await restoreBackup(this.#parts, replayable, {
       ...options,

@@ -143,8 +143,12 @@ export class ClusterClient {
     ids: readonly number[],
     options: CallOptions,
   ): Promise<ClusterView> {
-    if (ids.length === 0 || !ids.every((id) => Number.isSafeInteger(id) && id >= 1)) {
-      throw invalidCall('invalid-parameter', 'Pass one or more member IDs as positive integers.');
+    const isValid = (id: number): boolean => Number.isSafeInteger(id) && id >= 1;
+    if (!Array.isArray(ids) || ids.length === 0 || !ids.every(isValid)) {
+      throw invalidCall(
+        'invalid-parameter',
+        'Pass one or more member IDs as positive integers, such as [2].',
+      );
     }
     const request = { name, params: { ids: ids.join(',') } } as const;
     return this.#api.request(request, options);

@@ -7,6 +7,7 @@ import {
   type PreconditionOptions,
   preconditionHeaders,
 } from './preconditions.ts';
+import { isObject, withBody, wrongCall } from '../common/call-shapes.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
 import {
   type NewMessage,
@@ -52,6 +53,12 @@ export type NewSchedule<Body = unknown, Target extends TopicTarget = string> = S
   readonly overlap?: 'allow' | 'skip' | undefined;
 };
 
+/** A schedule whose message has no body, which handlers receive as `null`. */
+type BodilessSchedule<Target extends TopicTarget> = ScheduleTimes &
+  Pick<NewSchedule<never, Target>, 'topic' | 'catchUp' | 'overlap'> & {
+    readonly message?: Partial<NewSchedule<undefined>['message']> | undefined;
+  };
+
 /** A schedule with its next ten run times and its last ten runs. */
 export interface ScheduleInfo extends Omit<ScheduleBody, 'message'> {
   /** The message that the schedule publishes. A binary body is returned as a `Buffer`. */
@@ -79,19 +86,33 @@ export class SchedulesClient {
   /** Creates or replaces a schedule. The call is idempotent, so you can make it every time your application starts. */
   async put<Body, Target extends TopicTarget = string>(
     name: string,
-    schedule: NewSchedule<Body, Target> & { readonly message: { readonly body: InputOf<Target> } },
+    schedule:
+      | (NewSchedule<Body, Target> & { readonly message: { readonly body: InputOf<Target> } })
+      | (null extends InputOf<Target> ? BodilessSchedule<Target> : never),
     options: PutScheduleOptions = {},
   ): Promise<ScheduleInfo> {
+    const defined: Partial<NewMessage> = schedule?.message ?? {};
+    // Without a body, an unknown field of the third argument is probably the job's data.
+    const hasStrayData =
+      defined.body === undefined &&
+      Object.keys({ ...options }).some((each) => !(each in OPTIONS.putSchedule.known));
+    if (schedule?.topic === undefined || !isObject(defined) || hasStrayData)
+      throw wrongCall(
+        'schedules.put',
+        'a name and a schedule',
+        'name, { topic, cron, timeZone, message: { body } }',
+      );
     checkOptions('schedules.put()', options, OPTIONS.putSchedule);
-    const { body: content, contentType, backoff, name: _, delayMs, ...fields } = schedule.message;
+    const complete = withBody('The message of a schedule', defined, OPTIONS.message);
+    const { body: content, contentType, backoff, name: _, delayMs, ...fields } = complete;
     const given = withoutUndefined({
       ...fields,
-      attributes: attributesOf(schedule.message),
+      attributes: attributesOf(defined),
       delayMs: delayMs && roundDelay(delayMs),
       backoff: backoff && withoutUndefined(backoff),
     });
     const message = { ...given, ...contentOf(content, contentType) };
-    const at = 'at' in schedule ? timeOf(schedule.at) : undefined;
+    const at = 'at' in schedule ? schedule.at && timeOf(schedule.at) : undefined;
     const body = {
       ...withoutUndefined({ ...schedule, at }),
       topic: topicName(schedule.topic),

@@ -1,6 +1,7 @@
 import type { ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
+import { wrongCall } from '../common/call-shapes.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -62,6 +63,7 @@ export class TokensClient {
    * token does not exist.
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
+    if (typeof id !== 'string' || id === '') throw wrongCall('tokens.delete', 'an ID', 'token.id');
     checkOptions('tokens.delete()', options, OPTIONS.remove);
     const request = { name: 'deleteToken', params: { id } } as const;
     try {

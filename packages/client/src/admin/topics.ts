@@ -28,8 +28,9 @@ import {
 } from './preconditions.ts';
 import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from '../common/error.ts';
 import { forgetRetention } from '../waiting/job-results.ts';
+import { isObject, wrongCall } from '../common/call-shapes.ts';
 import { checkOptions } from '../common/option-check.ts';
-import { OPTIONS } from '../common/option-names.ts';
+import { OPTIONS, SETTING_NAMES } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';
 import {
@@ -158,35 +159,47 @@ export class TopicsClient {
   }
 
   /**
-   * Creates the topics that do not exist, with the settings of their definitions. Existing topics are never changed, so
-   * a restart keeps an operator's changes, but a difference causes a warning. Returns the topics in the given order. `timeoutMs` applies to each request.
+   * Creates the topics that do not exist, with the given settings, which replace those of their definitions. Existing
+   * topics are never changed, so a restart keeps an operator's changes, but a difference causes a warning. Returns the
+   * topics in the given order. `timeoutMs` applies to each request.
    */
   async ensure(
     topics: TopicTarget | readonly TopicTarget[],
+    settings: DefinedSettings & CallOptions = {},
     options: CallOptions = {},
   ): Promise<TopicCreation[]> {
-    if (isTopicObject(options) || typeof options === 'string')
+    if (isTopicObject(settings) || typeof settings === 'string')
       throw invalidCall('invalid-parameter', 'Pass several topics to topics.ensure() as an array.');
-    checkOptions('topics.ensure()', options, OPTIONS.ensureTopics);
-    const call = { signal: options.signal, timeoutMs: options.timeoutMs };
+    checkOptions('topics.ensure()', settings, OPTIONS.ensureTopics);
+    // `map` passes an index and an array.
+    if (isObject(settings)) checkOptions('topics.ensure()', options, OPTIONS.ensureCall);
+    const { signal = settings.signal, timeoutMs = settings.timeoutMs } = options;
+    const call = { signal, timeoutMs };
+    const given = Object.fromEntries(
+      Object.entries(settings).filter(
+        ([name, value]) => value !== undefined && SETTING_NAMES.includes(name),
+      ),
+    ) as DefinedSettings;
     const listed = [topics].flat();
+    const settingsOf = (topic: TopicTarget): DefinedSettings =>
+      definedSettings(topic, listed.includes(topic) ? given : {});
     const started = new Map<string, Promise<TopicCreation>>();
     const createIfMissing = async (topic: TopicTarget): Promise<TopicCreation> => {
       try {
         // Reading first lets a token without the `manage` scope check a topic that exists.
         const existing = await this.get(topic, call);
-        this.#warnOfDifferences(topic, existing);
+        this.#warnOfDifferences(settingsOf(topic), existing);
         return { ...existing, created: false };
       } catch (error) {
         if (!(error instanceof RrmqError) || error.code !== 'unknown-topic') throw error;
       }
       // A dead-letter topic must exist before the topic that refers to it.
       for (const setting of TARGET_SETTINGS) {
-        const to = definedSettings(topic)[setting]?.topic;
+        const to = settingsOf(topic)[setting]?.topic;
         const target = isTopicObject(to) ? to : listed.find((each) => topicName(each) === to);
         if (target !== undefined && !started.has(topicName(target))) await start(target);
       }
-      return this.create(topic, {}, { ...call, ifNotExists: true });
+      return this.create(topic, settingsOf(topic), { ...call, ifNotExists: true });
     };
     const start = (topic: TopicTarget): Promise<TopicCreation> => {
       const creation = started.get(topicName(topic)) ?? createIfMissing(topic);
@@ -198,14 +211,11 @@ export class TopicsClient {
     return results;
   }
 
-  #warnOfDifferences(topic: TopicTarget, { name, settings }: TopicInfo): void {
-    const differences = listDifferences(
-      resolveTargets<TopicSettings>(definedSettings(topic)),
-      settings,
-    );
+  #warnOfDifferences(defined: DefinedSettings, { name, settings }: TopicInfo): void {
+    const differences = listDifferences(resolveTargets<TopicSettings>(defined), settings);
     if (differences.length === 0 || this.#warned.has(name)) return;
     this.#warned.add(name);
-    const text = `Topic ${JSON.stringify(name)} differs from its definition: ${differences.join(', ')}. ensure() never changes an existing topic. Apply the definition with topics.update() or "rrmq apply".`;
+    const text = `Topic ${JSON.stringify(name)} differs from its definition: ${differences.join(', ')}. ensure() never changes an existing topic. Apply the definition with topics.update(name, settings) or "rrmq apply".`;
     emitWarning(text, 'RRMQ_SETTINGS_DIFFER');
   }
 
@@ -251,6 +261,8 @@ export class TopicsClient {
     changes: WithTargets<TopicPatch>,
     options: ChangeTopicOptions = {},
   ): Promise<TopicInfo> {
+    if (!isObject(changes))
+      throw wrongCall('topics.update', 'the settings to change', 'name, { maxFailures: 3 }');
     checkOptions('topics.update()', options, OPTIONS.changeTopic);
     forgetRetention(this.#api, topicName(topic));
     const patch = resolveTargets<TopicPatch>(changes);
@@ -334,8 +346,11 @@ export class TopicsClient {
   async subscribe(
     topic: TopicTarget,
     source: TopicTarget,
-    { signal, timeoutMs, ifMatch, ifNoneMatch, deadLetterTo, ...rest }: SubscribeOptions = {},
+    options: SubscribeOptions = {},
   ): Promise<Subscription> {
+    if (options === null || [source, options].some((each) => typeof each === 'function'))
+      throw wrongCall('topics.subscribe', 'two topics', 'topic, source, { filter }');
+    const { signal, timeoutMs, ifMatch, ifNoneMatch, deadLetterTo, ...rest } = options;
     const body =
       deadLetterTo === undefined ? rest : { ...rest, deadLetterTo: topicName(deadLetterTo) };
     const [params, call] = [subscriptionParams(topic, source), { signal, timeoutMs }];

@@ -123,13 +123,15 @@ export function failedAfterRetry(error: unknown, code: RrmqErrorCode): boolean {
   return error instanceof RrmqError && error.code === code && error.outcome === 'unknown';
 }
 
+const ENSURE_HINT = 'In the SDK, use client.topics.ensure(name).';
+
 /** Hints by error code. If the node's error already suggests an HTTP request, the hint gives the SDK equivalent. */
 const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
-  'unknown-topic': 'In the SDK, use client.topics.create(name).',
-  'unknown-target': 'In the SDK, use client.topics.create(name).',
-  'unknown-source': 'In the SDK, use client.topics.create(name).',
+  'unknown-topic': ENSURE_HINT,
+  'unknown-target': ENSURE_HINT,
+  'unknown-source': ENSURE_HINT,
   'topic-exists':
-    'In the SDK, use client.topics.put(name), or pass { ifNotExists: true } to keep the topic as it is.',
+    'In the SDK, use client.topics.ensure(name, settings) to keep the topic as it is, or client.topics.update(name, changes) to change it.',
   'version-mismatch': 'In the SDK, read the resource again and pass the result as ifMatch.',
   'topic-full': 'In the SDK, change limits with client.topics.update(name, { limits }).',
   'message-too-large': 'In the SDK, change limits with client.topics.update(name, { limits }).',

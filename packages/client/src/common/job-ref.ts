@@ -15,8 +15,8 @@ export const isShortText = (text: unknown, bytesMax: number): text is string =>
  * @throws {RrmqError} `invalid-parameter`
  */
 export function encodeRef(ref: JobRef): string {
-  if (typeof ref === 'string') return ref;
-  const dedupId = (ref as typeof ref | null | undefined)?.dedupId;
+  if (typeof ref === 'string' && ref !== '') return ref;
+  const dedupId = (ref as { readonly dedupId?: string } | null | undefined)?.dedupId;
   if (isShortText(dedupId, KEY_BYTES_MAX)) return DEDUP_PREFIX + dedupId;
   throw invalidCall(
     'invalid-parameter',

@@ -18,6 +18,13 @@ export interface OptionRules {
    * `selection` also warns of each filter that is present but `undefined`.
    */
   readonly policy?: 'strict' | 'selection';
+  /**
+   * Which values are ignored with a warning in place of the options. By default, that is a number, which `map` passes
+   * as the index, or `false`. With `any`, the method also suits `then` and `process.on`. With `none`, a number is a mistake.
+   */
+  readonly ignores?: 'any' | 'none';
+  /** Options of this method that must not be dropped, in addition to `SIGNIFICANT`. */
+  readonly significant?: readonly string[];
   /** Replaces the error code `invalid-parameter` for a method whose options are the body of its request. */
   readonly code?: 'invalid-body';
 }
@@ -57,12 +64,65 @@ export const ALIASES: Readonly<Record<string, string>> = {
   ifMatch: 'etag version',
   only: 'publishing receiving',
   to: 'target',
+  copyDeadTo: 'deadLetter',
+  concurrency: 'localConcurrency teamConcurrency teamSize',
   max: 'batchSize count limit maxMessages maxNumberOfMessages',
   waitMs: 'waitTime',
   prefetch: 'prefetchCount',
   signal: 'abortSignal',
   state: 'status',
 };
+
+/**
+ * Advice for names whose meaning differs from that of the closest option. The first row applies whose names match, and
+ * whose option the method has.
+ */
+const ADVICE: readonly (readonly [names: string, option: string, advice: string])[] = [
+  [
+    'debounce jobKey',
+    'dedupUntil',
+    "Use dedupId and key with dedupUntil: 'started' and onDuplicate: 'replace'. Set the quiet period with delayMs.",
+  ],
+  [
+    'singletonKey',
+    'dedupUntil',
+    "To run one job at a time, use key. To keep one waiting job, use dedupId with dedupUntil: 'started'.",
+  ],
+  [
+    'deduplication jobId uniqueKey',
+    'dedupUntil',
+    "Use dedupId with dedupUntil: 'finished'. A dedupId alone also drops new jobs after the first one has ended.",
+  ],
+  [
+    'debounce deduplication jobId jobKey singletonKey uniqueKey',
+    'dedupId',
+    'The closest option is dedupId, but it also drops duplicates after the first job has ended.',
+  ],
+  [
+    'maxRetries retries retryLimit',
+    'maxFailures',
+    'Use maxFailures and add 1, because it also counts the first attempt.',
+  ],
+  ['maxStalledCount', 'maxCrashes', 'Use maxCrashes and add 1.'],
+  [
+    'maxCrashes maxStalledCount',
+    'prefetch',
+    'Set maxCrashes on the topic or on each message. It equals maxStalledCount plus 1.',
+  ],
+  ['retryDelay retryBackoff', 'backoff', 'Set retry delays with backoff: { initialMs, maxMs }.'],
+  [
+    'expire timeout jobTimeout',
+    'ttlMs',
+    'To limit an attempt, pass jobTimeoutMs to consume(). To give up on a job that waits too long, use ttlMs.',
+  ],
+  [
+    'retention',
+    'priority',
+    "To keep completed jobs, set the topic's retention. To give up on a job that waits too long, use ttlMs.",
+  ],
+  ['prio', 'priority', 'Use priority, from 0 to 9. Higher numbers run first.'],
+  ['batchSize', 'prefetch', 'A handler gets one job. For a batch, call receive({ max }).'],
+];
 
 /** Maximum number of different warnings. More can only come from data that is passed as options by mistake. */
 const WARNINGS_MAX = 100;
@@ -74,18 +134,25 @@ const warned = new Set<string>();
  */
 export function checkOptions(method: string, options: object, rules: OptionRules): void {
   const { known, policy } = rules;
-  if (policy !== undefined && describeType(options) !== 'object')
-    throw invalidCall('invalid-parameter', `${method} expects an object with options.`);
-  if (typeof options !== 'object') {
-    const problem = `${method} expects an object with options, but received a ${typeof options}.`;
-    return warnOnce(problem, `${problem} The argument is ignored.`);
-  }
+  const isObject = typeof options === 'object' && options !== null && !Array.isArray(options);
+  if (!isObject || (policy !== undefined && describeType(options) !== 'object'))
+    return checkOtherValue(method, options, rules);
   for (const name in options) {
     if (known[name] !== true) checkUnknown(method, options, name, rules);
     else if (policy !== undefined && name !== 'dryRun') checkType(options, name, rules.code);
   }
   if (known['dryRun']) checkType(options, 'dryRun');
   if (policy === 'selection') warnOfUndefinedFilters(method, options);
+}
+
+function checkOtherValue(method: string, value: unknown, rules: OptionRules): void {
+  const { known, policy, ignores } = rules;
+  const problem = `${method} expects an object with options, but received a value of type ${describeType(value)}.`;
+  const isIgnored =
+    ignores === 'any' || value === false || (typeof value === 'number' && ignores !== 'none');
+  if (isIgnored && value !== null && policy === undefined)
+    return warnOnce(problem, `${problem} The argument is ignored.`);
+  throw invalidCall('invalid-parameter', `${problem} Pass { ${Object.keys(known).join(', ')} }.`);
 }
 
 /** The type of each option that could widen a destructive call, or turn a dry run into a real one. */
@@ -104,7 +171,7 @@ const FILTER_NAMES =
   'topic ids state olderThanMs search since until reason cause key attribute'.split(' ');
 
 /** Works like `typeof`, but tells plain objects from `null`, arrays, promises and other built-in objects. */
-const describeType = (value: unknown): string =>
+export const describeType = (value: unknown): string =>
   typeof value === 'object'
     ? Object.prototype.toString.call(value).slice(8, -1).toLowerCase()
     : typeof value;
@@ -135,25 +202,47 @@ function checkUnknown(method: string, options: object, name: string, rules: Opti
   // A misspelled filter is a mistake even while it has no value.
   if (value === undefined && !(isStrict && rules.known['search'])) return;
   const problem = `${method} has no option ${JSON.stringify(name)}.`;
-  if (!isStrict && warned.has(problem)) return;
+  // The unknown field of a message without a body is probably its data.
+  const isData = rules.known['body'] && !isStrict && Reflect.get(options, 'body') === undefined;
+  if (!isStrict && !isData && warned.has(problem)) return;
+  const { advice, isFatal } = explainUnknown(name, rules);
+  if (isData) throw invalidCall(code, `${problem}${advice} Pass the job's data as { body: data }.`);
+  if (isFatal) {
+    // `dryRun: false` asks for what the method does anyway.
+    if (value === false && advice === ` ${NO_DRY_RUN_ADVICE}`) return;
+    throw invalidCall(code, problem + advice);
+  }
+  if (isStrict)
+    throw invalidCall(
+      code,
+      `${problem} Its options are ${Object.keys(rules.known).join(', ')}.${advice}`,
+    );
+  warnOnce(problem, `${problem} The option is ignored.${advice}`);
+}
+
+export const NO_DRY_RUN_ADVICE = 'This method does not support a dry run, so nothing was done.';
+
+/** Returns what to use instead of an unknown option, with a leading space, and whether ignoring the option is unsafe. */
+export function explainUnknown(
+  name: string,
+  rules: OptionRules,
+): { readonly advice: string; readonly isFatal: boolean } {
   const resembles = (names: string): boolean =>
     names.split(/\s+/).some((other) => isSimilar(stemOf(name), stemOf(other)));
   const known = Object.keys(rules.known).filter((each) => each !== rules.neverSuggested);
   const meant = known.find(resembles) ?? known.find((each) => resembles(ALIASES[each] ?? each));
-  if (meant !== undefined && SIGNIFICANT.has(meant)) {
-    const unit = meant.endsWith('Ms') ? ' (in milliseconds)' : '';
-    throw invalidCall(code, `${problem} Did you mean "${meant}"${unit}?`);
-  }
-  const [, advice] = rules.unsupported?.find(([names]) => resembles(names)) ?? [];
-  if (meant === undefined && advice !== undefined) {
-    // `dryRun: false` asks for what the method does anyway.
-    if (value === false && resembles('dryRun')) return;
-    throw invalidCall(code, `${problem} ${advice}`);
-  }
-  const suggestion = meant === undefined ? '' : ` Did you mean "${meant}"?`;
-  if (isStrict)
-    throw invalidCall(code, `${problem} Its options are ${known.join(', ')}.${suggestion}`);
-  warnOnce(problem, `${problem} The option is ignored.${suggestion}`);
+  const unsupported = rules.unsupported?.find(([names]) => resembles(names))?.[1];
+  const unit = meant?.endsWith('Ms') === true ? ' (in milliseconds)' : '';
+  const advice =
+    ADVICE.find(([names, option]) => rules.known[option] && resembles(names))?.[2] ??
+    (meant === undefined ? unsupported : `Did you mean "${meant}"${unit}?`);
+  return {
+    advice: advice === undefined ? '' : ` ${advice}`,
+    isFatal:
+      meant === undefined
+        ? unsupported !== undefined
+        : SIGNIFICANT.has(meant) || rules.significant?.includes(meant) === true,
+  };
 }
 
 function warnOnce(problem: string, text: string, code = 'RRMQ_UNKNOWN_OPTION'): void {

@@ -1,6 +1,6 @@
 /** The option names that each method accepts, and those it rejects. See `checkOptions`. */
 import { settingFeatures } from './api-schemas.ts';
-import { ALIASES, type OptionRules, type Unsupported } from './option-check.ts';
+import { ALIASES, NO_DRY_RUN_ADVICE, type OptionRules, type Unsupported } from './option-check.ts';
 
 /** Adds the aliases of each option to a list of names. */
 const withAliases = (names: string): string =>
@@ -9,10 +9,7 @@ const withAliases = (names: string): string =>
     .map((name) => `${name} ${ALIASES[name] ?? name}`)
     .join(' ');
 
-const NO_DRY_RUN: Unsupported = [
-  withAliases('dryRun'),
-  'This method does not support a dry run, so nothing was done.',
-];
+const NO_DRY_RUN: Unsupported = [withAliases('dryRun'), NO_DRY_RUN_ADVICE];
 
 const MESSAGE_NAMES = withAliases(
   'key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes maxFailures backoff dedupUntil onDuplicate maxCrashes',
@@ -20,9 +17,8 @@ const MESSAGE_NAMES = withAliases(
 
 /** Job options of other queues that have no counterpart on a message. */
 const JOB_OPTIONS: readonly Unsupported[] = [
-  ['retryDelay', 'Set the delay between attempts with backoff: { initialMs, maxMs }.'],
   ['cron every repeat', 'To publish on a schedule, use client.schedules.put().'],
-  ['lifo', 'To deliver a message earlier, raise its priority.'],
+  ['lifo', 'To deliver a message earlier, give it a priority above the default of 4.'],
   ['children dependsOn parent', 'Use client.flows.publish(), and list dependencies in after.'],
   ['options opts', 'Set options such as delayMs directly, without nesting them.'],
   NO_DRY_RUN,
@@ -100,18 +96,19 @@ const CONSUMER_OPTIONS: readonly Unsupported[] = [
   ['schema', 'Pass the schema to client.topic(name, { schema }).'],
   [
     withAliases('maxFailures backoff retryDelay'),
-    'Set maxFailures and backoff on the topic or on each message.',
+    'Set maxFailures, which also counts the first attempt, and backoff on the topic or on each message.',
   ],
 ];
 
 /** Earlier releases ignore these settings with a warning if they are passed as options, so they must not be errors. */
 const TOLERATED_SETTINGS: readonly string[] = ['ordering', 'onExpiry', 'delayMs', 'tags'];
 
+export const SETTING_NAMES: readonly string[] = settingFeatures
+  .map(([path]) => path)
+  .filter((path) => !path.includes('.'));
+
 const SETTINGS: Unsupported = [
-  settingFeatures
-    .map(([path]) => path)
-    .filter((path) => !path.includes('.') && !TOLERATED_SETTINGS.includes(path))
-    .join(' '),
+  SETTING_NAMES.filter((name) => !TOLERATED_SETTINGS.includes(name)).join(' '),
   'Pass topic settings as the second argument.',
 ];
 
@@ -122,7 +119,7 @@ const DEFINED_SETTINGS: Unsupported = [
 
 /** `options.test.ts` checks that these names match the types of the options. */
 export const OPTIONS = {
-  read: { known: CALL },
+  read: { known: CALL, ignores: 'any' },
   write: { known: CALL, unsupported: [NO_DRY_RUN] },
   conditionalWrite: { known: { ...CALL, ifMatch: true }, unsupported: [NO_DRY_RUN] },
   remove: { known: CALL, unsupported: [NO_DRY_RUN], policy: 'strict' },
@@ -157,10 +154,18 @@ export const OPTIONS = {
     known: { schema: true },
     unsupported: [
       ['defaultJobOptions', 'Pass message options to each publish call.'],
-      [SETTINGS[0], 'Change topic settings with client.topics.put(name, settings).'],
+      [SETTINGS[0], 'Pass topic settings to client.topics.ensure(name, settings).'],
     ],
   },
-  ensureTopics: { known: CALL, unsupported: [NO_DRY_RUN, DEFINED_SETTINGS] },
+  ensureTopics: {
+    known: { ...CALL, ...Object.fromEntries(SETTING_NAMES.map((name) => [name, true] as const)) },
+    significant: SETTING_NAMES,
+    unsupported: [
+      NO_DRY_RUN,
+      ['settings', 'Pass the settings without nesting them, as in ensure(name, { maxFailures }).'],
+    ],
+  },
+  ensureCall: { known: CALL, unsupported: [NO_DRY_RUN, SETTINGS] },
   defineTopic: {
     known: { schema: true, result: true, jobs: true, settings: true },
     unsupported: [
@@ -180,7 +185,10 @@ export const OPTIONS = {
     unsupported: [
       ...JOB_OPTIONS,
       NOT_UNIQUE,
-      [withAliases('dedupId'), 'To deduplicate a flow, pass dedupId to flows.publish().'],
+      [
+        withAliases('dedupId'),
+        'To deduplicate a flow, pass dedupId to flows.publish(). It also drops duplicates after the first flow has ended.',
+      ],
     ],
   },
   publishFlow: {
@@ -195,7 +203,7 @@ export const OPTIONS = {
     },
     unsupported: [NO_DRY_RUN, [MESSAGE_NAMES, 'Set message options on each step.']],
   },
-  listFlows: { known: { ...CALL, state: true, key: true } },
+  listFlows: { known: { ...CALL, state: true, key: true }, ignores: 'none' },
   stepPolicy: { known: { maxFailures: true, backoff: true, timeoutMs: true }, policy: 'strict' },
   stepBackoff: { known: { initialMs: true, maxMs: true, jitter: true }, policy: 'strict' },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
@@ -208,8 +216,8 @@ export const OPTIONS = {
   cancel: { known: { ...CALL, dryRun: true, freeDedupId: true }, policy: 'strict' },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
   observe: { known: { ...CALL, topic: true } },
-  ack: { known: { result: true, droppedResult: true, publish: true } },
-  release: { known: { delayMs: true } },
+  ack: { known: { result: true, droppedResult: true, publish: true }, ignores: 'any' },
+  release: { known: { delayMs: true }, ignores: 'none' },
   publishMany: {
     known: CALL,
     unsupported: [...JOB_OPTIONS, [MESSAGE_NAMES, 'Set message options on each message.']],
@@ -221,6 +229,7 @@ export const OPTIONS = {
   receive: {
     known: { ...CALL, max: true, waitMs: true, leaseMs: true, sameKey: true, ahead: true },
     unsupported: [SELECTION, NO_DRY_RUN],
+    ignores: 'none',
   },
   loop: { known: CONSUME, unsupported: CONSUMER_OPTIONS },
   handle: {
@@ -241,10 +250,11 @@ export const OPTIONS = {
   },
   nack: {
     known: { delayMs: true, reason: true },
-    unsupported: [['requeue', 'To dead-letter a message, call reject().']],
+    unsupported: [['requeue', 'nack() retries the message. To dead-letter it, call reject().']],
+    ignores: 'none',
   },
-  stop: { known: { timeoutMs: true } },
-  peek: { known: { ...FILTER, state: true, after: true }, neverSuggested: 'key' },
+  stop: { known: { timeoutMs: true }, ignores: 'any' },
+  peek: { known: { ...FILTER, state: true, after: true }, neverSuggested: 'key', ignores: 'none' },
   searchJobs: {
     known: { ...FILTER, topic: true, state: true, only: true, exact: true },
     policy: 'strict',
@@ -262,11 +272,12 @@ export const OPTIONS = {
   putSchedule: {
     known: { ...CALL, dryRun: true, ifMatch: true, ifNoneMatch: true },
     unsupported: [
-      ['catchUp overlap timeZone tz', 'Set this on the schedule, in the second argument.'],
+      ['catchUp overlap timeZone', 'Set this on the schedule, in the second argument.'],
+      ['tz', 'Set timeZone on the schedule, in the second argument.'],
     ],
   },
   restore: { known: { ...CALL, paused: true, onTokensRestored: true }, unsupported: [NO_DRY_RUN] },
   listSchedules: { known: { ...CALL, topic: true } },
   clusterStatus: { known: { ...CALL, from: true } },
-  transfer: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
+  transfer: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN], ignores: 'none' },
 } as const satisfies Record<string, OptionRules>;

@@ -1,8 +1,16 @@
+import { type Methods, bindMethodsLazily } from '../common/bound-methods.ts';
+import {
+  checkBodyFirst,
+  checkTarget,
+  isIteration,
+  isObject,
+  wrongCall,
+} from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { JSON_TYPE, type ReceivedMessage, type RunPosition } from '../messages/detached-bodies.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import { type MessageFields, type ReceivedText, bodyOf } from '../messages/message-codec.ts';
-import { checkOptions } from '../common/option-check.ts';
+import { checkOptions, describeType } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type CallOptions, roundDelay } from '../common/options.ts';
 import { OutputWriter } from '../output/output-writer.ts';
@@ -65,6 +73,10 @@ async function waitForAll(promises: readonly (Promise<unknown> | undefined)[]): 
     if (each.status === 'rejected') throw each.reason;
 }
 
+/** Unlike `instanceof` alone, this also recognizes an error from another realm. */
+const isError = (value: unknown): boolean =>
+  value instanceof Error || describeType(value) === 'error';
+
 /** What the deliveries of one receive response share. */
 export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'maxCrashes' | 'retains'> {
   readonly settler: DeliverySettler;
@@ -75,7 +87,7 @@ export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'maxCrashes' 
  *
  * Settle the delivery with `ack`, `nack`, `release` or `reject`. Each method resolves when the cluster has stored the
  * result, and is safe to call without `await`. The methods reject with `lease-lost` if the lease has expired, or with
- * `cancelled` if the message was canceled.
+ * `cancelled` if the message was canceled. You can destructure the methods, as in `({ body, step }) => …`.
  */
 export class Delivery<Body = unknown, Result = unknown> {
   /** Message ID, unique within the cluster. */
@@ -148,6 +160,11 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Created by the first durable call. */
   #execution: Execution | undefined;
   #onRunEnd: ((ending?: Ending) => void) | undefined;
+  #bound: Methods | undefined;
+
+  static {
+    bindMethodsLazily(this.prototype, (job) => (#bound in job ? (job.#bound ??= {}) : undefined));
+  }
 
   /** Used internally by the consumer. */
   static executionOf(delivery: Delivery): Execution | undefined {
@@ -469,8 +486,17 @@ export class Delivery<Body = unknown, Result = unknown> {
     name: string,
     topic: Target,
     body: InputOf<Target>,
-    options: Omit<MessageFields, 'dedupUntil' | 'onDuplicate'> = {},
-  ): Promise<ResultOf<Target>> {
+    options?: Omit<MessageFields, 'dedupUntil' | 'onDuplicate'>,
+  ): Promise<ResultOf<Target>>;
+  call(
+    name: string,
+    topic: TopicTarget,
+    ...[body = null, options = {}, extra]: [unknown?, MessageFields?, unknown?]
+  ): Promise<unknown> {
+    this.#checked(() => {
+      checkTarget('job.call', 'stepName, ', topic, body);
+      checkBodyFirst('job.call', 'stepName, topic, ', OPTIONS.child, [body, options, extra]);
+    });
     // A job cannot be suspended inside a step function.
     if (this.#execution?.isInStepFunction === true) noteWait();
     return this.#addStep(name, (parts) => callOperation(parts, topic, body, options));
@@ -503,7 +529,10 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   /** Suspends the job for `ms` milliseconds (at most one year), counted from the first time that it reaches this call. */
   sleep(name: string, ms: number): Promise<void> {
-    return this.#addStep(name, () => sleepOperation(ms));
+    return this.#addStep(name, () => {
+      if (typeof name !== 'string') throw wrongCall('job.sleep', 'a name', "'cool-down', 5000");
+      return sleepOperation(ms);
+    });
   }
 
   #addStep<Value>(
@@ -531,8 +560,13 @@ export class Delivery<Body = unknown, Result = unknown> {
    * next step is recorded or the job is acked. `undefined` is ignored, and so is any value after the job is settled.
    * @throws {RrmqError} `invalid-body` if the value is not JSON. Other errors go to the consumer's `onError`.
    */
-  emit(value: unknown): void {
+  emit(value: unknown): void;
+  emit(value: unknown, second?: unknown, extra?: unknown): void {
     if (value === undefined || this.#isSettled) return;
+    if (typeof value === 'string' && isObject(second) && extra === undefined)
+      this.#checked(() => {
+        throw wrongCall('job.emit', 'one value', '{ type, data }');
+      });
     const { settler } = this.#origin;
     const isResumed = this.#hasSteps && settler.createExecution !== undefined;
     const emitter =
@@ -582,10 +616,21 @@ export class Delivery<Body = unknown, Result = unknown> {
   publish<Target extends TopicTarget>(
     topic: Target,
     body: InputOf<Target>,
-    options: MessageFields = {},
+    options?: MessageFields,
+  ): void;
+  publish(
+    topic: TopicTarget,
+    body: unknown = null,
+    given: MessageFields = {},
+    extra?: unknown,
   ): void {
     this.#checked(() => {
-      checkOptions('delivery.publish()', options, OPTIONS.stage);
+      checkTarget('job.publish', '', topic, body);
+      const isCallback = isIteration(body, given, extra);
+      if (!isCallback)
+        checkBodyFirst('job.publish', 'topic, ', OPTIONS.stage, [body, given, extra]);
+      const options = isCallback ? {} : given;
+      checkOptions('job.publish()', options, OPTIONS.stage);
       const tooLate = 'A follow-up message must be staged before the delivery is settled.';
       if (this.#isSettled) throw invalidCall('settled-otherwise', tooLate);
       if (this.#execution?.isInStepFunction === true)
@@ -647,7 +692,10 @@ export class Delivery<Body = unknown, Result = unknown> {
    * Reports a failure. The message is retried later, or becomes a dead letter once it has failed as many times as
    * `maxFailures` allows.
    */
-  nack(options: DeliveryNackOptions = {}): Promise<void> {
+  nack(given: DeliveryNackOptions = {}): Promise<void> {
+    // `nack(error)` and `work().catch(job.nack)` pass the reason itself.
+    const isReason = typeof given === 'string' || isError(given);
+    const options = isReason ? { reason: given, delayMs: given.delayMs } : given;
     // Throwing fails the attempt even if the call is not awaited. A rejected promise would let a handler ack the message.
     this.#checked(() => checkOptions('nack()', options, OPTIONS.nack));
     const { delayMs, reason } = options;

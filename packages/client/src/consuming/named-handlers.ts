@@ -1,3 +1,4 @@
+import { isObject, wrongCall } from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { describeUnknownName } from '../common/named-jobs.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -9,12 +10,43 @@ export type Handlers<Body = unknown, Result = unknown> = Readonly<
   Record<string, Handler<Body, Result>>
 >;
 
+/**
+ * Matches a function whose second parameter is a completion callback. The number of parameters cannot tell, because
+ * BullMQ's `(job, token) => …` works. A minified handler is not recognized, and fails when it calls the callback.
+ */
+const TAKES_CALLBACK = /^[^(]*\([^()]*,\s*(?:done|cb|callback)\s*,?\s*\)/;
+
+/** Refuses the arguments of Bull's `process`, BullMQ's `Worker` and pg-boss's `work`, with which no job would complete. */
+export function checkConsumeCall(first: unknown, second: unknown, extra: unknown): void {
+  const isFunction = typeof first === 'function';
+  const isLoop = isObject(first) && !areHandlers(first as Handlers, second as object | undefined);
+  if (
+    !(isFunction || isObject(first)) ||
+    (isLoop && second !== undefined) ||
+    (typeof second === 'number' && !Array.isArray(extra)) ||
+    [second, extra].some((each) => typeof each === 'function')
+  )
+    throw wrongCall(
+      'consume',
+      'the handler first',
+      'handler, { concurrency: 5 }) or consume({ welcome: handler }',
+    );
+  const handlers: unknown[] = isFunction ? [first] : Object.values(first as object);
+  for (const handler of isLoop ? [] : handlers)
+    if (typeof handler === 'function' && handler.length > 1 && TAKES_CALLBACK.test(String(handler)))
+      throw wrongCall(
+        'consume',
+        'a handler that returns or throws instead of calling a callback',
+        'async (job) => result',
+      );
+}
+
 /** Tells handlers from the options of a `for await` loop. A job can have the name of an option only if `options` follows. */
 export function areHandlers<Body>(
   first: Handlers<Body> | ConsumeOptions<Body>,
   options: object | undefined,
 ): first is Handlers<Body> {
-  const entries = Object.entries(first ?? {});
+  const entries = Object.entries(first);
   return (
     (options !== undefined ||
       entries.every(([name]) => !Object.hasOwn(OPTIONS.loop.known, name))) &&

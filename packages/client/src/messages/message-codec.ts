@@ -183,7 +183,7 @@ export function asReceived(
 
 /** Formats a time as RFC 3339. An invalid `Date` is sent as "Invalid Date" so that the node reports the error. */
 export const timeOf = (time: string | Date): string =>
-  typeof time === 'string' || Number.isNaN(time.getTime()) ? String(time) : time.toISOString();
+  (time as Partial<Date>).toJSON?.() ?? String(time);
 
 type Defined<Fields> = { [Name in keyof Fields]?: Exclude<Fields[Name], undefined> };
 

@@ -105,7 +105,6 @@ export class Publishing {
     carrier: Attributes,
   ): Promise<PublishReceipt[]> {
     checkOptions('publishMany()', options, OPTIONS.publishMany);
-    if (!isList(messages)) throw notAnArray();
     const all: PublishReceipt[] = [];
     const isTraced = this.#options.traceContext !== undefined || carrier !== undefined;
     const traced = isTraced ? messages.map((each) => this.traced(each, carrier)) : messages;
@@ -291,7 +290,7 @@ function checkSize(bytes: number): void {
 export const isList = (messages: unknown): boolean => Array.isArray(messages);
 
 /** Creates the error for a non-array argument. Other iterables have no `length` and would silently publish nothing. */
-function notAnArray(): RrmqError {
+export function notAnArray(): RrmqError {
   const text = 'publishMany expects an array of messages, such as [{ body }].';
   return invalidCall('invalid-body', text);
 }

@@ -1,4 +1,5 @@
 import type { MessageFields } from '../messages/message-codec.ts';
+import { checkBodyFirst, checkTarget } from '../common/call-shapes.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type TopicTarget, encodeAddressed } from './addressed-message.ts';
@@ -10,6 +11,8 @@ export async function serializeMessage(
   body: unknown,
   fields: MessageFields,
 ): Promise<string> {
+  checkTarget('enqueue', 'transaction, ', target, body ?? null);
+  checkBodyFirst('enqueue', 'transaction, topic, ', OPTIONS.stage, [body, fields]);
   checkOptions('A message', fields, OPTIONS.stage);
   const tracer = { api: { server: {} }, traced: withTraceContext };
   const { members, validation } = encodeAddressed(tracer, target, { ...fields, body }, 'message');

@@ -38,8 +38,7 @@ export class TopicProducer {
   }
 
   publishMany(messages: readonly NewMessage[], options: CallOptions): Promise<PublishReceipt[]> {
-    // `Publishing` rejects anything but an array.
-    if (!Array.isArray(messages) || messages.length === 0)
+    if (messages.length === 0)
       return this.#publishing.publishMany(this.#publisher, messages, options, undefined);
     if (!isTracing()) return this.#publishMany(messages, options, undefined);
     const span = MessagingSpan.send(this.#topic, this.#publishing.api.server, messages.length);

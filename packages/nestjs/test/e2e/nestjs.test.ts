@@ -401,6 +401,25 @@ describe('the NestJS module', () => {
     class Empty {}
     await expect(start([Empty])).rejects.toThrow('Empty has @Processor() but no process() method.');
   });
+
+  @Processor('callbacks')
+  class WithCallback {
+    process(_: unknown, done: () => void): void {
+      done();
+    }
+  }
+
+  it.each<[string, () => unknown]>([
+    ["registerTopics('emails')", () => RrmqModule.registerTopics({ name: 'a' } as never)],
+    ["{ name: 'welcome', concurrency: 5 }", () => Processor('a', 'welcome' as never)],
+    ['forRoot({ urls:', () => start([], { urls: undefined, connection: {} } as never)],
+    ['async process(job)', () => start([WithCallback])],
+  ])("refuses a call in the form of Nest's Bull modules, and shows %s", async (text, call) => {
+    await expect(Promise.resolve().then(call)).rejects.toMatchObject({
+      code: 'invalid-parameter',
+      message: expect.stringContaining(text),
+    });
+  });
 });
 
 /** Returns a provider whose methods `m0`, `m1` and so on have the given decorators. */

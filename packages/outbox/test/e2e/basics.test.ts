@@ -15,6 +15,9 @@ describe('without a database', () => {
     const unconnected = new Client();
     await expect(enqueue(unconnected, 'jobs', 1, { priority: 10 })).rejects.toThrow('priority');
     await expect(enqueue(unconnected, '', 1)).rejects.toThrow('topic name');
+    await expect(enqueue(unconnected, 'jobs', 'welcome', { userId: 7 } as object)).rejects.toThrow(
+      "enqueue(transaction, topic, data, { name: 'welcome' })",
+    );
   });
 
   it('prints the SQL for the table', () => {
