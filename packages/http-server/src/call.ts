@@ -49,6 +49,8 @@ export interface Route {
   /** Whether responses include the applied log index in the `RRMQ-Index` header. */
   readonly showsIndex: boolean;
   readonly bodyBytesMax: number;
+  /** The higher limit of a request that can contain encoded messages. `decode` then enforces `bodyBytesMax`. */
+  readonly encodedBytesMax?: number;
   /** Returns whether the request has a body to decode. The root API ignores the body of a GET request. */
   readsBody(request: IncomingMessage): boolean;
   /** Returns whether the handler reads the body itself. */
