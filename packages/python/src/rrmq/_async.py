@@ -4,9 +4,10 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
-from typing_extensions import Self, Unpack
+from typing_extensions import Never, Self, Unpack
 
 from ._async_worker import AsyncJob, AsyncWorker, run_async
+from ._call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
 from ._consumer import WorkerOptions
 from ._job import current_consumer
 from ._loop import await_on
@@ -28,27 +29,38 @@ class AsyncTopic(BaseTopic[Body, Result]):
         super().__init__(client._transport, client._transport, codec)
         self._workers = client._workers
 
-    async def publish(self, body: Body, **options: Unpack[MessageOptions]) -> Receipt:
+    async def publish(
+        self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]
+    ) -> Receipt:
         """Publishes a message. The client's retries never add it twice."""
+        refuse_extra(extra, PUBLISH_USAGE)
         [receipt] = await await_on(self._publish([self._codec.encode(body, options)]))
         return receipt
 
     async def publish_many(
-        self, bodies: Iterable[Body | Message[Body]], **options: Unpack[MessageOptions]
+        self, bodies: Iterable[Body | Message[Body]], *extra: Never, **options: Unpack[MessageOptions]
     ) -> list[Receipt]:
         """Publishes messages in order, in batches of up to 1,000."""
+        refuse_extra(extra, 'publish_many([data, data], name="welcome")')
         return await await_on(self._publish(self._codec.encode_many(bodies, options)))
 
     async def publish_and_wait(
-        self, body: Body, *, timeout: Duration | None = None, **options: Unpack[MessageOptions]
+        self,
+        body: Body = NO_BODY,
+        *extra: Never,
+        timeout: Duration | None = None,
+        **options: Unpack[MessageOptions],
     ) -> Result:
         """Publishes a job, and then waits up to `timeout` for its result. The topic needs retention."""
+        refuse_extra(extra, 'publish_and_wait(data, name="welcome", timeout=60)')
         return self._load_result(
             await await_on(self._publish_and_wait(self._codec.encode(body, options), timeout))
         )
 
-    async def wait_for(self, id: str, *, timeout: Duration | None = None) -> Result:
+    async def wait_for(self, id: str, *extra: Never, timeout: Duration | None = None) -> Result:
         """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter."""
+        refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
+        check_id(id, "wait_for(receipt.id)")
         return self._load_result(await await_on(self._wait_for(id, timeout)))
 
     async def signal(
@@ -58,18 +70,23 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
         With `append`, the signal is queued for `job.signals`, and only a repeated `dedup_id` is a duplicate.
         """
+        check_id(id, "signal(receipt.id, name, payload)")
         return await await_on(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
     def output(self, id: str, **options: Unpack[OutputOptions]) -> AsyncGenerator[OutputEvent, None]:
         """Yields the values that a job emits, until the job has finished. It reconnects after a failover."""
+        check_id(id, "output(receipt.id)")
         return OutputReader(self._sender, self.name, id, options).read_async()
 
     def start(
         self,
         handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
+        *extra: Never,
         **options: Unpack[WorkerOptions],
     ) -> AsyncWorker:
         """Starts a worker in the background, without handling process signals."""
+        refuse_extra(extra, START_USAGE)
+        check_takes_job(handler)
         worker = AsyncWorker(self, handler, options)
         self._workers[worker] = os.getpid()
         return worker
@@ -77,9 +94,11 @@ class AsyncTopic(BaseTopic[Body, Result]):
     async def consume(
         self,
         handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
+        *extra: Never,
         **options: Unpack[WorkerOptions],
     ) -> None:
         """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""
+        refuse_extra(extra, START_USAGE.replace("start", "consume"))
         await run_async(self.start(handler, **options))
 
 

@@ -7,8 +7,10 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 from typing import Any, Generic, Literal, TypedDict
 
-from typing_extensions import TypeVar, Unpack
+from typing_extensions import Never, TypeVar, Unpack
 
+from ._call_shapes import NO_BODY, refuse_extra
+from ._call_shapes import check_options as check_options
 from ._schema import Schema as Schema
 from ._schema import check_keys, to_json
 
@@ -62,7 +64,8 @@ class MessageOptions(ChildOptions, total=False):
 class Message(Generic[Body]):
     """A body with its own options, for `publish_many`, child jobs and schedules."""
 
-    def __init__(self, body: Body, **options: Unpack[MessageOptions]) -> None:
+    def __init__(self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]) -> None:
+        refuse_extra(extra, 'Message(data, name="welcome")')
         self.body = body
         self.options = options
 
@@ -80,7 +83,7 @@ class Receipt:
 def to_ms(duration: Duration, years_max: int = 1) -> int:
     """Converts a duration to milliseconds. A negative duration has already passed, so it becomes 0."""
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
-    if isinstance(seconds, str) or not seconds <= years_max * DURATION_SECONDS_MAX:
+    if isinstance(seconds, str | datetime | None) or not seconds <= years_max * DURATION_SECONDS_MAX:
         limit = "one year" if years_max == 1 else f"{years_max} years"
         raise ValueError(f"A duration must be in seconds and at most {limit}, but it is {duration!r}.")
     return math.ceil(max(seconds, 0) * 1000)
@@ -89,12 +92,6 @@ def to_ms(duration: Duration, years_max: int = 1) -> int:
 def inherit_backoff_cap(initial_ms: int, inherited_ms: int) -> int:
     """Returns the cap of a backoff that sets only its first delay. A cap that prevents doubling is lifted."""
     return DURATION_SECONDS_MAX * 1000 if initial_ms >= inherited_ms else inherited_ms
-
-
-def check_options(options: Iterable[str], known: Mapping[str, object]) -> None:
-    for name in options:
-        if name not in known:
-            raise TypeError(f"Unknown option {name!r}. The options are: {', '.join(known)}.")
 
 
 def encode(value: object, bytes_max: int | None = None) -> bytes:
@@ -114,6 +111,8 @@ def _check_size(data: bytes, bytes_max: int | None) -> bytes:
 
 
 def encode_signal(name: str, payload: object, append: bool, dedup_id: str | None) -> bytes:
+    if not isinstance(name, str):
+        raise TypeError(f"Expected a signal's name, as in signal(id, name, payload), but got {name!r}.")
     fields: Json = {"name": name, "payload": payload, **({"append": True} if append else {})}
     if dedup_id is not None:
         if not append:
@@ -212,7 +211,7 @@ class TopicCodec:
     def encode_many(
         self, bodies: Iterable[object], options: Mapping[str, object], known: Fields = _FIELDS
     ) -> list[bytes]:
-        if isinstance(bodies, str | bytes | Mapping):
+        if bodies is None or isinstance(bodies, str | bytes | Mapping):
             raise TypeError(f"Expected a list of bodies, but got one {type(bodies).__name__}.")
         if options.get("dedup_id") is not None:
             raise TypeError("Messages cannot share a dedup_id. Use rrmq.Message(body, dedup_id=...).")

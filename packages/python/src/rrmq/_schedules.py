@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, tzinfo
 from typing import Literal
 
-from typing_extensions import Unpack
+from typing_extensions import Never, Unpack
 
+from ._call_shapes import refuse_extra
 from ._errors import RrmqError
 from ._loop import await_on
 from ._messages import (
@@ -25,6 +26,8 @@ from ._messages import (
 from ._network import run_blocking
 from ._producer import TopicRef, to_codec
 from ._transport import Transport, api_path
+
+PUT_USAGE = 'put(name, topic, body, cron="0 9 * * *")'
 
 
 class ScheduleOptions(RepeatableOptions, total=False):
@@ -92,7 +95,7 @@ def _to_path(name: str, *segments: str) -> str:
 def _encode_schedule(topic: TopicRef, body: object, options: Mapping[str, object]) -> bytes:
     check_options(options, ScheduleOptions.__annotations__)
     if sum(options.get(name) is not None for name in ("cron", "every", "at")) != 1:
-        raise TypeError("A schedule needs exactly one of the options cron, every and at.")
+        raise TypeError(f"A schedule needs exactly one of the options cron, every and at, as in {PUT_USAGE}.")
     codec = to_codec(topic)
     timing = to_request({name: options.get(name) for name in _FIELDS}, _FIELDS)
     message = codec.encode(body, {name: options.get(name) for name in RepeatableOptions.__annotations__})
@@ -138,9 +141,15 @@ class Schedules(BaseSchedules):
     """Available as `client.schedules`."""
 
     def put(
-        self, name: str, topic: TopicRef, body: object = None, **options: Unpack[ScheduleOptions]
+        self,
+        name: str,
+        topic: TopicRef,
+        body: object = None,
+        *extra: Never,
+        **options: Unpack[ScheduleOptions],
     ) -> Schedule:
         """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts."""
+        refuse_extra(extra, PUT_USAGE)
         return run_blocking(self._put(name, _encode_schedule(topic, body, options), options.get("dry_run")))
 
     def get(self, name: str) -> Schedule:
@@ -172,9 +181,15 @@ class AsyncSchedules(BaseSchedules):
     """Available as `client.schedules`."""
 
     async def put(
-        self, name: str, topic: TopicRef, body: object = None, **options: Unpack[ScheduleOptions]
+        self,
+        name: str,
+        topic: TopicRef,
+        body: object = None,
+        *extra: Never,
+        **options: Unpack[ScheduleOptions],
     ) -> Schedule:
         """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts."""
+        refuse_extra(extra, PUT_USAGE)
         return await await_on(self._put(name, _encode_schedule(topic, body, options), options.get("dry_run")))
 
     async def get(self, name: str) -> Schedule:

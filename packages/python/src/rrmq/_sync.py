@@ -4,8 +4,9 @@ import os
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
-from typing_extensions import Self, Unpack
+from typing_extensions import Never, Self, Unpack
 
+from ._call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
 from ._consumer import WorkerOptions
 from ._job import current_consumer
 from ._loop import block_on, has_loop
@@ -32,27 +33,36 @@ class Topic(BaseTopic[Body, Result]):
     def _send(self, messages: list[bytes]) -> list[Receipt]:
         return run_blocking(self._publish(messages))
 
-    def publish(self, body: Body, **options: Unpack[MessageOptions]) -> Receipt:
+    def publish(self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]) -> Receipt:
         """Publishes a message. The client's retries never add it twice."""
+        refuse_extra(extra, PUBLISH_USAGE)
         [receipt] = self._send([self._codec.encode(body, options)])
         return receipt
 
     def publish_many(
-        self, bodies: Iterable[Body | Message[Body]], **options: Unpack[MessageOptions]
+        self, bodies: Iterable[Body | Message[Body]], *extra: Never, **options: Unpack[MessageOptions]
     ) -> list[Receipt]:
         """Publishes messages in order, in batches of up to 1,000."""
+        refuse_extra(extra, 'publish_many([data, data], name="welcome")')
         return self._send(self._codec.encode_many(bodies, options))
 
     def publish_and_wait(
-        self, body: Body, *, timeout: Duration | None = None, **options: Unpack[MessageOptions]
+        self,
+        body: Body = NO_BODY,
+        *extra: Never,
+        timeout: Duration | None = None,
+        **options: Unpack[MessageOptions],
     ) -> Result:
         """Publishes a job, and then waits up to `timeout` for its result. The topic needs retention."""
+        refuse_extra(extra, 'publish_and_wait(data, name="welcome", timeout=60)')
         return self._load_result(
             run_blocking(self._publish_and_wait(self._codec.encode(body, options), timeout))
         )
 
-    def wait_for(self, id: str, *, timeout: Duration | None = None) -> Result:
+    def wait_for(self, id: str, *extra: Never, timeout: Duration | None = None) -> Result:
         """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter."""
+        refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
+        check_id(id, "wait_for(receipt.id)")
         return self._load_result(run_blocking(self._wait_for(id, timeout)))
 
     def signal(
@@ -62,18 +72,23 @@ class Topic(BaseTopic[Body, Result]):
 
         With `append`, the signal is queued for `job.signals`, and only a repeated `dedup_id` is a duplicate.
         """
+        check_id(id, "signal(receipt.id, name, payload)")
         return run_blocking(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
     def output(self, id: str, **options: Unpack[OutputOptions]) -> Generator[OutputEvent, None, None]:
         """Yields the values that a job emits, until the job has finished. It reconnects after a failover."""
+        check_id(id, "output(receipt.id)")
         return OutputReader(self._sender, self.name, id, options).read()
 
     def start(
         self,
         handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
+        *extra: Never,
         **options: Unpack[WorkerOptions],
     ) -> Worker:
         """Starts a worker in the background, without handling process signals."""
+        refuse_extra(extra, START_USAGE)
+        check_takes_job(handler)
         worker = Worker(self, handler, options)
         self._workers[worker] = os.getpid()
         return worker
@@ -81,9 +96,11 @@ class Topic(BaseTopic[Body, Result]):
     def consume(
         self,
         handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
+        *extra: Never,
         **options: Unpack[WorkerOptions],
     ) -> None:
         """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""
+        refuse_extra(extra, START_USAGE.replace("start", "consume"))
         run(self.start(handler, **options))
 
 

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, TypedDict, overload
 
-from typing_extensions import Unpack
+from typing_extensions import Never, Unpack
 
+from ._call_shapes import refuse_extra
 from ._errors import RrmqError
 from ._loop import await_on
 from ._messages import Duration, Fields, Json, encode, to_ms, to_request
@@ -17,6 +18,7 @@ from ._settler import log
 from ._transport import Transport, topic_path
 
 RETENTION_YEARS_MAX = 10
+ENSURE_USAGE = 'ensure("emails", max_failures=3) or ensure(["emails", "reports"])'
 # A string is a sequence too, so `Sequence` would be ambiguous.
 TopicList = list[Any] | tuple[TopicRef, ...]
 
@@ -210,8 +212,11 @@ class Topics(BaseTopics):
     def ensure(self, topic: TopicRef, /, **settings: Unpack[TopicSettings]) -> TopicInfo: ...
     @overload
     def ensure(self, topics: TopicList, /, **settings: Unpack[TopicSettings]) -> list[TopicInfo]: ...
-    def ensure(self, topics: TopicRef | TopicList, /, **settings: Unpack[TopicSettings]) -> object:
+    def ensure(
+        self, topics: TopicRef | TopicList, /, *extra: Never, **settings: Unpack[TopicSettings]
+    ) -> object:
         """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
+        refuse_extra(extra, ENSURE_USAGE)
         return run_blocking(self._ensure(topics, settings))
 
 
@@ -222,6 +227,9 @@ class AsyncTopics(BaseTopics):
     async def ensure(self, topic: TopicRef, /, **settings: Unpack[TopicSettings]) -> TopicInfo: ...
     @overload
     async def ensure(self, topics: TopicList, /, **settings: Unpack[TopicSettings]) -> list[TopicInfo]: ...
-    async def ensure(self, topics: TopicRef | TopicList, /, **settings: Unpack[TopicSettings]) -> object:
+    async def ensure(
+        self, topics: TopicRef | TopicList, /, *extra: Never, **settings: Unpack[TopicSettings]
+    ) -> object:
         """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
+        refuse_extra(extra, ENSURE_USAGE)
         return await await_on(self._ensure(topics, settings))

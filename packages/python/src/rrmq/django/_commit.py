@@ -1,16 +1,17 @@
 """Publishes a message when a database transaction commits."""
 
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
-from typing_extensions import Unpack
+from typing_extensions import Never, Unpack
 
+from .._call_shapes import NO_BODY, refuse_extra
 from .._messages import Body, MessageOptions, Result
 from .._sync import Topic
 
 
 def publish_on_commit(
     topic: Topic[Body, Result],
-    body: Body,
-    *,
+    body: Body = NO_BODY,
+    *extra: Never,
     using: str | None = None,
     robust: bool = False,
     **options: Unpack[MessageOptions],
@@ -19,6 +20,7 @@ def publish_on_commit(
 
     `using` and `robust` have the same meaning as in Django's `transaction.on_commit`.
     """
+    refuse_extra(extra, 'publish_on_commit(topic, data, name="welcome")')
     if not isinstance(topic, Topic):
         raise TypeError(f"Expected a topic from get_client().topic(name), but got {type(topic).__name__}.")
     message = topic._codec.encode(body, options)

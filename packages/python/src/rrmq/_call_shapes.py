@@ -1,0 +1,81 @@
+"""Explains calls in the form of Celery or another queue."""
+
+import inspect
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+# The default body of a job, which handlers receive as `None`.
+NO_BODY: Any = None
+
+PUBLISH_USAGE = 'publish(data, name="welcome", delay=60)'
+START_USAGE = 'start(handler, concurrency=5) or start({"welcome": handler})'
+
+_RETRIES = "autoretry_for max_retries retries retry_limit"
+_TIME_LIMITS = "expire_in job_timeout soft_time_limit time_limit timeout"
+
+# The names of other queues, an option that the method must have, and the advice. The first match applies.
+_ADVICE = (
+    ("args data kwargs", "key", 'Pass the job\'s data as its body, such as {"user_id": 7}.'),
+    (
+        "job_id jobId task_id",
+        "dedup_until",
+        'Use dedup_id with dedup_until="finished". '
+        "A dedup_id alone also drops new jobs after the first one has ended.",
+    ),
+    (_RETRIES, "max_failures", "Use max_failures and add 1, because it also counts the first attempt."),
+    (
+        f"{_RETRIES} max_failures max_crashes",
+        "job_timeout",
+        "Set max_failures, which also counts the first attempt, and max_crashes "
+        "on the topic or on each message.",
+    ),
+    ("default_retry_delay retry_backoff retry_delay", "backoff_max", "Use backoff_initial and backoff_max."),
+    ("countdown", "delay", "Use delay, in seconds."),
+    ("eta", "deliver_at", "Use deliver_at."),
+    ("expires", "ttl", "Use ttl, which is a duration."),
+    ("result_expires result_ttl", "retention", "Use retention."),
+    ("headers", "attributes", "Use attributes."),
+    ("queue routing_key", "key", "Choose the queue with client.topic(name)."),
+    (_TIME_LIMITS, "key", "To limit an attempt, pass job_timeout to the worker."),
+    (_TIME_LIMITS, "job_timeout", "Use job_timeout. A synchronous handler must check job.cancelled to stop."),
+    ("rate_limit", "job_timeout", "Set rate on the topic. It applies to all workers together."),
+    ("crontab schedule", "cron", "Use cron or every."),
+    ("timezone tz", "time_zone", "Use time_zone."),
+)
+
+
+def check_options(options: Iterable[str], known: Mapping[str, object]) -> None:
+    for name in options:
+        if name not in known:
+            rows = (
+                f" {text}" for names, needed, text in _ADVICE if needed in known and name in names.split()
+            )
+            raise TypeError(f"Unknown option {name!r}.{next(rows, '')} The options are: {', '.join(known)}.")
+
+
+def refuse_extra(extra: tuple[object, ...], usage: str) -> None:
+    """Refuses surplus positional arguments, and shows the right call."""
+    if extra:
+        raise TypeError(f"The call has too many positional arguments. Write it as {usage}.")
+
+
+def check_id(id: object, usage: str) -> str:
+    if not isinstance(id, str) or not id:
+        raise TypeError(f"Expected a job's ID, as in {usage}, but got {id!r}.")
+    return id
+
+
+def check_takes_job(handler: object) -> None:
+    """Refuses a function that no job could call, such as a task that takes its data as arguments."""
+    for function in handler.values() if isinstance(handler, Mapping) and not callable(handler) else [handler]:
+        if isinstance(function, str):
+            raise TypeError(f"Expected a function, as in {START_USAGE}, but got {function!r}.")
+        # A decorator can supply arguments, so the function that it wraps does not count.
+        if inspect.isfunction(function) and "__signature__" not in vars(function):
+            try:
+                inspect.signature(function, follow_wrapped=False).bind(None)
+            except TypeError:
+                raise TypeError(
+                    f"A handler takes the job as its only argument, as in def {function.__name__}(job). "
+                    "Read the data from job.body."
+                ) from None
