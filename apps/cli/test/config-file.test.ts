@@ -116,6 +116,11 @@ describe('a valid configuration file', () => {
     ]);
   });
 
+  it('can have a schedule without a message', () => {
+    const text = 'topics:\nschedules:\n  s: {topic: a, everyMs: 1000}';
+    expect(read(text)).toEqual(read(message('body: null')));
+  });
+
   it('keeps the digits and the key order of a body', () => {
     expect(read(message('body: {b: 12345678901234567890, 1: 1.10}'))).toMatchObject({
       'schedule "s"': { message: { bodyText: '{"b":12345678901234567890,"1":1.10}' } },

@@ -36,6 +36,14 @@ describe('schedules', () => {
     expect((await t.node.call('PUT', `${PATH}0?dryRun=true`, hourly)).status).toBe(200);
   });
 
+  it('publish the body null if they have no message', async () => {
+    await using t = await TopicCalls.start();
+    const { etag } = await call(t, 'PUT', PATH, { ...hourly, message: undefined });
+    await t.node.call('POST', `${PATH}/run`);
+    expect(json((await t.get('messages/1-1')).text)['body']).toBeNull();
+    expect((await call(t, 'PUT', PATH, { ...hourly, message: { body: null } })).etag).toBe(etag);
+  });
+
   it('keep their message byte for byte, and list their runs newest first', async () => {
     await using t = await TopicCalls.start();
     const body = '"body":{ "n": 9007199254740993 }';

@@ -58,8 +58,8 @@ const CATCH_UP =
 export const putScheduleBodySchema = strictObject({
   topic: [topicNameSchema, 'Topic to publish to.'],
   message: [
-    scheduledMessageSchema,
-    `Message to publish on each run. Its body can be at most ${SCHEDULED_BYTES_MAX} bytes.`,
+    scheduledMessageSchema.exactOptional(),
+    `Message to publish on each run. Its body can be at most ${SCHEDULED_BYTES_MAX} bytes. Default: a message with the body \`null\`.`,
   ],
   cron: [
     shortText(CRON_LENGTH_MAX).exactOptional(),

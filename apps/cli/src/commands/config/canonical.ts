@@ -80,7 +80,7 @@ export function subscriptionFields(subscription: {
 
 /** Converts a schedule whose message body is `bytes`. Any body fields in `schedule.message` are ignored. */
 export function scheduleFields(
-  schedule: { readonly at?: string; readonly message: { readonly contentType?: string } },
+  schedule: { readonly at?: string; readonly message?: { readonly contentType?: string } },
   bytes: Buffer,
 ): Fields {
   const { at, message } = schedule;
@@ -88,7 +88,7 @@ export function scheduleFields(
   return reduced('schedule', {
     ...schedule,
     at: at === undefined ? undefined : new Date(at).toISOString(),
-    message: { ...message, ...unset, ...bodyFields(bytes, message.contentType ?? BINARY_TYPE) },
+    message: { ...message, ...unset, ...bodyFields(bytes, message?.contentType ?? BINARY_TYPE) },
   });
 }
 

@@ -66,13 +66,16 @@ export class ConfigFile {
 
   #addSchedule(name: string, entry: Entry): void {
     this.#parse(scheduleNameSchema, name, entry, 'The schedule name');
-    const given = plainOf(entry.value) as { at?: string; readonly message: Fields };
+    const given = plainOf(entry.value) as { at?: string; readonly message?: Fields };
     // YAML libraries write timestamps with a space instead of the T.
     if (given.at !== undefined) given.at = given.at.replace(/(?<=^[\d-]{10}) /, 'T');
-    const message = this.#withEncodedBody(given.message, entryOf(entry.value, 'message') ?? entry);
+    const message = this.#withEncodedBody(
+      given.message ?? { bodyText: 'null' },
+      entryOf(entry.value, 'message') ?? entry,
+    );
     const body = message && this.#parse(v1Endpoints.putSchedule.body, { ...given, message }, entry);
     if (body === undefined) return;
-    const fields = scheduleFields(body, Buffer.from(body.message.bodyBase64 ?? '', 'base64'));
+    const fields = scheduleFields(body, Buffer.from(body.message?.bodyBase64 ?? '', 'base64'));
     this.#add({ kind: 'schedule', name, fields }, entry);
   }
 

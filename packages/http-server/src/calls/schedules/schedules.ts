@@ -156,11 +156,13 @@ function run(call: Call, { name, topic }: Schedule): MaybeReply {
 const ranReply = ({ topicNumber, firstSequence }: Published): Reply =>
   jsonReply(200, { id: messageId(topicNumber, firstSequence) });
 
+const NULL_MESSAGE = { bodyBase64: btoa('null'), contentType: 'application/json' };
+
 function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
   const { query, body } = input;
   const { data: name, error } = scheduleNameSchema.safeParse(call.params.name);
   if (name === undefined) return invalidParameter(`The schedule name ${error?.issues[0]?.message}`);
-  const message = newMessage(body.message, 'message.');
+  const message = newMessage(body.message ?? NULL_MESSAGE, 'message.');
   if (message instanceof ErrorReply) return message;
   const typedBytes = typedCostOf(message.job);
   if (bufferOf(message.body).length + typedBytes > SCHEDULED_BYTES_MAX) {
