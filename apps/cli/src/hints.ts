@@ -225,7 +225,8 @@ const hints: Hints = {
   unconfirmed: waitForLeader,
   transferring: waitForLeader,
   'shutting-down': waitForLeader,
-  'disk-full': 'Add disk space to the nodes, or free up space with `rrmq topic purge`.',
+  'disk-full':
+    'Add disk space to the nodes. Or find the largest topic with `rrmq topic ls`, and free space with `rrmq topic purge TOPIC --state completed` or `--state dead`.',
   'topic-exists':
     'Pass --if-not-exists to ignore existing topics, or change the settings with `rrmq topic set`.',
   'invalid-topic-name': 'Choose a name of 1 to 4096 bytes of UTF-8.',

@@ -237,7 +237,7 @@ export const TOPIC_SETTINGS = {
     label: 'Max retained size',
     flag: '--retention-bytes',
     help: 'Keep acked messages up to this total size, e.g. 1GiB (default: none)',
-    description: 'Maximum total size of their bodies and results.',
+    description: 'Maximum total size of their bodies, results, steps, signals and output.',
   },
   'deadRetention.maxAgeMs': {
     kind: 'duration',

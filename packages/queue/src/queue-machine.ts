@@ -21,6 +21,7 @@ import { nextDue, taskRunners } from './commands/advance.ts';
 import { findRequest } from './commands/once.ts';
 import { describeTasks } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
+import { estimateUncountedBytes } from './lifecycle/earlier-data.ts';
 import { leaseEndsAt } from './lifecycle/lease.ts';
 import { obstaclesViewOf } from './lifecycle/obstacles.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
@@ -307,6 +308,12 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   stats(topic: string): View.TopicStats | undefined {
     const found = this.#state().topics.get(topic);
     return found && statsOf(found);
+  }
+
+  /** Estimates the steps and output in a topic's history that `stats` omits, because they predate `countedJobData`. */
+  estimateUncountedBytes(topic: string): number {
+    const found = this.#state().topics.get(topic);
+    return found === undefined ? 0 : this.#read(() => estimateUncountedBytes(this.#state(), found));
   }
 
   activity(topic: string, now: number, withOldestReady = false): View.TopicActivity | undefined {

@@ -83,7 +83,10 @@ describe('a store with every kind of row', () => {
     const [first, second, third] = [restored, again, machine].map((each) => playOut(each));
     expect(first).toEqual(second);
     expect(portrait(again)).toEqual(portrait(restored));
-    expect(portrait(restored).stats).toEqual(portrait(machine).stats);
+    // Only the newest version counts the data of jobs.
+    for (const topic of machine.topics())
+      expect({ ...restored.stats(topic), jobData: undefined }).toEqual(machine.stats(topic));
+    expect(restored.topics()).toEqual(machine.topics());
     expect(JSON.stringify(first).length).toBeGreaterThan(1000);
     expect(JSON.stringify(third).length).toBeGreaterThan(1000);
   });

@@ -20,7 +20,13 @@ import { someRetriedHistories } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
-import { RAISE, withSkippedIds, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
+import {
+  RAISE,
+  withSkippedIds,
+  withSmallBudget,
+  withUncountedStart,
+  withUpgrade,
+} from './support/some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
 import { StepFollower } from './support/step-follower.ts';
 import { portraitOf } from './support/target.ts';
@@ -164,6 +170,17 @@ describe('the machine', () => {
       );
     },
   );
+
+  it('matches the model for steps and output that were stored before they counted', async () => {
+    const histories = withUncountedStart(
+      fc.oneof(someDurableHistories, someRetriedHistories, someConversationHistories),
+    );
+    const events = fc.array(someEvent, { minLength: 100, maxLength: 100 });
+    await fc.assert(
+      fc.asyncProperty(histories, events, async (steps, each) => compare(steps, each)),
+      { numRuns: Math.ceil(RUNS / 2) },
+    );
+  });
 
   it('matches the model for conditional changes and paused restores', async () => {
     const histories = someLife(

@@ -139,8 +139,9 @@ function overflowLosses(topic: TopicInfo, { limits }: DeletingSettings): string[
   const losses: string[] = [];
   if (isLower(maxMessages, before.maxMessages) && maxMessages < live)
     losses.push(loss(formatInteger(maxMessages), formatMessages(live)));
-  if (isLower(maxBytes, before.maxBytes) && maxBytes < stats.bytes)
-    losses.push(loss(formatBytes(maxBytes), formatBytes(stats.bytes)));
+  const bodyBytes = stats.bytes - (stats.jobData?.unfinished ?? 0);
+  if (isLower(maxBytes, before.maxBytes) && maxBytes < bodyBytes)
+    losses.push(loss(formatBytes(maxBytes), formatBytes(bodyBytes)));
   return losses;
 }
 
@@ -170,7 +171,8 @@ async function countExpiring(
   const { name, stats } = topic;
   const isSmall =
     liveCount(topic) + stats.dead <= SCAN_MESSAGES_MAX &&
-    stats.bytes + stats.deadBytes <= SCAN_BYTES_MAX;
+    stats.bytes + stats.deadBytes - (stats.jobData?.unfinished ?? 0) - (stats.jobData?.dead ?? 0) <=
+      SCAN_BYTES_MAX;
   if (!isSmall) return undefined;
   let count = 0;
   try {

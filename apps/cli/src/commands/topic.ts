@@ -59,12 +59,21 @@ Examples:
       const rows: TopicSummary[] = [];
       for await (const each of client.topics.list(call)) rows.push(each);
       const hasWaiting = rows.some(({ stats }) => countIn(stats, 'waiting') > 0);
-      const shown = columns.filter(({ title }) => title !== 'waiting' || hasWaiting);
+      const hasStored = rows.some(({ stats }) => sumStored(stats) - stats.bytes >= NOTABLE_BYTES);
+      const shown = columns
+        .filter(({ title }) => title !== 'waiting' || hasWaiting)
+        .filter(({ title }) => title !== 'stored' || hasStored);
       await output.records(rows, output.isTable ? shown : columns.slice(0, 1));
       if (rows.length === 0)
         await output.note('No topics yet. Create one with `rrmq topic create NAME`.');
     });
 }
+
+/** The table shows the total size of topics once dead letters, history and flows add this much to one of them. */
+const NOTABLE_BYTES = 1_048_576;
+
+const sumStored = (stats: TopicSummary['stats']): number =>
+  stats.bytes + stats.deadBytes + (stats.completedBytes ?? 0) + (stats.flowBytes ?? 0);
 
 const count = (title: MessageState): Column<TopicSummary> => ({
   title,
@@ -80,6 +89,7 @@ const columns: readonly Column<TopicSummary>[] = [
   count('waiting'),
   { ...count('dead'), color: ({ stats }) => stats.dead > 0 && 'red' },
   { title: 'bytes', text: ({ stats }) => formatBytes(stats.bytes), align: 'right' },
+  { title: 'stored', text: ({ stats }) => formatBytes(sumStored(stats)), align: 'right' },
   { title: 'in/s', text: ({ stats }) => formatCount(stats.rates.published), align: 'right' },
   { title: 'out/s', text: ({ stats }) => formatCount(stats.rates.acked), align: 'right' },
   {
@@ -174,6 +184,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['completed', settings.retention && `${completed} (${formatBytes(completedBytes)})`],
     ['held back', heldBack > 0 && isLimited ? `${heldBack} ${held}` : undefined],
     ['bytes', `${formatBytes(stats.bytes)}, dead letters ${formatBytes(stats.deadBytes)}`],
+    ['flow data', stats.flowBytes === undefined ? undefined : formatBytes(stats.flowBytes)],
     ['oldest', oldest === null ? 'none' : formatAge(Date.now() - Date.parse(oldest))],
     [
       output.wording({ table: 'totals', plain: 'so far' }),

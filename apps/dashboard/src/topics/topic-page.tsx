@@ -102,7 +102,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
 
 function Stats(stats: TopicBody['stats']) {
   const { expired, overflow, purged } = stats.discarded;
-  const { waitingMessages = 0, completedBytes = 0 } = stats;
+  const { waitingMessages = 0, completedBytes = 0, flowBytes = 0 } = stats;
   const { deduplicated = 0, replaced = 0, deadRemoved = 0, deadCopiesLost = 0 } = stats;
   const figures = {
     Ready: formatCount(stats.ready),
@@ -112,7 +112,7 @@ function Stats(stats: TopicBody['stats']) {
     ...(waitingMessages > 0 && { Waiting: formatCount(waitingMessages) }),
     Dead: formatCount(stats.dead),
     Oldest: stats.oldestPublishedAt === null ? '–' : formatAge(stats.oldestPublishedAt),
-    Size: formatBytes(stats.bytes + stats.deadBytes + completedBytes),
+    Size: formatBytes(stats.bytes + stats.deadBytes + completedBytes + flowBytes),
     Published: formatCount(stats.published),
     Acked: formatCount(stats.acked),
     Failures: formatCount(stats.failed),

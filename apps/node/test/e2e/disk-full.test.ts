@@ -97,6 +97,9 @@ if (!isPossible) process.stderr.write('disk-full.test: no tmpfs can be mounted h
 
     // Operations that shrink the state still work on a completely full disk.
     await leaveFree(0);
+    const lower = { retention: { maxBytes: 1000 }, deadRetention: { maxMessages: 1 } };
+    for (const method of ['PUT', 'PATCH'])
+      expect((await v1(url, method, 'topics/t', lower)).body).toMatchObject({ settings: lower });
     const popped: unknown[] = [];
     for (let i = 0; i < 20; i += 1) popped.push((await pop(url, 't')).body['message']);
     expect(node.isRunning).toBe(true);

@@ -215,14 +215,28 @@ export const topicStatsSchema = object({
   leased: [integer, 'Number of messages leased to consumers.'],
   delayed: [integer, 'Number of messages waiting for a delay or retry backoff to end.'],
   dead: [integer, 'Number of dead letters.'],
-  bytes: [integer, 'Total size of message bodies, excluding dead letters.'],
-  deadBytes: [integer, 'Total size of dead-letter bodies.'],
+  bytes: [
+    integer,
+    'Total size of the unfinished messages: their bodies, steps, signals and output.',
+  ],
+  deadBytes: [integer, 'Total size of the dead letters, with their steps, signals and output.'],
   waitingMessages: [
     integer.exactOptional(),
     'Number of flow steps waiting for their dependencies. This field and the next two are present once the topic has used a job feature.',
   ],
   completed: [integer.exactOptional(), 'Number of completed messages that the topic keeps.'],
-  completedBytes: [integer.exactOptional(), 'Total size of their bodies and results.'],
+  completedBytes: [
+    integer.exactOptional(),
+    'Total size of their bodies, results, steps, signals and output.',
+  ],
+  flowBytes: [
+    integer.exactOptional(),
+    'Size of the data that outlives its message, which is the steps and results of flows and the output of removed jobs. Omitted if there is none.',
+  ],
+  jobData: [
+    object({ unfinished: integer, dead: integer, completed: integer }).exactOptional(),
+    'The parts of `bytes`, `deadBytes` and `completedBytes` that are not bodies or results. They do not count toward `limits.maxBytes`. Omitted if all are 0.',
+  ],
   published: [
     integer,
     'Number of messages published. This counter and the next five are totals since the topic was created.',

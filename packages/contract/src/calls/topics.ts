@@ -218,7 +218,6 @@ export const topicEndpoints = {
       'version-mismatch',
       'member-outdated',
       'not-committed-in-time',
-      'disk-full',
     ],
     examples: [
       {

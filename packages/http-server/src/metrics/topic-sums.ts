@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { hasDeliveryLimits } from '@rrmq/contract';
 import type { QueueView, TopicStats } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
+import { sizesOf } from '../topic-sizes.ts';
 import { type Sample, counter, gauge } from './exposition.ts';
 
 /** Maximum number of topics that get their own `topic` label in the metrics. Each such topic produces about 20 samples. */
@@ -21,7 +22,10 @@ const BATCH_TOPICS = 500;
 /** The search for a topic's oldest ready message can take a few ms, so a scrape yields after this much work. */
 const SLICE_MS = 5;
 
-type Count = Exclude<keyof TopicStats, 'discarded'> | keyof TopicStats['discarded'];
+type Count =
+  | Exclude<keyof TopicStats, 'discarded' | 'jobData'>
+  | keyof TopicStats['discarded']
+  | 'flowBytes';
 
 interface TopicSum {
   readonly topic: string;
@@ -58,6 +62,7 @@ const LIVE = [
   'bytes',
   'deadBytes',
   'completedBytes',
+  'flowBytes',
 ] as const;
 
 /** Counters that only increase while a topic exists. */
@@ -242,16 +247,16 @@ export class TopicSums {
 export const canBeLabel = (name: string): boolean =>
   name !== OTHERS && name.length <= NAME_LENGTH_MAX;
 
-const countsOf = ({ discarded, ...counts }: TopicStats): Counts => ({
+const countsOf = (stats: TopicStats): Counts => ({
   waiting: 0,
   completed: 0,
-  completedBytes: 0,
   deduplicated: 0,
   replaced: 0,
   deadRemoved: 0,
   deadCopiesLost: 0,
-  ...counts,
-  ...discarded,
+  ...stats,
+  ...stats.discarded,
+  ...sizesOf(stats),
 });
 
 const emptyCounts = (): Counts =>
@@ -279,13 +284,21 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
     gauge('rrmq_topic_messages', 'Messages in a topic, by state.', by('state', STATES)),
     gauge(
       'rrmq_topic_bytes',
-      'Total body size of ready, leased, delayed and waiting messages.',
+      'Total size of the unfinished messages, with their steps, signals and output.',
       of('bytes'),
+    ),
+    gauge(
+      'rrmq_topic_stored_bytes',
+      'Total size of everything in a topic, including dead letters, completed messages and flows.',
+      sums.map(({ topic, counts: { bytes, deadBytes, completedBytes, flowBytes } }) => ({
+        labels: { topic },
+        value: bytes + deadBytes + completedBytes + flowBytes,
+      })),
     ),
     gauge('rrmq_topic_completed_messages', 'Retained completed messages.', of('completed')),
     gauge(
       'rrmq_topic_completed_bytes',
-      'Total size of the bodies and results of the retained completed messages.',
+      'Total size of the retained completed messages, with their results, steps, signals and output.',
       of('completedBytes'),
     ),
     gauge(

@@ -344,6 +344,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   putTopic: {
     'member-outdated': { prepare: outdated, body: { concurrency: 2 } },
     'topic-exists': { headers: { 'If-None-Match': '*' } },
+    'disk-full': { withoutTopic: true, prepare: behaves('disk-full') },
     restoring: { withoutTopic: true, prepare: restoring },
   },
   purgeTopic: {

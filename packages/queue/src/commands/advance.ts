@@ -1,5 +1,6 @@
 import { readLive } from '../lifecycle/budget.ts';
 import { enforceRetention } from '../lifecycle/completion.ts';
+import { countEarlierFlows, hasUncountedFlows } from '../lifecycle/earlier-data.ts';
 import { evictionRunner } from '../lifecycle/eviction.ts';
 import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { expire } from '../lifecycle/dead-letter.ts';
@@ -65,6 +66,7 @@ function advance(state: QueueState): QueueResult {
       if (hasBudget(budget) && runner.isRunning(topic)) runner.step(state, topic);
     }
   }
+  countEarlierFlows(state);
   return { ok: true, kind: 'advanced', steps: budget.limits.steps - budget.left };
 }
 
@@ -76,6 +78,7 @@ export function nextDue(state: QueueState, onlyUrgent = false): number | undefin
   const times = [leaseEndsAt, firstDue(state)?.at, requests.nextDue];
   times.push(state.flows.firstTask?.at, state.retentionTimers.first?.at);
   times.push(state.deadTimers.first?.at);
+  if (!onlyUrgent && hasUncountedFlows(state)) times.push(state.at);
   // Token expiries and rate limit refills need no work, but they take effect only when a new entry advances log time.
   const expiry = tokens.nextExpiry(wallTime(state));
   times.push(expiry && expiry + aheadMs, state.refills.after(state.at));

@@ -1,5 +1,6 @@
-import { FEATURES } from '@rrmq/contract/features';
+import { FEATURES, has } from '@rrmq/contract/features';
 import { u32Within } from '../bytes/layout.ts';
+import { startCounting } from '../state/jobs/job-data.ts';
 import { ensureSupported } from '../store/store-map.ts';
 import { defineCommand } from './definition.ts';
 
@@ -21,6 +22,8 @@ export const RAISE_VERSION = defineCommand<RaiseVersion>({
     ensureSupported(version, state.supportedVersion);
     const created = version > state.version;
     if (created) state.version = version;
+    if (has(state, 'countedJobData'))
+      state.counting ??= startCounting(state.at, state.flows.record);
     state.hash.add(state.version);
     return { ok: true, kind: 'changed', created };
   },

@@ -12,7 +12,7 @@ import {
   readRecords,
 } from '../store/snapshot-format.ts';
 import { NO_FLOWS } from '../state/jobs/flow-rows.ts';
-import { Flows } from '../state/jobs/flows.ts';
+import { startCounting } from '../state/jobs/job-data.ts';
 import { type QueueState, type Restore, abandonSlot, registerTopic } from '../state/queue-state.ts';
 import { liveCount } from '../state/topics/topic.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
@@ -199,5 +199,6 @@ function discardRestore(state: QueueState): void {
 /** Forgets all flows. With `uniqueFlowIds`, their IDs are not used again. */
 function clearFlows(state: QueueState): void {
   const created = has(state, 'uniqueFlowIds') ? state.flows.record.created : 0;
-  state.flows = new Flows(state.rows, { ...NO_FLOWS, created });
+  state.flows = state.flows.withRecord({ ...NO_FLOWS, created });
+  state.counting &&= startCounting(state.at, NO_FLOWS);
 }

@@ -1,6 +1,7 @@
 import { optional, struct, toBytes, u64From } from '../bytes/layout.ts';
 import { startReview } from '../lifecycle/key-review.ts';
 import { refused } from '../results/result.ts';
+import { NO_JOB_DATA } from '../state/jobs/job-data.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import { spendTopicRate } from '../state/limits/delivery-limits.ts';
 import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
@@ -41,7 +42,8 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
   kind: 'update-topic',
   number: 7,
   feature: ({ settings }) => settingsFeature(settings),
-  effect: 'grows',
+  // Lowering a retention, a limit or a time to live frees space, and new settings only replace the old ones.
+  effect: 'shrinks',
   fields: { topic: TOPIC_NAME, settings: SETTINGS, expected: optional(1, TOPIC_VERSION) },
   apply: onTopic((state, topic, { settings, expected }) => {
     if (!matchesVersion(topic, expected)) return refused('version-mismatch');
@@ -64,6 +66,9 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   spendTopicRate(state, topic, 0);
   // Requests cannot keep waiting for messages that will not be retained.
   if (topic.settings.retention && !settings.retention) state.outcomes?.all();
+  const maxBytesOf = ({ retention }: TopicSettings) => retention?.maxBytes ?? Infinity;
+  if (state.counting && topic.jobs?.hasSteps && maxBytesOf(settings) < maxBytesOf(topic.settings))
+    topic.jobData = { ...(topic.jobData ?? NO_JOB_DATA), limitsEarlier: true };
   topic.settings = settings;
   state.dirty.touched(topic);
   if (hasJobSettings(settings)) ensureJobCounters(topic);

@@ -1,5 +1,6 @@
 import { type Group, type GroupGauges, type GroupStatus, type Ports, isQuorum } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
+import { OUTPUT_LINGER_MS } from '../limits.ts';
 import type { PeekPage, QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 
@@ -14,6 +15,16 @@ export const MARGIN_BYTES = 134_217_728;
 
 /** Size to purge beyond the missing space, so that steady traffic does not need a purge at every check. */
 const EXTRA_BYTES = 16_777_216;
+
+/**
+ * History is purged only if it amounts to this fraction of the missing space, and to `USEFUL_BYTES_MIN`. Less would
+ * hardly postpone a full disk.
+ */
+const USEFUL_FRACTION = 1 / 8;
+const USEFUL_BYTES_MIN = 1_048_576;
+
+/** Time after which the output of a purged job has been deleted and flushed. */
+const LINGER_MS = OUTPUT_LINGER_MS + 10_000;
 
 /** Size to purge when followers are full. They report only that they lack space, not how much. */
 const FOLLOWER_BYTES = 33_554_432;
@@ -35,7 +46,10 @@ interface HistoryPurgerOptions {
     status(): Pick<GroupStatus, 'configuration'>;
   };
   readonly admin: { gauges(): Pick<GroupGauges, 'freeBytes' | 'flushed' | 'peers'> };
-  readonly queue: QueueView & { readonly reusableBytes: number };
+  readonly queue: QueueView & {
+    readonly reusableBytes: number;
+    estimateUncountedBytes(topic: string): number;
+  };
   readonly timers: Pick<Ports['timers'], 'after'>;
   /** A node rejects publishes when it has less usable space than this. */
   readonly reserveBytes: number;
@@ -43,9 +57,19 @@ interface HistoryPurgerOptions {
   readonly onPurge: (topics: readonly string[], bytes: number) => void;
 }
 
+interface HistorySize {
+  readonly bytes: number;
+  /** The part of `bytes` that no statistic includes. */
+  readonly uncountedBytes: number;
+}
+
+type History = readonly [topic: string, size: HistorySize];
+
 /** Purges whose effect on the disk space is not visible yet. */
 interface Round {
   readonly topics: readonly string[];
+  /** The value of `#lingeringBytes` before the purges, less the purged bytes that no statistic includes. */
+  lingeredBytes: number;
   /** Number of purge commands without an outcome. */
   proposing: number;
   /** The applied index at which all purges had finished. */
@@ -56,12 +80,15 @@ interface Round {
 
 /**
  * Runs on the leader and purges the oldest completed messages when the disk is about to fill up, so that retention never
- * causes a publish to be rejected. The topic with the largest history is purged first.
+ * causes a publish to be rejected. The topic with the largest history is purged first, and histories that are too small
+ * to help are kept.
  */
 export class HistoryPurger {
   readonly #options: HistoryPurgerOptions;
   /** Estimated size of each topic's history, by name. This is only kept current while disk space is low. */
-  readonly #sizes = new Map<string, number>();
+  readonly #sizes = new Map<string, HistorySize>();
+  /** The space that earlier purges have yet to free, because output outlives its job. */
+  #pending: { readonly bytes: number; readonly until: number }[] = [];
   #round: Round | undefined;
   #cancelTimer: (() => void) | undefined;
 
@@ -91,10 +118,18 @@ export class HistoryPurger {
     // A purge adds to the store's reusable space instead of the free space.
     const neededBytes = reserveBytes + MARGIN_BYTES - freeBytes;
     const missingBytes = neededBytes > 0 ? neededBytes - queue.reusableBytes : 0;
-    if (missingBytes > 0) return this.#purge(missingBytes + EXTRA_BYTES, now, 0);
+    this.#pending = this.#pending.filter(({ until }) => until > now);
+    const pendingBytes = this.#pending.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (missingBytes > pendingBytes) {
+      const bytes = missingBytes - pendingBytes;
+      // A purge that leaves the node below its reserve would not make it accept a single publish.
+      const histories = this.#selectHistories(bytes, bytes - MARGIN_BYTES);
+      return this.#purge(histories, bytes + EXTRA_BYTES, now, 0);
+    }
+    if (pendingBytes >= FOLLOWER_BYTES) return;
     const full = new Set(peers.filter(({ live, room }) => live && !room).map(({ id }) => id));
     if (full.size === 0 || isQuorum(group.status().configuration, (id) => !full.has(id))) return;
-    this.#purge(FOLLOWER_BYTES, now, FOLLOWER_MS);
+    this.#purge(this.#selectHistories(FOLLOWER_BYTES, 0), FOLLOWER_BYTES, now, FOLLOWER_MS);
   }
 
   #isAwaitingEffect(now: number, flushed: number): boolean {
@@ -104,27 +139,50 @@ export class HistoryPurger {
     if (round.finishedIndex === undefined) {
       if (round.proposing > 0 || round.topics.some(isRunning)) return true;
       round.finishedIndex = queue.appliedIndex;
+      const bytes = this.#lingeringBytes(round.topics) - round.lingeredBytes;
+      if (bytes > 0) this.#pending.push({ bytes, until: now + LINGER_MS });
     }
     if (flushed < round.finishedIndex || now < round.pauseUntil) return true;
     this.#round = undefined;
     return false;
   }
 
-  #purge(wantedBytes: number, now: number, pauseMs: number): void {
+  #lingeringBytes(topics: readonly string[]): number {
+    const { queue } = this.#options;
+    return topics.reduce((sum, topic) => sum + (queue.stats(topic)?.jobData?.lingering ?? 0), 0);
+  }
+
+  /** Returns the histories that are worth purging, largest first, or none if all of them have less than `leastBytes`. */
+  #selectHistories(missingBytes: number, leastBytes: number): History[] {
+    const histories = this.#largestFirst();
+    let restBytes = histories.reduce((sum, [, { bytes }]) => sum + bytes, 0);
+    if (restBytes < leastBytes) return [];
+    const usefulBytes = Math.max(missingBytes * USEFUL_FRACTION, USEFUL_BYTES_MIN);
+    // Many small histories can be useful together, so each one is judged with those that follow it.
+    return histories.filter(([, { bytes }]) => {
+      restBytes -= bytes;
+      return restBytes + bytes >= usefulBytes;
+    });
+  }
+
+  #purge(histories: readonly History[], wantedBytes: number, now: number, pauseMs: number): void {
     const { group, queue, onPurge } = this.#options;
     const topics: string[] = [];
     const round: Round = {
       topics,
+      lingeredBytes: 0,
       proposing: 0,
       finishedIndex: undefined,
       pauseUntil: now + pauseMs,
     };
     let bytes = 0;
-    for (const [topic, size] of this.#largestFirst()) {
+    for (const [topic, { bytes: size, uncountedBytes }] of histories) {
       if (bytes >= wantedBytes || topics.length === TOPICS_MAX) break;
-      // A topic can run only one purge at a time.
+      // A topic can run only one purge at a time. If it is purging its history, that may free enough.
+      if (queue.ongoing(topic)?.purge?.state === 'completed') break;
       if (queue.ongoing(topic)?.purge !== undefined) continue;
       const share = Math.min(size, wantedBytes - bytes);
+      round.lingeredBytes += this.#lingeringBytes([topic]) - (uncountedBytes * share) / size;
       const through = share === size ? now : this.#completionTimeAt(topic, share / size);
       const olderThanMs = Math.max(now - through, 0);
       topics.push(topic);
@@ -140,16 +198,20 @@ export class HistoryPurger {
   }
 
   /** Returns the topics that have completed messages, with their sizes. Reads only the topics that have changed. */
-  #largestFirst(): (readonly [string, number])[] {
+  #largestFirst(): History[] {
     const { queue } = this.#options;
     const changed = queue.takeChangedTopics(this);
     if (changed === undefined) this.#sizes.clear();
     for (const topic of changed?.values() ?? queue.topics()) {
-      const { completed = 0, completedBytes = 0 } = queue.stats(topic) ?? {};
-      if (completed === 0) this.#sizes.delete(topic);
-      else this.#sizes.set(topic, completedBytes + completed * RECORD_BYTES);
+      const { completed = 0, completedBytes = 0, jobData } = queue.stats(topic) ?? {};
+      this.#sizes.delete(topic);
+      if (completed === 0) continue;
+      const uncountedBytes = queue.estimateUncountedBytes(topic);
+      const dataBytes = (jobData?.completed ?? 0) + uncountedBytes;
+      const bytes = completedBytes + completed * RECORD_BYTES + dataBytes;
+      this.#sizes.set(topic, { bytes, uncountedBytes });
     }
-    return [...this.#sizes].toSorted(([, a], [, b]) => b - a);
+    return [...this.#sizes].toSorted(([, a], [, b]) => b.bytes - a.bytes);
   }
 
   /**

@@ -129,10 +129,8 @@ export function enforceRetention(state: QueueState): void {
 }
 
 function trimCompleted(state: QueueState, topic: Topic): void {
-  const { jobs, settings } = topic;
   const { budget, at } = state;
-  if (jobs === undefined) return;
-  while (removalTimeOf(jobs, settings.retention) <= at && hasBudget(budget)) {
+  while (removalTimeOf(topic) <= at && hasBudget(budget)) {
     const oldest = state.completed.oldest(topic);
     if (oldest === undefined) break;
     removeCompleted(state, topic, oldest.sequence, true);

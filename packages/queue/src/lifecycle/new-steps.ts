@@ -7,7 +7,7 @@ import { readStored } from '../message/message-encoding.ts';
 import { type Refused, refused } from '../results/result.ts';
 import type { DurableRow } from '../state/jobs/durable-rows.ts';
 import { type FlowRow, Positions, type StepRow } from '../state/jobs/flow-rows.ts';
-import { Flows, type StepId } from '../state/jobs/flows.ts';
+import type { Flows, StepId } from '../state/jobs/flows.ts';
 import { identityOf } from '../state/jobs/job-index.ts';
 import { revise } from '../state/jobs/step-revisions.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
@@ -33,7 +33,7 @@ export function flowsOf(state: QueueState): Flows {
   const { record } = state.flows;
   if (record.slot === 0) {
     state.slotsUsed += 1;
-    state.flows = new Flows(state.rows, { ...record, slot: state.slotsUsed });
+    state.flows = state.flows.withRecord({ ...record, slot: state.slotsUsed });
   }
   return state.flows;
 }

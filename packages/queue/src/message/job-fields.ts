@@ -145,7 +145,7 @@ const MAX_FAILURES: Layout<number> = {
 export const STEP_NAME = textWithin(1, STEP_NAME_BYTES_MAX);
 export const STEP_POSITION = u32Within(0, JOB_STEPS_MAX);
 
-const typedBytesOf = (attributes: readonly TypedAttribute[]): number =>
+export const typedBytesOf = (attributes: readonly TypedAttribute[]): number =>
   attributes.reduce(
     (sum, { name, type, value }) => sum + Buffer.byteLength(name + type) + value.length,
     0,

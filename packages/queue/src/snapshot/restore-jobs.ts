@@ -1,7 +1,7 @@
 import { has } from '@rrmq/contract/features';
 import { CompletedIndex, pagesInBlock } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
-import { Flows } from '../state/jobs/flows.ts';
+import { JOB_DATA_PARTS, startCounting } from '../state/jobs/job-data.ts';
 import type { StoreMeta } from '../state/persistence/meta-record.ts';
 import type { StoreRecord } from '../state/persistence/records.ts';
 import type { QueueState, Restore } from '../state/queue-state.ts';
@@ -33,6 +33,7 @@ export class JobRestorer {
     return new JobChecker({
       rows,
       flows,
+      counting: this.#state.counting,
       topicsCreated: progress.source.topicsCreated,
       allowsSkippedFlows: has(this.#state, 'skippedIds'),
       allowsHeldTimers: has(this.#state, 'heldTimers'),
@@ -48,16 +49,19 @@ export class JobRestorer {
       updateSum: (name, update) =>
         this.#ledger.updateBalance(flows.record.slot, FLOW_SUMS.indexOf(name), update),
       updateIndexSum: (slot, update) => this.#ledger.updateBalance(slot, Balance.jobIndex, update),
+      expectJobData: (slot, part, bytes) =>
+        this.#ledger.addToBalance(slot, Balance.jobData + JOB_DATA_PARTS.indexOf(part), bytes),
     });
   }
 
-  flows({ flows, slotsUsed }: StoreMeta): void {
+  flows({ flows, slotsUsed, counting, at }: StoreMeta): void {
     const isBounded = Math.max(...Object.values(flows)) <= COUNTER_MAX;
     ensure(isBounded && flows.slot <= slotsUsed, 'a flow counter is out of range');
     const slot = flows.slot === 0 ? 0 : this.#restore.progress.base + flows.slot;
     // A backup must not lower the counter, because the restore can still be rejected.
     const created = Math.max(flows.created, this.#state.flows.record.created);
-    this.#state.flows = new Flows(this.#state.rows, { ...flows, slot, created });
+    this.#state.flows = this.#state.flows.withRecord({ ...flows, slot, created });
+    this.#state.counting &&= counting ?? startCounting(at, flows);
     this.checker.begin();
   }
 

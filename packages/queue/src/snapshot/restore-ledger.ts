@@ -47,6 +47,8 @@ export const Balance = {
   waitingKeys: PRIORITY_MAX + 3,
   waitingMessages: PRIORITY_MAX + 4,
   completedBytes: PRIORITY_MAX + 5,
+  /** Each of `JOB_DATA_PARTS` has its own sum, whose ID is this value plus its index. */
+  jobData: PRIORITY_MAX + 6,
   /** The slot of the flows has this sum too, so its ID must not be an index of `FLOW_SUMS`. */
   jobIndex: 255,
 } as const;

@@ -10,6 +10,8 @@ import { VERSION_MAX } from '../versions.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { type PastOffset, endingBy, withJump } from '../views/clock-offsets.ts';
 import { Dedup } from './dedup/dedup.ts';
+import { type Counting, addJobData, isFlowCounted } from './jobs/job-data.ts';
+import { NO_FLOWS } from './jobs/flow-rows.ts';
 import { JobIndex } from './jobs/job-index.ts';
 import { RecentOutcomes } from './jobs/recent-outcomes.ts';
 import { DueItems } from './timers.ts';
@@ -115,6 +117,8 @@ export interface QueueState {
   readonly retentionTimers: RetentionTimers;
   readonly deadTimers: RetentionTimers;
   flows: Flows;
+  /** Set with `countedJobData`. */
+  counting: Counting | undefined;
   /** Receives the outcomes of jobs. The watcher is not part of the replicated state. */
   outcomes: OutcomeWatcher | undefined;
   /** The cluster version, which selects the rules. See `versions.ts`. */
@@ -243,12 +247,23 @@ export function emptyState(
     sources: new Sources(),
     refills: new Refills(),
     attempts: new Attempts(rows),
-    completed: new CompletedMessages(rows),
+    completed: new CompletedMessages(rows, () => state.counting),
     jobIndex: new JobIndex(rows),
     recentOutcomes: new RecentOutcomes(),
     retentionTimers: new RetentionTimers(completedDueAt),
     deadTimers: new RetentionTimers(deadDueAt),
-    flows: new Flows(rows),
+    flows: new Flows(rows, NO_FLOWS, {
+      isCounted: (flow) => isFlowCounted(state.counting, flow),
+      add(topicNumber, part, bytes) {
+        // A flow can outlive its topics.
+        const topic = topicByNumber(state, topicNumber);
+        if (topic === undefined) return;
+        addJobData(topic, part, bytes);
+        state.dirty.touched(topic);
+        if (part === 'completed' || part === 'earlier') state.retentionTimers.update(topic);
+      },
+    }),
+    counting: undefined,
     outcomes: undefined,
     version: FEATURES.base,
     supportedVersion: VERSION_MAX,

@@ -5,6 +5,7 @@ import { isWaiting, stepOfPurge, stepOfRedrive } from './background-tasks.ts';
 import { enforceRetention, removalTime } from './completing.ts';
 import { deadRemovalTime, enforceDeadRetention } from './dead-letters.ts';
 import { runFlowTasks } from './flows.ts';
+import { countEarlierFlows } from './job-data.ts';
 import { reviewKey, stepOfReview } from './key-review.ts';
 import { type ModelMessage, isDead, leaseEnd } from './model-message.ts';
 import { runningMove, stepOfMove } from './moving.ts';
@@ -43,6 +44,7 @@ export function advance(state: ReferenceState): QueueResult {
     if (hasBudget(state)) stepOfMove(state, topic);
     if (hasBudget(state)) spent.steps += stepOfReview(topic, at, stepsLeft(state));
   }
+  countEarlierFlows(state);
   return { ok: true, kind: 'advanced', steps: spent.steps };
 }
 
@@ -73,8 +75,9 @@ export function nextDue(state: ReferenceState): number | undefined {
     ...state.evicting.values(),
     ...state.flowTasks.map(({ at }) => at),
     ...state.topics
-      .flatMap((topic) => [removalTime(topic), deadRemovalTime(topic)])
+      .flatMap((topic) => [removalTime(state, topic), deadRemovalTime(topic)])
       .filter((at) => at < Infinity),
+    ...((state.counting?.uncountedThrough ?? 0) > 0 ? [state.at] : []),
     ...expiries(state),
     ...refills(state),
   ];

@@ -6,6 +6,7 @@ import { type JobFields, withLinks } from '../message/job-fields.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
 import { charge, hasBudget, historySizeOf, mustStop, typedSizeOf } from './budget.ts';
 import { completeStep, endRetention, ownStepOf, stepOf } from './flow-steps.ts';
+import { sizeOfHistoryData } from './job-data.ts';
 import { type Ack, type ModelMessage, completedBytesOf } from './model-message.ts';
 import { hasCapacity, refusalOf } from './publishing.ts';
 import { noteReached } from './scheduled-jobs.ts';
@@ -58,7 +59,8 @@ export function complete(
  * Returns when the oldest completed message must be removed, or `Infinity`. An expiry is rounded up to a multiple of
  * `stepMs`.
  */
-export function removalTime({ completed, settings }: ReferenceTopic, stepMs = 1000): number {
+export function removalTime(state: ReferenceState, topic: ReferenceTopic, stepMs = 1000): number {
+  const { completed, settings, limitsEarlier } = topic;
   const { at = Infinity } = completed[0]?.completion ?? {};
   if (settings.retention === undefined) return at;
   const {
@@ -66,13 +68,15 @@ export function removalTime({ completed, settings }: ReferenceTopic, stepMs = 10
     maxMessages = Infinity,
     maxBytes = Infinity,
   } = settings.retention;
-  if (completed.length > maxMessages || completedBytesOf(completed) > maxBytes) return at;
+  const dataBytes = maxBytes < Infinity ? sizeOfHistoryData(state, topic, limitsEarlier) : 0;
+  if (completed.length > maxMessages || completedBytesOf(completed) + dataBytes > maxBytes)
+    return at;
   return Math.ceil((at + completedMs) / stepMs) * stepMs;
 }
 
 /** Removes completed messages, oldest first, until the rest are within the topic's retention or the budget is used up. */
 export function trimCompleted(state: ReferenceState, topic: ReferenceTopic): void {
-  while (removalTime(topic, 1) <= state.at && hasBudget(state)) removeOldest(state, topic);
+  while (removalTime(state, topic, 1) <= state.at && hasBudget(state)) removeOldest(state, topic);
 }
 
 export function removeOldest(state: ReferenceState, topic: ReferenceTopic): void {
@@ -97,8 +101,8 @@ export function removeCompleted(
 
 /** Trims the topics whose oldest completed message is due, earliest first. */
 export function enforceRetention(state: ReferenceState): void {
-  const due = state.topics.filter((topic) => removalTime(topic) <= state.at);
-  for (const topic of due.toSorted((a, b) => removalTime(a) - removalTime(b)))
+  const due = state.topics.filter((topic) => removalTime(state, topic) <= state.at);
+  for (const topic of due.toSorted((a, b) => removalTime(state, a) - removalTime(state, b)))
     trimCompleted(state, topic);
 }
 

@@ -48,6 +48,7 @@ import { publish } from './publishing.ts';
 import { pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
+import { describeJobData, startCounting } from './job-data.ts';
 import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule, replanSchedules } from './schedules.ts';
 import { signal } from './signalling.ts';
@@ -104,6 +105,7 @@ export class ReferenceModel {
     switch (command.kind) {
       case 'raise-version':
         this.#state.version = Math.max(version, command.version);
+        startCounting(this.#state);
         return { ok: true, kind: 'changed', created: command.version > version };
       case 'compare-states':
         return { ok: true, kind: 'states-compared' };
@@ -147,7 +149,8 @@ export class ReferenceModel {
   }
 
   stats(topic: string): TopicStats | undefined {
-    return this.#find(topic)?.stats();
+    const found = this.#find(topic);
+    return found && { ...found.stats(), ...describeJobData(this.#state, found) };
   }
 
   ongoing(topic: string): OngoingView | undefined {
@@ -341,13 +344,16 @@ function extendLeases(topic: ReferenceTopic, ms: number): void {
 function update(
   topic: ReferenceTopic,
   { settings, expected }: UpdateTopic,
-  { at, limits }: ReferenceState,
+  { at, limits, counting }: ReferenceState,
 ): QueueResult {
   if (isWrongVersion(topic, expected)) return refused('version-mismatch');
   const { settings: before } = topic;
   if (!toBytes(SETTINGS, settings).equals(toBytes(SETTINGS, before))) {
     topic.version += 1;
     topic.use(at, 0);
+    const isLowered =
+      (settings.retention?.maxBytes ?? Infinity) < (before.retention?.maxBytes ?? Infinity);
+    topic.limitsEarlier ||= counting !== undefined && topic.hasSteps && isLowered;
     topic.settings = settings;
     topic.usesJobs ||= hasJobSettings(settings);
     startSorting(topic, at);

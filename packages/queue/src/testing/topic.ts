@@ -102,6 +102,8 @@ export class ReferenceTopic {
   /** Whether the topic has ever used a job feature, and whether it has ever held a step of a flow. */
   usesJobs: boolean;
   hasSteps = false;
+  /** Whether `retention.maxBytes` has been lowered since the data of jobs began to count. */
+  limitsEarlier = false;
   lastSequence = 0;
   remembered: DedupEntry[] = [];
   /** The last sequence at the latest purge that made the topic forget its dedup IDs. */

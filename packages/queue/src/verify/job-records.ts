@@ -16,7 +16,20 @@ import {
   hasMessage,
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
-import { type Flows, type StepId, flowIndexRows } from '../state/jobs/flows.ts';
+import { type Flows, type StepId, flowIndexRows, partOfJob } from '../state/jobs/flows.ts';
+import {
+  type Counting,
+  JOB_DATA_PARTS,
+  type JobDataPart,
+  NO_JOB_DATA,
+  SIGNAL_OVERHEAD_BYTES,
+  areDetailsCounted,
+  isFlowCounted,
+  sizeOfDetails,
+  sizeOfSpares,
+  sizeOfStep,
+  sumShares,
+} from '../state/jobs/job-data.ts';
 import {
   type IndexRow,
   POSITION_END,
@@ -51,6 +64,7 @@ export const FLOW_SUMS = [
   'suspended jobs',
   'timers of durable steps',
   'tasks that forget durable steps',
+  'bytes of flows',
 ] as const;
 
 export type FlowSum = (typeof FLOW_SUMS)[number];
@@ -59,6 +73,7 @@ export type FlowSum = (typeof FLOW_SUMS)[number];
 export interface JobContext {
   readonly rows: Rows;
   readonly flows: Flows;
+  readonly counting: Counting | undefined;
   readonly topicsCreated: number;
   /** Whether flow numbers may have been used although no flow was ever stored, as after a recovery. */
   readonly allowsSkippedFlows: boolean;
@@ -73,6 +88,8 @@ export interface JobContext {
   updateSum(name: FlowSum, update: (sum: number) => number): void;
   /** Replaces the checksum of a slot's job index, which starts at 0 and must end at 0. */
   updateIndexSum(slot: number, update: (sum: number) => number): void;
+  /** Adds to the sum for one of a topic's `jobData` counters, which starts at 0 and must end at 0. */
+  expectJobData(slot: number, part: JobDataPart, bytes: number): void;
 }
 
 /** Returns the rows that describe a flow, besides its steps and results. */
@@ -116,7 +133,8 @@ export class JobChecker {
       this.#expect(`${state} flows`, counters[state]);
   }
 
-  takeTopic({ slot, number }: TopicRecord): void {
+  takeTopic({ slot, number, jobData = NO_JOB_DATA }: TopicRecord): void {
+    for (const part of JOB_DATA_PARTS) this.#context.expectJobData(slot, part, jobData[part]);
     ensure(slot !== this.#context.flows.record.slot, `topic ${number} is in the slot of the flows`);
   }
 
@@ -158,6 +176,10 @@ export class JobChecker {
     for (const { message } of messages) {
       if (message.job?.links?.ownFlow !== undefined) this.#expectStep(message.sequence);
     }
+    const detailBytes = messages
+      .filter(({ completion }) => areDetailsCounted(this.#context.counting, completion.at))
+      .reduce((sum, each) => sum + sizeOfDetails(each), 0);
+    this.#context.expectJobData(slot, 'completed', -detailBytes);
     this.#expectIndexRows(
       slot,
       messages.flatMap(({ message, place }) => completedIndexRows(topic, message, place)),
@@ -198,7 +220,7 @@ export class JobChecker {
     const isKnown = number >= 1 && number <= this.#context.flows.record.created;
     ensure(isKnown && isFlowValid(flow), `flow ${number} is invalid`);
     this.#expect(`${flowStateOf(flow)} flows`, -1);
-    this.#expect('records of flow steps', flow.size + partsOf(flow).length);
+    this.#expect('records of flow steps', flow.size + this.#partsOf(number, flow).length);
     if (flow.job?.wake !== undefined) this.#expect('timers of durable steps', 1);
     if (flow.failures?.hold === 'queued') this.#expect('tasks that release flow steps', 1);
     if (flow.rerunFrom !== undefined) this.#expect('tasks that forget durable steps', 1);
@@ -215,7 +237,46 @@ export class JobChecker {
       `a result of flow ${id.flow} has the wrong size`,
     );
     if (flow !== undefined) this.#checkPart(id.flow, flow, part);
+    if (flow !== undefined && this.#isCounted(id.flow))
+      this.#expect('bytes of flows', -this.#sizeOfPart(id, part));
     this.#expect('records of flow steps', -1);
+  }
+
+  #isCounted(flow: number): boolean {
+    return isFlowCounted(this.#context.counting, flow);
+  }
+
+  #partsOf(number: number, flow: FlowRow): number[] {
+    return this.#isCounted(number) ? [...partsOf(flow), StepPart.size] : partsOf(flow);
+  }
+
+  #sizeOfPart(id: StepId, part: number): number {
+    const { flows } = this.#context;
+    if (part === StepPart.result) return flows.result(id)?.length ?? 0;
+    if (part === StepPart.output) return flows.output(id.flow)?.bytes ?? 0;
+    if (part === StepPart.unread)
+      return SIGNAL_OVERHEAD_BYTES + (flows.unread(id.flow, id.position)?.length ?? 0);
+    const step = part === StepPart.spares ? flows.step(id) : undefined;
+    return step === undefined ? 0 : sizeOfSpares(flows.spares(id, step));
+  }
+
+  /** Checks that a flow counts in the right place, and expects the rows that make up its size. */
+  #checkSize(number: number, { job }: FlowRow): void {
+    const { flows } = this.#context;
+    const [size, own] = [flows.size(number), flows.step({ flow: number, position: 0 })];
+    ensure(size !== undefined && own !== undefined, `flow ${number} has an unexpected record`);
+    const { part, shares } = size;
+    const isInPlace =
+      job === undefined
+        ? part === 'flows'
+        : shares[0]?.topicNumber === own.topicNumber &&
+          (job.isRetained ? part === 'completed' || part === 'earlier' : part === partOfJob(own));
+    ensure(isInPlace, `the size of flow ${number} contradicts its job`);
+    this.#expect('bytes of flows', sumShares(shares));
+    for (const { topicNumber, bytes } of shares) {
+      const topic = this.#context.topic(topicNumber);
+      if (topic !== undefined) this.#context.expectJobData(topic.slot, part, -bytes);
+    }
   }
 
   #isExpected(id: StepId, part: number, flow: FlowRow | undefined): boolean {
@@ -227,12 +288,13 @@ export class JobChecker {
       return flows.inbox(id.flow)?.queues.some(({ unread }) => unread.includes(position)) === true;
     const step = part === StepPart.result || part === StepPart.spares ? flows.step(id) : undefined;
     return step === undefined
-      ? position === 0 && flow !== undefined && partsOf(flow).includes(part)
+      ? position === 0 && flow !== undefined && this.#partsOf(id.flow, flow).includes(part)
       : payloadsOf(step).includes(part);
   }
 
   #checkPart(number: number, flow: FlowRow, part: number): void {
     const { flows } = this.#context;
+    if (part === StepPart.size) this.#checkSize(number, flow);
     if (part === StepPart.names) this.#checkName({ flow: number, position: 0 });
     if (part === StepPart.output)
       this.#expect('records of flow steps', flows.output(number)?.pages ?? 0);
@@ -273,6 +335,7 @@ export class JobChecker {
       return;
     }
     this.#expect('records of flow steps', -1);
+    if (this.#isCounted(id.flow)) this.#expect('bytes of flows', -sizeOfStep(id.position, step));
     if (step.timer !== undefined) this.#expect('timers of durable steps', 1);
     if (flow.job !== undefined && id.position > 0) this.#checkName(id);
     const isRetained = id.position === 0 && flow.job?.isRetained === true;

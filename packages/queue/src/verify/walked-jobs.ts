@@ -1,5 +1,11 @@
 import { CompletedIndex } from '../state/jobs/completed-index.ts';
 import { Flows } from '../state/jobs/flows.ts';
+import {
+  type Counting,
+  areDetailsCounted,
+  isFlowCounted,
+  sizeOfDetails,
+} from '../state/jobs/job-data.ts';
 import type { StoreMeta } from '../state/persistence/meta-record.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
 import { Rows } from '../state/persistence/rows.ts';
@@ -9,6 +15,8 @@ import { openRow } from '../store/sealing.ts';
 import { type RowReader, type StoreReader, ensure } from '../store/store-map.ts';
 import { type FlowSum, JobChecker } from './job-records.ts';
 
+const DEAD_DETAILS = 'details of dead letters';
+
 /** Runs the `JobChecker` while a store is being verified. Its methods throw `StoreCorrupt`. */
 export class WalkedJobs {
   readonly #checker: JobChecker;
@@ -16,13 +24,21 @@ export class WalkedJobs {
   readonly #topics = new Map<number, TopicRecord>();
   readonly #sums = new Map<FlowSum, number>();
   readonly #indexSums = new Map<number, number>();
+  readonly #sizeSums = new Map<number, Map<string, number>>();
+  readonly #counting: Counting | undefined;
 
-  constructor(reader: StoreReader, { flows, topicsCreated }: StoreMeta) {
+  constructor(reader: StoreReader, { flows, topicsCreated, counting }: StoreMeta) {
+    this.#counting = counting;
     const rows = new Rows(rowReaderOf(reader));
     this.#index = new CompletedIndex(rows);
     this.#checker = new JobChecker({
       rows,
-      flows: new Flows(rows, flows),
+      flows: new Flows(rows, flows, {
+        isCounted: (flow) => isFlowCounted(counting, flow),
+        add: () => undefined,
+      }),
+      counting,
+      expectJobData: (slot, part, bytes) => this.#expectSize(slot, `${part} job data`, bytes),
       topicsCreated,
       allowsHeldTimers: true,
       allowsSkippedFlows: true,
@@ -44,6 +60,7 @@ export class WalkedJobs {
   takeTopic(topic: TopicRecord): void {
     this.#checker.takeTopic(topic);
     this.#topics.set(topic.number, topic);
+    this.#expectSize(topic.slot, DEAD_DETAILS, topic.deadDetailBytes ?? 0);
   }
 
   takeContent(topic: TopicRecord, { kind, key, value }: ContentRecord): void {
@@ -52,6 +69,8 @@ export class WalkedJobs {
     if (kind === 'attempt') this.#checker.takeAttempt(slot, sequence, value);
     if (kind === 'completed') this.#checker.takePage(topic, key.number, value);
     if (kind !== 'message' && kind !== 'dead') return;
+    if (kind === 'dead' && areDetailsCounted(this.#counting, value.death.at))
+      this.#expectSize(slot, DEAD_DETAILS, -sizeOfDetails(value));
     if (kind === 'dead') this.#checker.takeMessage(topic, value.message, 'dead');
     else this.#checker.takeMessage(topic, value, 'live');
     if ((topic.jobs?.completed ?? 0) === 0) return;
@@ -72,6 +91,15 @@ export class WalkedJobs {
       ensure(sum === 0, `the number of ${name} is off by ${Math.abs(sum)}`);
     for (const [slot, sum] of this.#indexSums)
       ensure(sum === 0, `the job index in slot ${slot} contradicts its jobs`);
+    for (const [slot, sums] of this.#sizeSums)
+      for (const [name, sum] of sums)
+        ensure(sum === 0, `the size of the ${name} in slot ${slot} is off by ${Math.abs(sum)}`);
+  }
+
+  #expectSize(slot: number, name: string, bytes: number): void {
+    if (bytes === 0) return;
+    const sums = this.#sizeSums.get(slot) ?? new Map<string, number>();
+    this.#sizeSums.set(slot, sums.set(name, (sums.get(name) ?? 0) + bytes));
   }
 }
 

@@ -261,6 +261,18 @@ export interface TopicStats {
   readonly completed?: number;
   /** Total size of the bodies and results of the completed messages. */
   readonly completedBytes?: number;
+  /** What the topic stores besides the three sizes above, in bytes. It is absent while all of its sizes are 0. */
+  readonly jobData?: {
+    /** The steps, signals and output of live jobs. */
+    readonly live: number;
+    /** The same for dead letters and completed messages, with their attributes and failure reasons. */
+    readonly dead: number;
+    readonly completed: number;
+    /** The steps and output that outlive their job. */
+    readonly lingering: number;
+    /** The steps of published flows, with their results. */
+    readonly flows: number;
+  };
   /**
    * Number of messages published, excluding duplicates. This and the following counters are totals since the topic was
    * created.

@@ -1,11 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
-import { HistoryPurger, defaultTopicSettings } from '@rrmq/queue';
+import { FEATURES } from '@rrmq/contract/features';
+import { HistoryPurger, VERSION_MAX, defaultTopicSettings } from '@rrmq/queue';
 import { type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
 import { MARGIN_BYTES } from '../../src/leader/history-purger.ts';
 import { MachineWorld, ack } from '../support/machine-world.ts';
 
 const MIB = 2 ** 20;
 const RESERVE_BYTES = 64 * MIB;
+const UNCOUNTED = FEATURES.countedJobData - 1;
 const retention = { completedMs: 86_400_000, maxMessages: undefined, maxBytes: undefined };
 
 /** A leader of three nodes whose disk measurements the test controls. */
@@ -54,22 +56,37 @@ class Disk {
   }
 
   /** Creates topics that each retain the given number of 1 MiB messages, completed one second apart. */
-  static async with(counts: Readonly<Record<string, number>>): Promise<Disk> {
+  static async with(
+    counts: Readonly<Record<string, number>>,
+    version = VERSION_MAX,
+  ): Promise<Disk> {
     const world = await MachineWorld.start();
-    world.run({ kind: 'raise-version', version: world.machine.supportedVersion });
-    const messages = [{ contentType: 'text/plain', body: Buffer.alloc(MIB) }];
-    for (const [topic, count] of Object.entries(counts)) {
-      world.run({ kind: 'create-topic', topic, settings: { ...defaultTopicSettings, retention } });
-      for (let i = 0; i < count; i += 1) {
-        world.run({ kind: 'publish', topic, producer: undefined, messages });
-        const secret = Buffer.alloc(16);
-        const result = world.run({ kind: 'receive', topic, max: 1, settle: [], secret });
-        const deliveries = result.ok && result.kind === 'received' ? result.deliveries : [];
-        world.run({ kind: 'settle', topic, settle: deliveries.map(({ token }) => ack(token)) });
-        world.pass(1000);
+    world.run({ kind: 'raise-version', version });
+    const disk = new Disk(world);
+    for (const [topic, count] of Object.entries(counts)) disk.completeJobs(topic, count, MIB);
+    return disk;
+  }
+
+  /** Creates a topic with a history. With `dataBytes`, each job has a step result and output of that size. */
+  completeJobs(topic: string, count: number, bodyBytes: number, dataBytes = 0): void {
+    const { world } = this;
+    const messages = [{ contentType: 'text/plain', body: Buffer.alloc(bodyBytes) }];
+    const value = Buffer.alloc(dataBytes, '1');
+    world.run({ kind: 'create-topic', topic, settings: { ...defaultTopicSettings, retention } });
+    for (let i = 0; i < count; i += 1) {
+      world.run({ kind: 'publish', topic, producer: undefined, messages });
+      const secret = Buffer.alloc(16);
+      const result = world.run({ kind: 'receive', topic, max: 1, settle: [], secret });
+      const deliveries = result.ok && result.kind === 'received' ? result.deliveries : [];
+      for (const { token } of dataBytes > 0 ? deliveries : []) {
+        const steps = [{ kind: 'run', name: 'tool', result: value }] as const;
+        world.run({ kind: 'record-steps', topic, token, steps });
+        const jobs = [{ token, offset: 0, items: [{ kind: 'value', value }] }] as const;
+        world.run({ kind: 'append-output', topic, jobs });
       }
+      world.run({ kind: 'settle', topic, settle: deliveries.map(({ token }) => ack(token)) });
+      world.pass(1000);
     }
-    return new Disk(world);
   }
 
   /** Runs one check, and applies any purges that it proposes. */
@@ -111,11 +128,63 @@ describe('HistoryPurger', () => {
     expect(disk.world.machine.stats('large')).toMatchObject({ ready: 1, completed: 0 });
   });
 
+  it.each([
+    ['is far less than the missing space', 100 * MIB, 10],
+    ['would leave the node below its reserve', MARGIN_BYTES + 30 * MIB, 25],
+  ])('keeps a history that %s', async (_, missingBytes, count) => {
+    const disk = await Disk.with({ jobs: count });
+    disk.missingBytes = missingBytes;
+    disk.check();
+    expect([disk.purges, disk.completed('jobs')]).toEqual([[], count]);
+  });
+
+  it('purges many small histories that are useful together', async () => {
+    const disk = await Disk.with({});
+    for (let at = 0; at < 20; at += 1) disk.completeJobs(`tenant-${at}`, 1, MIB / 4);
+    disk.missingBytes = MIB;
+    disk.check();
+    expect(disk.purges.flat()).toHaveLength(17);
+  });
+
+  describe.each([
+    ['the newest version', VERSION_MAX, VERSION_MAX],
+    ['an upgraded cluster', UNCOUNTED, VERSION_MAX],
+    ['a cluster that does not count them yet', UNCOUNTED, UNCOUNTED],
+  ])('with steps and output in %s', (_, written, running) => {
+    async function fill(unrelatedBytes: number): Promise<Disk> {
+      const disk = await Disk.with({}, written);
+      disk.completeJobs('unrelated', 1, unrelatedBytes);
+      disk.completeJobs('agents', 30, 10, MIB / 2);
+      disk.world.run({ kind: 'raise-version', version: running });
+      disk.check();
+      return disk;
+    }
+
+    it('purges the topic that holds them, and then waits until the output is deleted', async () => {
+      const disk = await fill(2 * MIB);
+      disk.missingBytes = 4 * MIB;
+      for (let i = 0; i < 10; i += 1) disk.check();
+      expect(disk.purges).toEqual([['agents']]);
+      expect(disk.completed('agents')).toBeGreaterThanOrEqual(9);
+      expect(disk.completed('agents')).toBeLessThanOrEqual(11);
+    });
+
+    it('keeps an unrelated history of 50 KB, however long the space stays low', async () => {
+      const disk = await fill(50_000);
+      disk.missingBytes = 100 * MIB;
+      for (let i = 0; i < 5; i += 1) {
+        disk.check();
+        disk.world.pass(60_000);
+      }
+      expect([disk.completed('agents'), disk.completed('unrelated')]).toEqual([0, 1]);
+    });
+  });
+
   it('purges for full followers only if the other nodes are not a majority', async () => {
-    const disk = await Disk.with({ jobs: 1 });
+    const disk = await Disk.with({ jobs: 5 });
     disk.fullPeers = [2];
     disk.check();
-    expect(disk.completed('jobs')).toBe(1);
+    expect(disk.completed('jobs')).toBe(5);
     disk.fullPeers = [2, 3];
     disk.check();
     expect(disk.completed('jobs')).toBe(0);

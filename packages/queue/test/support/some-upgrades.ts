@@ -1,3 +1,4 @@
+import { FEATURES } from '@rrmq/contract/features';
 import { VERSION_7, VERSION_MAX } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import type { Step } from './history.ts';
@@ -14,6 +15,16 @@ export const withUpgrade = (histories: fc.Arbitrary<Step[]>) =>
   fc
     .tuple(fc.constantFrom([], [raiseTo(VERSION_7)]), histories, fc.oneof(fc.constant(0), fc.nat()))
     .map(([start, steps, at]) => [...start, ...steps.toSpliced(at % (steps.length + 1), 0, RAISE)]);
+
+/** Runs the first part of each history without `countedJobData`. */
+export const withUncountedStart = (histories: fc.Arbitrary<Step[]>) =>
+  fc.tuple(histories, fc.nat()).map(([steps, at]) => {
+    const rest = steps.filter(({ act }) => act.kind !== 'raise-version');
+    return [
+      raiseTo(FEATURES.countedJobData - 1),
+      ...rest.toSpliced(at % (rest.length + 1), 0, RAISE),
+    ];
+  });
 
 /** Generates the skips of a recovery. The second floor lets the following IDs cross 32 bits. */
 export const someSkip = fc.record({

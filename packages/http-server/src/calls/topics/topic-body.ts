@@ -24,6 +24,7 @@ import {
   TAGS_MAX,
   type Tag,
   type TopicSettings,
+  type TopicStats,
   type TopicView,
   defaultTopicSettings,
 } from '@rrmq/queue';
@@ -35,6 +36,7 @@ import { unknownTopic } from '../../queue-errors.ts';
 import { readableTopic } from '../../released-clients.ts';
 import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
 import type { ServingNode } from '../../serving-node.ts';
+import { sizesOf } from '../../topic-sizes.ts';
 import { maxFailuresBody, maxFailuresOf } from '../shared/retry-fields.ts';
 import { limitsBody, parseLimits, withoutDefaultBurst } from './topic-limits.ts';
 
@@ -99,6 +101,11 @@ export function messagesIn(
 export const logTimeOf = ({ queue, group }: ServingNode): number =>
   group.logTime() ?? Date.now() + queue.aheadMs;
 
+function jobDataBody({ jobData }: TopicStats): Pick<TopicStatsBody, 'jobData'> {
+  const { live: unfinished = 0, dead = 0, completed = 0 } = jobData ?? {};
+  return unfinished + dead + completed === 0 ? {} : { jobData: { unfinished, dead, completed } };
+}
+
 export function statsBody(
   node: ServingNode,
   topic: string,
@@ -109,9 +116,10 @@ export function statsBody(
   const activity = queue.activity(topic, logTimeOf(node));
   assert(stats !== undefined && activity !== undefined, 'an existing topic must have stats');
   const { oldestPublishedAt: oldest, rates, heldBack, available } = activity;
-  const { ready, leased, delayed, dead, bytes, deadBytes, discarded } = stats;
+  const { ready, leased, delayed, dead, discarded } = stats;
+  const { bytes, deadBytes, completedBytes, flowBytes } = sizesOf(stats);
   const { published, acked, delivered, failed, deadLettered, redriven } = stats;
-  const { waiting, completed = 0, completedBytes = 0 } = stats;
+  const { waiting, completed = 0 } = stats;
   const { deduplicated, replaced, deadRemoved, deadCopiesLost } = stats;
   const { expired, overflow, purged } = discarded;
   return {
@@ -122,6 +130,8 @@ export function statsBody(
     bytes,
     deadBytes,
     ...(waiting !== undefined && { waitingMessages: waiting, completed, completedBytes }),
+    ...(flowBytes > 0 && { flowBytes }),
+    ...jobDataBody(stats),
     published,
     acked,
     delivered,

@@ -19,6 +19,7 @@ import {
   readCompleted,
   sequenceOfRecord,
 } from './completed-page.ts';
+import { type Counting, type JobData, addJobData, sizeOfRecordDetails } from './job-data.ts';
 import { OpenRows } from './open-rows.ts';
 import { type JobsOwner, ensureJobCounters } from './topic-jobs.ts';
 
@@ -35,6 +36,10 @@ interface OpenPage {
   readonly isNew: boolean;
 }
 
+interface HistoryOwner extends JobsOwner {
+  jobData: JobData | undefined;
+}
+
 const keyOf = (slot: number, page: number): string => rowKey(RowKind.completed, slot, page);
 
 const isRecord = (record: Buffer | undefined): record is Buffer => record !== undefined;
@@ -47,9 +52,11 @@ export class CompletedMessages implements Flushable {
   readonly #rows: Rows;
   readonly #index: CompletedIndex;
   readonly #open = new OpenRows<OpenPage>();
+  readonly #counting: () => Counting | undefined;
   #openBytes = 0;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, counting: () => Counting | undefined) {
+    this.#counting = counting;
     this.#rows = rows;
     this.#index = new CompletedIndex(rows);
   }
@@ -60,7 +67,7 @@ export class CompletedMessages implements Flushable {
   }
 
   /** Appends a message, and returns its place. */
-  add(topic: JobsOwner, completed: EncodedCompleted): number {
+  add(topic: HistoryOwner, completed: EncodedCompleted): number {
     const jobs = ensureJobCounters(topic);
     const record = encodeCompleted(completed);
     const page = this.#edit(topic, jobs.lastPage);
@@ -71,7 +78,9 @@ export class CompletedMessages implements Flushable {
     this.#index.set(topic, completed.sequence, jobs.lastPage);
     if (jobs.completed === 0) jobs.oldestAt = completed.completion.at;
     jobs.completed += 1;
-    jobs.completedBytes += completed.body.length + (completed.completion.result?.length ?? 0);
+    const meta = metaOfRecord(record);
+    jobs.completedBytes += meta.bytes;
+    addJobData(topic, 'completed', sizeOfRecordDetails(this.#counting(), record, meta));
     if (page.records.length < PAGE_RECORDS_MAX && page.bytes < PAGE_BYTES_FULL) return place;
     this.#open.delete(topic.slot, jobs.lastPage);
     this.#save(page);
@@ -145,7 +154,7 @@ export class CompletedMessages implements Flushable {
   }
 
   /** Removes a message. Returns `undefined` if the message is not retained. */
-  remove(topic: JobsOwner, sequence: number): MeasuredMeta | undefined {
+  remove(topic: HistoryOwner, sequence: number): MeasuredMeta | undefined {
     const number = this.#pageOf(topic, sequence);
     if (number === 0) return undefined;
     const jobs = ensureJobCounters(topic);
@@ -160,6 +169,7 @@ export class CompletedMessages implements Flushable {
     this.#index.set(topic, sequence, 0);
     jobs.completed -= 1;
     jobs.completedBytes -= meta.bytes;
+    addJobData(topic, 'completed', -sizeOfRecordDetails(this.#counting(), record, meta));
     const isOldestPage = number === jobs.firstPage;
     if (page.bytes === 0) this.#drop(topic, number, page);
     if (isOldestPage) jobs.oldestAt = this.oldest(topic)?.at ?? 0;

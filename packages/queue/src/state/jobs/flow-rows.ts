@@ -33,6 +33,7 @@ import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
+import { FLOW_SIZE } from './job-data.ts';
 import { CHECKED_HEAD, CHECKED_PAGE, STEP_OUTPUT, type StepOutput } from './output-rows.ts';
 
 /** The counters of all flows, which are part of the meta record. */
@@ -396,6 +397,7 @@ export const StepPart = {
   outputPage: 7,
   inbox: 8,
   unread: 9,
+  size: 10,
 } as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
@@ -408,6 +410,7 @@ const PART_LAYOUTS: readonly Layout<unknown>[] = [
   CHECKED_PAGE,
   INBOX,
   RESULT,
+  FLOW_SIZE,
 ];
 
 /** Decodes a `flowStep` row. Returns `undefined` for a valid row that does not hold a step. */

@@ -36,6 +36,18 @@ import {
   failuresOf,
   flowStateOf,
 } from './flow-rows.ts';
+import {
+  FLOW_SIZE,
+  type FlowSize,
+  type JobDataPart,
+  SIGNAL_OVERHEAD_BYTES,
+  STEP_OVERHEAD_BYTES,
+  type Share,
+  addShare,
+  sizeOfSpares,
+  sizeOfStep,
+  sumShares,
+} from './job-data.ts';
 import { type IndexRow, JobIndex, Term, indexEntry } from './job-index.ts';
 import { OUTPUT_HEAD, type OutputHead } from './output-rows.ts';
 
@@ -84,6 +96,8 @@ function nameDigest(name: StepName): Buffer {
 
 /** Estimated size of a `flow` row. */
 const FLOW_BYTES = 256;
+/** Size of a share in a `StepPart.size` row. */
+const SHARE_BYTES = 16;
 
 function digestOf({ name, durable }: StepRow): Buffer {
   const { kind = 'job', phase, recordedIn: topic } = durable ?? {};
@@ -108,21 +122,45 @@ export function flowIndexRows(
   return terms.map((term) => indexEntry(term, flow));
 }
 
-/** The rows of all flows. Only the counters are kept in memory. */
+/** Returns the counter for a durable job that no history retains, from its step in its own flow. */
+export function partOfJob({ status }: StepRow): JobDataPart {
+  if (status === 'live') return 'live';
+  return status === 'dead' || status === 'skipped' ? 'dead' : 'lingering';
+}
+
+/** Keeps the sizes of flows in the counters of their topics. */
+interface SizeLedger {
+  isCounted(flow: number): boolean;
+  add(topicNumber: number, part: JobDataPart, bytes: number): void;
+}
+
+const NO_LEDGER: SizeLedger = { isCounted: () => false, add: () => undefined };
+
+/**
+ * The rows of all flows. Only the counters are kept in memory. Every method that changes the size of a flow also
+ * changes the counters of its topics, so callers never have to.
+ */
 export class Flows {
   readonly record: FlowsRecord;
   readonly #rows: Rows;
+  readonly #ledger: SizeLedger;
   readonly #index: JobIndex;
   readonly #tasks: OrderedRows;
   /** No task that cancels children is due after this time. The value is not replicated, and is unknown after loading. */
   #cancelsThrough: number | undefined;
 
-  constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS) {
+  constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS, ledger = NO_LEDGER) {
     this.record = { ...record };
     this.#rows = rows;
+    this.#ledger = ledger;
     this.#index = new JobIndex(rows);
     const prefix = slotPrefix(RowKind.flowTask, record.slot);
     this.#tasks = new OrderedRows(rows, prefix, record.slot === 0 ? 0 : Infinity);
+  }
+
+  /** Returns a table with other counters, which replaces this one. */
+  withRecord(record: Readonly<FlowsRecord>): Flows {
+    return new Flows(this.#rows, record, this.#ledger);
   }
 
   find(flow: number): FlowRow | undefined {
@@ -156,12 +194,15 @@ export class Flows {
     for (const [position, step] of steps.entries()) {
       this.#add(this.#stepKey({ flow: number, position }, StepPart.step), toBytes(STEP_ROW, step));
     }
+    if (this.#ledger.isCounted(number)) this.addSize(number, this.#measure(number, flow, steps));
   }
 
   update(flow: number, before: FlowRow, after: FlowRow): void {
     this.record[flowStateOf(before)] -= 1;
     this.record[flowStateOf(after)] += 1;
     this.#rows.put(this.#flowKey(flow), new Decoded(FLOW_ROW, after, FLOW_BYTES));
+    if (before.job?.isRetained !== after.job?.isRetained)
+      this.#moveSize(flow, after.job?.isRetained === true ? 'completed' : 'lingering');
   }
 
   /** Makes a flow invisible, and returns the cost in steps of the budget. The caller must then delete its steps. */
@@ -176,6 +217,7 @@ export class Flows {
       this.#index.delete(this.record.slot, flowIndexRows(flow, identity, this.topicsOf(flow)));
     if (identity !== undefined) this.#delete(this.#stepKey(first, StepPart.identity));
     this.#delete(this.#stepKey(first, StepPart.topics));
+    this.#deleteSize(flow);
     return (
       (row.hasOutput ? this.#deleteOutput(flow) : 0) + (row.hasInbox ? this.#deleteInbox(flow) : 0)
     );
@@ -242,6 +284,7 @@ export class Flows {
     this.#setName(id, digestOf(step));
     this.record.rows += 1;
     if (free === undefined) return { id, row: patch(row, { size: size + 1, open: open + 1 }) };
+    this.#charge(id, -STEP_OVERHEAD_BYTES);
     this.#delete(this.#stepKey(id, StepPart.step));
     const forgotten = phases.forgotten - 1;
     return {
@@ -282,6 +325,8 @@ export class Flows {
   }
 
   updateStep(id: StepId, step: StepRow, isNew = false): void {
+    if (this.#ledger.isCounted(id.flow))
+      this.#chargeStep(id, isNew ? undefined : this.step(id), step);
     this.#rows.put(this.#stepKey(id, StepPart.step), toBytes(STEP_ROW, step), isNew);
   }
 
@@ -302,9 +347,11 @@ export class Flows {
 
   addResult(id: StepId, result: Buffer): void {
     this.#add(this.#stepKey(id, StepPart.result), toBytes(LARGE_RESULT, result));
+    this.#charge(id, result.length);
   }
 
   deleteResult(id: StepId): void {
+    if (this.size(id.flow) !== undefined) this.#charge(id, -(this.result(id)?.length ?? 0));
     this.#delete(this.#stepKey(id, StepPart.result));
   }
 
@@ -316,8 +363,9 @@ export class Flows {
   }
 
   /** Replaces the later payloads of a signal. The caller must then update `hasSpares`. */
-  setSpares(id: StepId, { durable }: StepRow, spares: readonly Buffer[]): void {
-    if (durable?.hasSpares) this.#delete(this.#stepKey(id, StepPart.spares));
+  setSpares(id: StepId, step: StepRow, spares: readonly Buffer[]): void {
+    this.#charge(id, sizeOfSpares(spares) - sizeOfSpares(this.spares(id, step)));
+    if (step.durable?.hasSpares) this.#delete(this.#stepKey(id, StepPart.spares));
     if (spares.length > 0) this.#add(this.#stepKey(id, StepPart.spares), toBytes(SPARES, spares));
   }
 
@@ -326,6 +374,8 @@ export class Flows {
   }
 
   setOutput(flow: number, head: OutputHead, isNew = false): void {
+    if (this.#ledger.isCounted(flow))
+      this.#charge({ flow, position: 0 }, head.bytes - (this.output(flow)?.bytes ?? 0));
     this.#add(
       this.#stepKey({ flow, position: 0 }, StepPart.output),
       new Decoded(OUTPUT_HEAD, patch(head, {}), head.tail.length),
@@ -351,14 +401,37 @@ export class Flows {
 
   addUnread(flow: number, number: number, payload: Buffer): void {
     this.#add(this.#stepKey({ flow, position: number }, StepPart.unread), toBytes(RESULT, payload));
+    this.#charge({ flow, position: 0 }, SIGNAL_OVERHEAD_BYTES + payload.length);
+  }
+
+  unread(flow: number, number: number): Buffer | undefined {
+    return this.#rows.read(this.#stepKey({ flow, position: number }, StepPart.unread), RESULT);
   }
 
   /** Deletes and returns the payload of an unread signal. */
   takeUnread(flow: number, number: number): Buffer | undefined {
-    const key = this.#stepKey({ flow, position: number }, StepPart.unread);
-    const payload = this.#rows.read(key, RESULT);
-    this.#delete(key);
+    const payload = this.unread(flow, number);
+    this.#delete(this.#stepKey({ flow, position: number }, StepPart.unread));
+    this.#charge({ flow, position: 0 }, -SIGNAL_OVERHEAD_BYTES - (payload?.length ?? 0));
     return payload;
+  }
+
+  /** Returns what a flow has added to the counters of topics, or `undefined` if the flow does not count. */
+  size(flow: number): FlowSize | undefined {
+    if (!this.#ledger.isCounted(flow)) return undefined;
+    return this.#rows.read(this.#sizeKey(flow), FLOW_SIZE, true);
+  }
+
+  /** Reads a whole flow that does not count yet, and returns the size to add for it. */
+  measure(flow: number): FlowSize | undefined {
+    const row = this.find(flow);
+    return row && this.#measure(flow, row, this.steps(flow, row));
+  }
+
+  addSize(flow: number, size: FlowSize): void {
+    this.#putSize(flow, size, true);
+    for (const { topicNumber, bytes } of size.shares)
+      this.#ledger.add(topicNumber, size.part, bytes);
   }
 
   /** The task that is due first. Tasks with the same time run in the order in which they were queued. */
@@ -401,6 +474,78 @@ export class Flows {
     this.#tasks.delete(suffix);
     if (rest === undefined) this.record.rows -= 1;
     else this.#tasks.add(suffix, toBytes(FLOW_TASK, rest));
+  }
+
+  #measure(flow: number, row: FlowRow, steps: readonly StepRow[]): FlowSize {
+    let shares: readonly Share[] = [];
+    for (const [position, step] of steps.entries()) {
+      const id = { flow, position };
+      const resultBytes = step.hasResult ? (step.largeResultBytes ?? this.result(id)?.length) : 0;
+      const payloadBytes = (resultBytes ?? 0) + sizeOfSpares(this.spares(id, step));
+      shares = addShare(shares, step.topicNumber, sizeOfStep(position, step) + payloadBytes);
+    }
+    const [own] = steps;
+    if (row.job === undefined || own === undefined) return { part: 'flows', shares };
+    let bytes = sumShares(shares) + ((row.hasOutput && this.output(flow)?.bytes) ?? 0);
+    const { queues = [] } = (row.hasInbox && this.inbox(flow)) ?? {};
+    for (const number of queues.flatMap(({ unread }) => unread))
+      bytes += SIGNAL_OVERHEAD_BYTES + (this.unread(flow, number)?.length ?? 0);
+    const part = row.job.isRetained ? 'earlier' : partOfJob(own);
+    return { part, shares: [{ topicNumber: own.topicNumber, bytes }] };
+  }
+
+  #chargeStep(id: StepId, before: StepRow | undefined, after: StepRow): void {
+    const { flow, position } = id;
+    const [removed, added] = [
+      before ? sizeOfStep(position, before) : 0,
+      sizeOfStep(position, after),
+    ];
+    if (after.durable === undefined && before && before.topicNumber !== after.topicNumber) {
+      this.#charge(id, added, after);
+      return this.#charge(id, -removed, before);
+    }
+    this.#charge(id, added - removed, after);
+    const hasMoved = before?.status !== after.status || before.topicNumber !== after.topicNumber;
+    if (after.durable?.kind === 'job' && hasMoved)
+      this.#moveSize(flow, partOfJob(after), after.topicNumber);
+  }
+
+  /** Adds bytes to the topic of a durable job, or to the topic of a step of a published flow. */
+  #charge(id: StepId, bytes: number, step?: StepRow): void {
+    const size = bytes === 0 ? undefined : this.size(id.flow);
+    const holder = size?.part === 'flows' ? (step ?? this.step(id)) : size?.shares[0];
+    if (size === undefined || holder === undefined) return;
+    const { part, shares } = size;
+    this.#putSize(id.flow, { part, shares: addShare(shares, holder.topicNumber, bytes) }, false);
+    this.#ledger.add(holder.topicNumber, part, bytes);
+  }
+
+  /** Moves the size of a durable job to another counter, and optionally to another topic. */
+  #moveSize(flow: number, part: JobDataPart, to?: number): void {
+    const size = this.size(flow);
+    const share = size?.shares[0];
+    if (size === undefined || share === undefined) return;
+    const [{ bytes }, topicNumber] = [share, to ?? share.topicNumber];
+    this.#ledger.add(share.topicNumber, size.part, -bytes);
+    this.#ledger.add(topicNumber, part, bytes);
+    this.#putSize(flow, { part, shares: [{ topicNumber, bytes }] }, false);
+  }
+
+  #deleteSize(flow: number): void {
+    const size = this.size(flow);
+    if (size === undefined) return;
+    this.#delete(this.#sizeKey(flow));
+    for (const { topicNumber, bytes } of size.shares)
+      this.#ledger.add(topicNumber, size.part, -bytes);
+  }
+
+  #putSize(flow: number, size: FlowSize, isNew: boolean): void {
+    const bytes = size.shares.length * SHARE_BYTES;
+    this.#add(this.#sizeKey(flow), new Decoded(FLOW_SIZE, size, bytes), isNew);
+  }
+
+  #sizeKey(flow: number): string {
+    return this.#stepKey({ flow, position: 0 }, StepPart.size);
   }
 
   #deleteOutput(flow: number): number {

@@ -1,14 +1,15 @@
 import { SortedList } from '../../collections/sorted-list.ts';
-import type { Retention } from '../../settings/topic-settings.ts';
-import type { TopicJobs } from './topic-jobs.ts';
+import { NO_JOB_DATA } from './job-data.ts';
 import type { Topic } from '../topics/topic.ts';
 
 /** Returns from what time the oldest completed message must be removed, or `Infinity` if it may stay. */
-export function removalTimeOf(jobs: TopicJobs, retention: Retention | undefined): number {
-  if (jobs.completed === 0) return Infinity;
+export function removalTimeOf({ jobs, jobData, settings: { retention } }: Topic): number {
+  if (jobs === undefined || jobs.completed === 0) return Infinity;
   if (retention === undefined) return jobs.oldestAt;
   const { completedMs = Infinity, maxMessages = Infinity, maxBytes = Infinity } = retention;
-  const fits = jobs.completed <= maxMessages && jobs.completedBytes <= maxBytes;
+  const { completed, earlier, limitsEarlier } = jobData ?? NO_JOB_DATA;
+  const bytes = jobs.completedBytes + completed + (limitsEarlier ? earlier : 0);
+  const fits = jobs.completed <= maxMessages && bytes <= maxBytes;
   return jobs.oldestAt + (fits ? completedMs : 0);
 }
 
@@ -23,10 +24,9 @@ interface Timer {
 const roundUp = (at: number): number => Math.ceil(at / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
 
 /** Returns when an `advance` command must next remove completed messages from a topic. */
-export function completedDueAt({ jobs, settings }: Topic): number {
-  if (jobs === undefined) return Infinity;
-  const exact = removalTimeOf(jobs, settings.retention);
-  return exact === jobs.oldestAt ? exact : roundUp(exact);
+export function completedDueAt(topic: Topic): number {
+  const exact = removalTimeOf(topic);
+  return exact === topic.jobs?.oldestAt ? exact : roundUp(exact);
 }
 
 /** Returns from what time the oldest dead letter must be removed, or `Infinity` if it may stay. The order must be complete. */

@@ -7,6 +7,12 @@ import type { Death } from '../../views/queue-view.ts';
 import { RowKind, lastU64Of, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Row } from '../../store/store-map.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from '../../message/delivery-history.ts';
+import {
+  type Counting,
+  DETAIL_BYTES_MIN,
+  areDetailsCounted,
+  sizeOfDetails,
+} from '../jobs/job-data.ts';
 import { OrderedRows, type Rows } from '../persistence/rows.ts';
 import { DeadOrder } from './dead-order.ts';
 
@@ -45,14 +51,24 @@ export class DeadLetters {
   readonly #rows: Rows;
   readonly #slot: number;
   #order: DeadOrder | undefined;
+  readonly #cluster: { readonly counting?: Counting | undefined };
   #bytes: number;
+  #detailBytes: number;
   /**
    * A range of sequences, exclusive at both ends, that is known to contain no dead letters. Remembering this range
    * keeps a scan from repeatedly skipping over the same deleted rows.
    */
   #gap = { after: 0, before: 0 };
 
-  constructor(rows: Rows, slot: number, { count, bytes }: DeadCounts) {
+  constructor(
+    rows: Rows,
+    slot: number,
+    { count, bytes }: DeadCounts,
+    detailBytes = 0,
+    cluster: { readonly counting?: Counting | undefined } = {},
+  ) {
+    this.#cluster = cluster;
+    this.#detailBytes = detailBytes;
     this.#letters = new OrderedRows(rows, slotPrefix(RowKind.dead, slot), count);
     this.#bytes = bytes;
     this.#rows = rows;
@@ -73,6 +89,11 @@ export class DeadLetters {
     return this.#bytes;
   }
 
+  /** Total size of the attributes and failure reasons that count. See `sizeOfDetails`. */
+  get detailBytes(): number {
+    return this.#detailBytes;
+  }
+
   get first(): DeadLetter | undefined {
     const row = this.#letters.first;
     return row && letterOf(row);
@@ -80,7 +101,9 @@ export class DeadLetters {
 
   add(letter: EncodedDeadLetter): void {
     const { sequence } = letter;
-    this.#letters.add(u64Text(sequence), encodeDeadLetter(letter));
+    const value = encodeDeadLetter(letter);
+    this.#letters.add(u64Text(sequence), value);
+    this.#countDetails(value, letter.body.length, 1);
     const { after, before } = this.#gap;
     if (after < sequence && sequence < before) this.#gap = { after, before: sequence };
     this.#bytes += letter.body.length;
@@ -103,10 +126,19 @@ export class DeadLetters {
   }
 
   remove({ sequence, bytes }: MessageMeta): void {
+    const value = this.#detailBytes > 0 ? this.#letters.get(u64Text(sequence)) : undefined;
+    if (value !== undefined) this.#countDetails(value, bytes, -1);
     this.#letters.delete(u64Text(sequence));
     const { after, before } = this.#gap;
     if (sequence === before) this.#gap = { after, before: sequence + 1 };
     this.#bytes -= bytes;
+  }
+
+  #countDetails(value: Buffer, bodyBytes: number, sign: 1 | -1): void {
+    if (value.length - bodyBytes < DETAIL_BYTES_MIN) return;
+    const letter = readDeadLetter(new ByteReader(value), 0);
+    if (areDetailsCounted(this.#cluster.counting, letter.death.at))
+      this.#detailBytes = Math.max(this.#detailBytes + sign * sizeOfDetails(letter), 0);
   }
 }
 

@@ -124,6 +124,7 @@ function metaChange(state: QueueState): Change {
     budgetLimits: state.budgetLimits,
     schedules: state.schedules.size,
     flows: state.flows.record,
+    counting: state.counting,
     ...counters,
   });
 }

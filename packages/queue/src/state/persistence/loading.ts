@@ -14,7 +14,6 @@ import {
 import { StoreCorrupt, type StoreEntry, portionsOf } from '../../store/store-map.ts';
 import type { Store, StoreHost } from '../../store/store.ts';
 import { TokenPart } from '../client-tokens.ts';
-import { Flows } from '../jobs/flows.ts';
 import {
   type RestoreProgress,
   type StoredAccess,
@@ -55,7 +54,8 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
     version: meta.version,
     budgetLimits: meta.budgetLimits,
   });
-  state.flows = new Flows(state.rows, meta.flows);
+  state.flows = state.flows.withRecord(meta.flows);
+  state.counting = meta.counting;
   state.hash = new RunningHash(meta.hash);
   state.dirty.flushedThrough = index;
   await eachOf(source, kindRange(RowKind.deletedTopic, 0), ({ key }) => {

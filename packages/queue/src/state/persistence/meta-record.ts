@@ -13,6 +13,7 @@ import { META_KEY, RESTORE_KEY } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensureSupported } from '../../store/store-map.ts';
 import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
+import { COUNTING, type Counting, startCounting } from '../jobs/job-data.ts';
 import { PAST_OFFSETS, type PastOffset } from '../../views/clock-offsets.ts';
 
 /**
@@ -31,6 +32,7 @@ import { PAST_OFFSETS, type PastOffset } from '../../views/clock-offsets.ts';
  *     format 8 adds | `FLOWS` |
  *    format 12 adds | u64 cancelled flows |
  *    format 13 adds | `PAST_OFFSETS` |
+ *    format 17 adds | `COUNTING` |
  *
  * The format also determines which keys and values the store may contain, and an unknown format is rejected. The lowest
  * sufficient format is written, so that older releases can read the store whenever possible:
@@ -74,6 +76,8 @@ export interface StoreMeta {
   readonly schedules: number;
   readonly budgetLimits: BudgetLimits;
   readonly flows: Readonly<FlowsRecord>;
+  /** Set with `countedJobData`. */
+  readonly counting?: Counting | undefined;
 }
 
 export const BUDGET_LIMITS = struct<BudgetLimits>({
@@ -124,6 +128,8 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
     if (has(version, 'flows')) FLOWS.write(to, meta.flows);
     if (has(version, 'flowOutcomes')) to.u64(meta.flows.cancelled);
     if (has(version, 'pastClockOffsets')) PAST_OFFSETS.write(to, clocks.pastOffsets);
+    if (has(version, 'countedJobData'))
+      COUNTING.write(to, meta.counting ?? startCounting(meta.at, meta.flows));
   });
 }
 
@@ -162,11 +168,12 @@ export function decodeMeta(value: Buffer): StoreMeta {
     cancelled: has(version, 'flowOutcomes') ? reader.u64() : 0,
   };
   const pastOffsets = has(version, 'pastClockOffsets') ? PAST_OFFSETS.read(reader) : [];
+  const counting = has(version, 'countedJobData') && { counting: COUNTING.read(reader) };
   ensureComplete(reader, META_KEY);
   const secret = bytes.length === 0 ? undefined : Buffer.from(bytes);
   const counters = { topicsCreated, slotsUsed, discardedThrough, publishes, schedules, flows };
   const clocks = { steppedMs, aheadMs, pastOffsets, hasRows };
-  const rules = { version, budgetLimits };
+  const rules = { version, budgetLimits, ...counting };
   return { index, at, hash, ...counters, gapMs, requests, secret, access, clocks, ...rules };
 }
 

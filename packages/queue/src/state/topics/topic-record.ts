@@ -19,6 +19,7 @@ import type { MoveTask, TopicView } from '../../views/queue-view.ts';
 import { KeyKind, slotKey } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import type { StoreEntry } from '../../store/store-map.ts';
+import { JOB_DATA, type JobData } from '../jobs/job-data.ts';
 import { TOPIC_INDEX, type TopicIndex } from '../jobs/job-index.ts';
 import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
 import type { DeadCounts } from '../messages/dead-letter-table.ts';
@@ -73,6 +74,8 @@ export interface TopicFields {
   tallies: Readonly<TopicTallies> | undefined;
   /** Describes the order of the dead letters, or is `undefined` if the topic has never had `deadRetention`. */
   deadOrdering: DeadOrdering | undefined;
+  /** The size of what jobs hold besides their bodies and results, or `undefined` if the topic has never had any. */
+  jobData: JobData | undefined;
 }
 
 /** The stored state of a topic, excluding its messages and rows. */
@@ -84,6 +87,8 @@ export interface TopicRecord extends Readonly<TopicFields> {
   /** Number of delayed messages, including the waiting ones. */
   readonly delayed: number;
   readonly dead: DeadCounts;
+  /** See `DeadLetters.detailBytes`. It is `undefined` instead of 0. */
+  readonly deadDetailBytes: number | undefined;
   readonly settlements: number;
   /** Number of keys that have used part of their rate limit. */
   readonly keyRates: number;
@@ -183,6 +188,8 @@ const ABSENT = {
   index: undefined,
   tallies: undefined,
   deadOrdering: undefined,
+  jobData: undefined,
+  deadDetailBytes: undefined,
 } as const;
 
 type OptionalFields = Pick<TopicRecord, keyof typeof ABSENT>;
@@ -356,6 +363,8 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
   { bit: 8, feature: 'jobIndex', fields: { index: TOPIC_INDEX } },
   { bit: 9, feature: 'uniqueJobs', fields: { tallies: TALLIES } },
   { bit: 10, feature: 'deadRetention', fields: { deadOrdering: DEAD_ORDERING } },
+  { bit: 11, feature: 'countedJobData', fields: { jobData: JOB_DATA } },
+  { bit: 12, feature: 'countedJobData', fields: { deadDetailBytes: U64 } },
 ];
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);

@@ -1,5 +1,6 @@
 import type { MessageState } from '../../message/message.ts';
 import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../../views/queue-view.ts';
+import { type Counting, NO_JOB_DATA } from '../jobs/job-data.ts';
 import { DeadLetters } from '../messages/dead-letter-table.ts';
 import { Delayed } from '../timers.ts';
 import { KeyRates } from '../limits/key-rates.ts';
@@ -47,6 +48,7 @@ interface SharedState {
   readonly stored: StoredMessages;
   readonly allLeases: AllLeases;
   readonly returnTimes: ReturnTimes;
+  readonly counting: Counting | undefined;
 }
 
 /**
@@ -70,7 +72,7 @@ export function topicOf(
     ready: new Ready({ rows, keyCache, live, slot, blocks, returnTimes }, record.ready),
     leases: new Leases(allLeases, slot),
     delayed: new Delayed(rows, slot, record.delayed),
-    dead: new DeadLetters(rows, slot, record.dead),
+    dead: new DeadLetters(rows, slot, record.dead, record.deadDetailBytes, shared),
     settlements: new Settlements(rows, slot, record.settlements),
     keyRates: new KeyRates(rows, slot, record.keyRates),
     rates: new Rates(),
@@ -88,6 +90,7 @@ export function recordOf(topic: Topic): TopicRecord {
     leases: leases.size,
     delayed: delayed.count,
     dead: { count: dead.count, bytes: dead.bytes },
+    deadDetailBytes: dead.detailBytes || undefined,
     settlements: settlements.count,
     keyRates: topic.keyRates.count,
   };
@@ -141,6 +144,15 @@ export function statsOf(topic: Topic): TopicStats {
       completedBytes: jobs.completedBytes,
     }),
     ...(tallies && Object.fromEntries(Object.entries(tallies).filter(([, count]) => count > 0))),
+    ...describeJobData(topic),
+  };
+}
+
+function describeJobData({ jobData, dead: { detailBytes } }: Topic): Pick<TopicStats, 'jobData'> {
+  const { live, dead, completed, earlier, lingering, flows } = jobData ?? NO_JOB_DATA;
+  if (live + dead + completed + earlier + lingering + flows + detailBytes === 0) return {};
+  return {
+    jobData: { live, dead: dead + detailBytes, completed: completed + earlier, lingering, flows },
   };
 }
 

@@ -90,8 +90,8 @@ function checkCounters({ history }: Era, { topic: { name, stats }, messages }: T
     waitingMessages: [stats.waitingMessages ?? 0, having('waiting').length],
     dead: [stats.dead, having('dead').length],
     completed: [stats.completed ?? 0, having('completed').length],
-    bytes: [stats.bytes, bytesOf(live)],
-    deadBytes: [stats.deadBytes, bytesOf(having('dead'))],
+    bytes: [stats.bytes - (stats.jobData?.unfinished ?? 0), bytesOf(live)],
+    deadBytes: [stats.deadBytes - (stats.jobData?.dead ?? 0), bytesOf(having('dead'))],
     published: [stats.published, live.length + having('dead').length + removed],
   };
   for (const [counter, [counted, listed]] of Object.entries(pairs))
