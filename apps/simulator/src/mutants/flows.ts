@@ -173,7 +173,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/persistence/loading.ts',
-        find: 'state.flows = new Flows(state.rows, meta.flows);',
+        find: 'state.flows = state.flows.withRecord(meta.flows);',
         replace: '',
       },
     ],
