@@ -108,3 +108,18 @@ def test_the_advice_for_task_id_and_max_retries_keeps_their_meaning(topic: rrmq.
         with pytest.raises(rrmq.JobFailed):
             topic.publish_and_wait(dedup_id="a", dedup_until="finished", max_failures=2 + 1)
     assert attempts == [1, 2, 3, 1, 2, 3]
+
+
+def test_a_follow_up_and_a_child_need_no_body(topic: rrmq.Topic, target: rrmq.Topic) -> None:
+    def handle(job: Any) -> object:
+        with pytest.raises(TypeError, match=re.escape('job.publish(topic, data, name="welcome")')):
+            job.publish(target, "welcome", DATA)
+        with pytest.raises(TypeError, match=re.escape("job.call(step_name, topic, rrmq.Message(data")):
+            job.call("a", target, "welcome", DATA)
+        job.publish(target, dedup_id="follow-up")
+        return job.call("a", target)
+
+    target.start(lambda job: [job.body])
+    topic.start(handle)
+    assert topic.publish_and_wait() == [None]
+    assert target.wait_for("dedup:follow-up") == [None]

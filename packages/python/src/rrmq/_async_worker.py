@@ -6,8 +6,9 @@ from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
 
-from typing_extensions import Self, Unpack
+from typing_extensions import Never, Self, Unpack
 
+from ._call_shapes import NO_BODY, refuse_extra
 from ._completions import HookTasks, combine_hooks
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
@@ -68,10 +69,12 @@ class AsyncJob(BaseJob[Body]):
         self,
         name: str,
         topic: str | BaseTopic[T, Result],
-        body: T | Message[T],
+        body: T | Message[T] = NO_BODY,
+        *extra: Never,
         **options: Unpack[ChildOptions],
     ) -> Result:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
+        refuse_extra(extra, 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))')
         codec = to_codec(topic)
         message = codec.address(codec.encode(body, options, CHILD_FIELDS))
         [value] = await self._durable().call(codec.name, {name: message})

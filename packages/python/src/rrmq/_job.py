@@ -8,8 +8,9 @@ from functools import partial
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from typing_extensions import Unpack
+from typing_extensions import Never, Unpack
 
+from ._call_shapes import NO_BODY, refuse_extra
 from ._consumer import Consumer
 from ._delivery import JSON_TYPE, Delivery
 from ._errors import Reject, RetryLater, Snooze
@@ -195,8 +196,15 @@ class BaseJob(Generic[Body]):
             text = "Job %s in %r emitted a value of %d bytes, which is dropped because the limit is %d."
             log.warning(text, self.id, self.topic, len(encoded), VALUE_BYTES_MAX)
 
-    def publish(self, topic: str | BaseTopic[T, Any], body: T, **options: Unpack[MessageOptions]) -> None:
+    def publish(
+        self,
+        topic: str | BaseTopic[T, Any],
+        body: T = NO_BODY,
+        *extra: Never,
+        **options: Unpack[MessageOptions],
+    ) -> None:
         """Adds a follow-up message, which is published atomically with the job's ack."""
+        refuse_extra(extra, 'job.publish(topic, data, name="welcome")')
         if self._delivery.is_decided and not self.cancelled:
             raise RuntimeError("The job has already finished. Use topic.publish() instead.")
         if self._caller and self._caller.attempt:

@@ -8,8 +8,9 @@ from contextvars import Context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
 
-from typing_extensions import Self, Unpack
+from typing_extensions import Never, Self, Unpack
 
+from ._call_shapes import NO_BODY, refuse_extra
 from ._completions import HookThreads, combine_hooks
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
@@ -69,10 +70,12 @@ class Job(BaseJob[Body]):
         self,
         name: str,
         topic: str | BaseTopic[T, Result],
-        body: T | Message[T],
+        body: T | Message[T] = NO_BODY,
+        *extra: Never,
         **options: Unpack[ChildOptions],
     ) -> Result:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
+        refuse_extra(extra, 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))')
         codec = to_codec(topic)
         message = codec.address(codec.encode(body, options, CHILD_FIELDS))
         [value] = self._durable().call(codec.name, {name: message})
