@@ -114,7 +114,7 @@ export class SchedulesClient {
     const message = { ...given, ...contentOf(content, contentType) };
     const at = 'at' in schedule ? schedule.at && timeOf(schedule.at) : undefined;
     const body = {
-      ...withoutUndefined({ ...schedule, at }),
+      ...withoutUndefined({ ...(schedule as ScheduleTimes), at }),
       topic: topicName(schedule.topic),
       message,
     };

@@ -81,7 +81,7 @@ const ADVICE: readonly (readonly [names: string, option: string, advice: string]
   [
     'debounce jobKey',
     'dedupUntil',
-    "Use dedupId and key with dedupUntil: 'started' and onDuplicate: 'replace'. Set the quiet period with delayMs.",
+    "Pass the ID as dedupId and key with dedupUntil: 'started' and onDuplicate: 'replace'. Set the quiet period with delayMs.",
   ],
   [
     'singletonKey',
@@ -141,8 +141,18 @@ export function checkOptions(method: string, options: object, rules: OptionRules
     if (known[name] !== true) checkUnknown(method, options, name, rules);
     else if (policy !== undefined && name !== 'dryRun') checkType(options, name, rules.code);
   }
+  if (known['priority'] && known['backoff']) checkBackoff(Reflect.get(options, 'backoff'));
   if (known['dryRun']) checkType(options, 'dryRun');
   if (policy === 'selection') warnOfUndefinedFilters(method, options);
+}
+
+/** Refuses Bull's `backoff: 5000` and `backoff: { type, delay }` on a message. */
+function checkBackoff(backoff: unknown): void {
+  if (typeof backoff === 'number' || (backoff as { delay?: unknown } | null)?.delay !== undefined)
+    throw invalidCall(
+      'invalid-body',
+      'Set retry delays with backoff: { initialMs, maxMs }. For a fixed delay, make the two equal.',
+    );
 }
 
 function checkOtherValue(method: string, value: unknown, rules: OptionRules): void {

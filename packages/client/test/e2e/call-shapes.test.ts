@@ -72,7 +72,9 @@ async function run(path: string, args: unknown[]): Promise<{ error: unknown; bod
     call({ ...roots, job }, path, args, name).catch((thrown: unknown) => (error = thrown));
   if (path.startsWith('job.')) {
     const source = client.topic(await createTopic());
-    await using _ = source.consume(async (job) => void (await attempt(job)));
+    await using _ = source.consume(async (job) => {
+      await attempt(job);
+    });
     await source.publish(1);
     await queue.idle({ topics: [source] });
   } else await attempt();
@@ -102,6 +104,8 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.publish', [DATA, 'welcome'], NAME_FIRST],
   ['topic.publish', [DATA, handler], NAME_FIRST],
   ['topic.publish', ['text', { delay: 5 }], 'Did you mean "delayMs"'],
+  ['topic.publish', [DATA, { backoff: 5000 }], 'backoff: { initialMs, maxMs }'],
+  ['topic.publish', [DATA, { backoff: { type: 'fixed', delay: 5 } }], 'make the two equal'],
   ['topic.publish', ['text', { key: 'k' }], ['text']],
   ['topic.publish', ['text', { key: 'k', colour: 'red' }], ['text']],
   ['topic.publish', ['text', { name: 'a', removeOnComplete: true }], ['text']],
@@ -188,10 +192,10 @@ describe('a call', () => {
   it.each(CALLS)('of %s with %j works or shows the right call', async (path, args, expected) => {
     const { error, bodies } = await run(path, args);
     const refusal = error instanceof RrmqError && error.outcome === 'none' ? error.message : error;
-    expect([refusal, bodies]).toEqual(
-      typeof expected === 'string'
-        ? [expect.stringContaining(expected), []]
-        : [undefined, expected],
+    const isRefused = typeof expected === 'string';
+    const hasAdvice = isRefused && typeof refusal === 'string' && refusal.includes(expected);
+    expect([hasAdvice ? expected : refusal, bodies]).toEqual(
+      isRefused ? [expected, []] : [undefined, expected],
     );
   });
 

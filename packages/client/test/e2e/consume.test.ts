@@ -194,7 +194,7 @@ describe('a handler', () => {
     const { done } = client.topic('nowhere').consume(() => undefined);
     await expect(done).rejects.toMatchObject({
       code: 'unknown-topic',
-      message: expect.stringContaining('client.topics.create'),
+      message: expect.stringContaining('client.topics.ensure'),
     });
   });
 });
