@@ -16,6 +16,11 @@ const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' } };
 const words = (line: string): string[] => ['schedule', ...line.split(' ')];
 
 describe('rrmq schedule put', () => {
+  it('names the equivalent of an expression of AWS', async () => {
+    const { code, err } = await real.run([...words('put aws t x --cron'), '0 12 ? * 2-6 *']);
+    expect([code, err]).toEqual([1, expect.stringContaining('expression is "0 12 * * 1-5".')]);
+  });
+
   it('accepts the message options of publish', async () => {
     const fields = '-k ada --priority 9 --delay 1m --ttl 1d -a a=b --no-catch-up';
     const ran = await real.run(words(`put fields t {"n":1} --every 1.5h ${fields}`), onTerminal);

@@ -20,9 +20,9 @@ export function describeAwsCron(
 ): string | undefined {
   const [, wrapper, inner = text] = /^\s*(cron|rate|at)\((.*)\)\s*$/.exec(text) ?? [];
   if (wrapper === 'rate')
-    return `is a rate of AWS EventBridge. Set everyMs instead, to an interval of ${inner}`;
+    return `is a rate of AWS EventBridge. The equivalent is a schedule with an interval (everyMs) of ${inner}`;
   if (wrapper === 'at')
-    return 'is a one-time schedule of AWS EventBridge. Schedule a single run for that time instead';
+    return 'is a one-time schedule of AWS EventBridge. The equivalent is a schedule with a time (at)';
   const fields = inner.trim().split(/\s+/);
   const [minute, hour, day, month, weekday = '', year = ''] = fields;
   // AWS requires `?` in one of its day fields. With seconds first, those are the hour and the month, which never have it.
@@ -30,7 +30,7 @@ export function describeAwsCron(
   if (fields.length !== 6 || year === '?' || !isAws) return undefined;
   const five = [minute, hour, day, month, convertWeekdays(weekday)].join(' ').replaceAll('?', '*');
   const advice = isValid(five)
-    ? `Use "${five}" instead${year === '*' ? '' : ', which runs in every year'}`
-    : 'Remove the year, and number the days of the week from 0 for Sunday';
+    ? `The equivalent expression is "${five}"${year === '*' ? '' : ', which runs in every year'}`
+    : 'The equivalent expression has no year, and numbers the days of the week from 0 for Sunday';
   return `has the form of AWS EventBridge, which ends with the year, but RRMQ reads the first of six fields as the second. ${advice}`;
 }

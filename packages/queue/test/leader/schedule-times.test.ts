@@ -157,19 +157,19 @@ describe('cron run times', () => {
   });
 
   it.each([
-    ['0 12 * * ? *', 'Use "0 12 * * *" instead.'],
-    ['0/15 * * * ? *', 'Use "0/15 * * * *" instead.'],
-    ['0 18 ? * MON-FRI *', 'Use "0 18 * * MON-FRI" instead.'],
-    ['0 18 ? * 2-6 *', 'Use "0 18 * * 1-5" instead.'],
-    ['0 9 ? * 1,7 *', 'Use "0 9 * * 0,6" instead.'],
-    ['0 9 ? * 2/2 *', 'Use "0 9 * * 1-6/2" instead.'],
-    ['0 9 ? * 3#2 *', 'Use "0 9 * * 2#2" instead.'],
-    ['0 9 ? * L *', 'Use "0 9 * * 6" instead.'],
-    ['15 10 ? * 6L 2027-2029', 'Use "15 10 * * 5L" instead, which runs in every year.'],
-    ['cron(0 8 1 * ? *)', 'Use "0 8 1 * *" instead.'],
-    ['0 25 * * ? *', 'Remove the year'],
-    ['rate(5 minutes)', 'Set everyMs instead, to an interval of 5 minutes.'],
-    ['at(2027-01-01T00:00:00)', 'Schedule a single run'],
+    ['0 12 * * ? *', 'is "0 12 * * *".'],
+    ['0/15 * * * ? *', 'is "0/15 * * * *".'],
+    ['0 18 ? * MON-FRI *', 'is "0 18 * * MON-FRI".'],
+    ['0 18 ? * 2-6 *', 'is "0 18 * * 1-5".'],
+    ['0 9 ? * 1,7 *', 'is "0 9 * * 0,6".'],
+    ['0 9 ? * 2/2 *', 'is "0 9 * * 1-6/2".'],
+    ['0 9 ? * 3#2 *', 'is "0 9 * * 2#2".'],
+    ['0 9 ? * L *', 'is "0 9 * * 6".'],
+    ['15 10 ? * 6L 2027-2029', 'is "15 10 * * 5L", which runs in every year.'],
+    ['cron(0 8 1 * ? *)', 'is "0 8 1 * *".'],
+    ['0 25 * * ? *', 'has no year'],
+    ['rate(5 minutes)', 'an interval (everyMs) of 5 minutes.'],
+    ['at(2027-01-01T00:00:00)', 'with a time (at)'],
   ])('%s from AWS is rejected with its equivalent', (cron, advice) => {
     expect(findCronProblem(cron, 'UTC')).toContain(advice);
   });
