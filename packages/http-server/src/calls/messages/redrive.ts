@@ -69,7 +69,8 @@ export const redriveDead: Handlers['redrive'] = (call, { topic, query, body, wai
             ...preview?.forgotten,
             ...parked,
           });
-    if (sequences?.length === 0) return confirm(call, () => respondWithoutCommand(call, parked));
+    if (sequences?.length === 0)
+      return confirm(call, () => respondWithoutCommand(call, command, parked));
     const cascade = preview instanceof ErrorReply ? {} : preview?.cascade;
     return commit(call, command, 'redriven', ({ moved, remaining }) =>
       replyWith(call, { moved, remaining }, { ...cascade, ...(repeated === undefined && parked) }),
@@ -95,9 +96,15 @@ const progress = ({ moved, remaining }: Counts): Reply => jsonReply(200, { moved
 const finished = (moved: number): Counts => ({ moved, remaining: 0 });
 
 /** Responds to a redrive whose jobs are all in other topics or unknown. An earlier attempt may have moved them. */
-function respondWithoutCommand(call: Call, parked: object): MaybeReply {
+function respondWithoutCommand(
+  call: Call,
+  { topic, to = topic }: Redrive,
+  parked: object,
+): MaybeReply {
   const repeated = findRepeated(call, 'redriven');
   if (repeated !== undefined) return jsonReply(200, finished(repeated.moved));
+  if (!call.node.queue.has(topic)) return unknownTopic(topic);
+  if (!call.node.queue.has(to)) return queueError('unknown-target', { to });
   return withOnlyResponse(call, { ...finished(0), ...parked }, (first) => jsonReply(200, first));
 }
 
