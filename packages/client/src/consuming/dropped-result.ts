@@ -17,19 +17,18 @@ export function withDroppedResult<Owner>(
   if (ack.kind !== 'ack' || dropped === undefined) return ack;
   const { members = '', bytes = 0, topics = [], validation } = ack.payload ?? {};
   const json = JSON.stringify({ ...dropped, reason: dropped.reason.slice(0, REASON_BYTES_MAX) });
-  const added = fetchVersion(api, 'droppedResults').then(
-    (version) => {
-      if (has(version, 'droppedResults')) payload.members += `,"droppedResult":${json}`;
-    },
+  const explain = async (): Promise<unknown> => {
     // A failed ack would repeat the job, which is worse than a missing explanation.
-    () => undefined,
-  );
+    const version = await fetchVersion(api, 'droppedResults').catch(() => 0);
+    if (has(version, 'droppedResults')) payload.members += `,"droppedResult":${json}`;
+    return validation;
+  };
   const payload = {
     members,
     bytes: bytes + BYTES_MAX,
     hasLargeResult: false,
     topics,
-    validation: added.then(() => validation),
+    validation: explain(),
   };
   payload.validation.catch(() => undefined);
   return { ...ack, payload };

@@ -170,10 +170,10 @@ describe("a handler's return value", () => {
     ['an HTTP response in a plain object', () => ({ data: Buffer.of(1), request: new Socket() })],
     ['a logger', () => ({ level: Infinity, info: () => undefined })],
     ['a timer', () => setTimeout(() => undefined)],
-  ])('does not fail a caller if it is %s', async (_, handler) => {
+  ])('does not fail a caller if it is %s', async (_title, handler) => {
     proxy.showsCluster = true;
     const topic = await topicWith(KEEP);
-    await using __ = topic.consume(handler, { onError: () => undefined });
+    await using _ = topic.consume(handler, { onError: () => undefined });
     expect(await topic.publishAndWait(1)).toBeUndefined();
     expect(await listed(topic, 'completed')).toMatchObject([
       { droppedResult: { incidental: true } },
@@ -189,9 +189,10 @@ describe("a handler's return value", () => {
 
   it('fails the call of a parent if it is dropped, with a reason that says that the work is done', async () => {
     const [parent, child] = [await topicWith(KEEP), await topicWith()];
-    await using _ = child.consume(() => Number.NaN, { onError: () => undefined });
-    await using __ = parent.consume((job) => job.call('sum', child, 1).catch(String));
+    const children = child.consume(() => Number.NaN, { onError: () => undefined });
+    await using _ = parent.consume((job) => job.call('sum', child, 1).catch(String));
     expect(await parent.publishAndWait(1)).toMatch(/result is NaN\. The handler has finished/);
+    await children.stop();
   });
 
   it('may reach the depth limit, to which brackets in strings do not count', async () => {
