@@ -4,7 +4,7 @@
  */
 
 /**
- * Maximum size of a request body as received. 8 MiB is eight times the size of the largest message that root API
+ * Maximum size of a message body, and of a request apart from the encoding of its messages. 8 MiB is eight times the size of the largest message that root API
  * clients are known to send. It is also small enough that a node's heap easily holds dozens of concurrent requests,
  * each with its log entry and the copies for two peers.
  */

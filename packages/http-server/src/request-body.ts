@@ -24,22 +24,31 @@ export const tooLarge = (bytesMax: number): ErrorReply =>
     'upload',
   );
 
-export const limited = (body: Buffer, bytesMax: number): Buffer | ErrorReply =>
-  body.length > bytesMax ? tooLarge(bytesMax) : body;
+/** A body can have `encodedBytesMax` as it arrives. Errors name `bodyBytesMax`, which applies once it is decoded. */
+interface BodyLimit {
+  readonly bodyBytesMax: number;
+  readonly encodedBytesMax?: number;
+}
+
+export const limited = (
+  body: Buffer,
+  { bodyBytesMax, encodedBytesMax = bodyBytesMax }: BodyLimit,
+): Buffer | ErrorReply => (body.length > encodedBytesMax ? tooLarge(bodyBytesMax) : body);
 
 /**
  * Reads a request body and calls `done` once, unless the client disconnects first. Stops with an error if the body
- * exceeds `bytesMax`, or if all bodies together exceed `budget`.
+ * exceeds `limit`, or if all bodies together exceed `budget`.
  */
 export function readBody(
   request: IncomingMessage,
   budget: BodyBudget,
-  bytesMax: number,
+  limit: BodyLimit,
   done: (body: Buffer | ErrorReply) => void,
 ): void {
-  if (request instanceof FastHttpRequest) return done(limited(request.whole, bytesMax));
+  const { bodyBytesMax: bytesMax, encodedBytesMax = bytesMax } = limit;
+  if (request instanceof FastHttpRequest) return done(limited(request.whole, limit));
   const announced = Number(request.headers['content-length']);
-  if (announced > bytesMax) return done(tooLarge(bytesMax));
+  if (announced > encodedBytesMax) return done(tooLarge(bytesMax));
   if (announced === 0) return done(Buffer.alloc(0));
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -63,7 +72,7 @@ export function readBody(
     chunks.push(chunk);
     bytes += chunk.length;
     budget.bytes += chunk.length;
-    if (bytes > bytesMax) finish(tooLarge(bytesMax));
+    if (bytes > encodedBytesMax) finish(tooLarge(bytesMax));
     else if (budget.bytes > budget.bytesMax) finish(BODY_BUDGET_EXCEEDED);
     else if (bytes === announced) finish(Buffer.concat(chunks));
   });

@@ -112,12 +112,11 @@ export class RequestPipeline {
 
   #read(call: Call, buffered?: Buffer): void {
     const { route, request } = call;
-    const { bodyBytesMax } = route;
     const error = route.checkHead(request);
     if (error !== undefined) call.respond(error);
     else if (!route.readsBody(request) || route.isStreamed(request)) handle(call);
-    else if (buffered !== undefined) this.#decode(call, limited(buffered, bodyBytesMax));
-    else readBody(request, this.#node.bodyBudget, bodyBytesMax, (body) => this.#decode(call, body));
+    else if (buffered !== undefined) this.#decode(call, limited(buffered, route));
+    else readBody(request, this.#node.bodyBudget, route, (body) => this.#decode(call, body));
   }
 
   #decode(call: Call, bytes: Buffer | ErrorReply): void {

@@ -88,7 +88,7 @@ export class Router {
       return true;
     }
     if (method !== 'POST' || withoutQuery(url) !== RELAYED_PATH) return false;
-    readBody(request, node.bodyBudget, V1_BODY_BYTES_MAX, (body) => {
+    readBody(request, node.bodyBudget, { bodyBytesMax: V1_BODY_BYTES_MAX }, (body) => {
       if (!(body instanceof ErrorReply))
         node.leaseRenewer.relayed.handleReport(body.toString('latin1'));
       send(response, NO_CONTENT);

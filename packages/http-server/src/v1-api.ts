@@ -22,6 +22,7 @@ import {
   type Content,
   JSON_TYPE,
   LINES_TYPE,
+  carriesBodies,
   checkContent,
   decodeContent,
   hasLines,
@@ -32,7 +33,8 @@ import { workerOf } from './observations/worker-name.ts';
 import { accepts, readParameter, parseTopic } from './parameters.ts';
 import { NOT_COMMITTED_IN_TIME } from './errors.ts';
 import { ErrorReply, invalidBody } from './reply.ts';
-import { hasBody, isArriving } from './request-body.ts';
+import { checkOversized, encodedBytesMax } from './json/oversized.ts';
+import { hasBody, isArriving, tooLarge } from './request-body.ts';
 import { respondEarly, send } from './send.ts';
 import { supportChecks } from './supported-options.ts';
 import { checkQuery, decodeEmptyBody, findDroppedField, headerCheckOf } from './unused-input.ts';
@@ -102,6 +104,13 @@ function v1Route<Name extends V1EndpointName>(
   const { method, path, access, parameters = [], body, replies } = row;
   const parse = parserOf(name, row);
   const validate = validatorOf(name, row);
+  const bytesMax =
+    access === 'admin' || body === undefined ? V1_BODY_BYTES_MAX : limits.bodyBytesMax;
+  const decodeOversized = async (request: IncomingMessage, bytes: Buffer) => {
+    const content = await decodeContent(row, parse, request, bytes);
+    if (content instanceof ErrorReply) return tooLarge(bytesMax);
+    return checkOversized(content, bytes.length, bytesMax) ?? content;
+  };
   const checkHeaders = headerCheckOf(row);
   const checkVersion = supportChecks[name];
   const inQuery = parameters.filter((each) => v1Parameters[each].in === 'query');
@@ -120,15 +129,19 @@ function v1Route<Name extends V1EndpointName>(
       : access,
     supportsHead: method === 'GET' && typeof replies[200] !== 'string',
     showsIndex: /^\/v1\/(?:topics|schedules|flows|search|bulk|dead)/.test(path),
-    bodyBytesMax:
-      access === 'admin' || body === undefined ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
+    bodyBytesMax: bytesMax,
+    ...(carriesBodies(name, row) && { encodedBytesMax: encodedBytesMax(bytesMax) }),
     readsBody: (request) => body !== undefined || hasBody(request),
     isStreamed: (request) => body === 'backup' || hasLines(row, request),
     checkSupport: (call) => checkHeaders(call.request) ?? checkVersion?.(call),
     checkHead: (request) =>
       checkAccept(row, request) ?? checkQuery(row, request) ?? checkContent(row, request),
-    decode: (request, bytes) =>
-      body === undefined ? decodeEmptyBody(row, bytes) : decodeContent(row, parse, request, bytes),
+    decode(request, bytes) {
+      if (body === undefined) return decodeEmptyBody(row, bytes);
+      return bytes.length > bytesMax
+        ? decodeOversized(request, bytes)
+        : decodeContent(row, parse, request, bytes);
+    },
     handle(call) {
       const topic = call.params.topic === undefined ? '' : parseTopic(call, call.params.topic);
       if (topic instanceof ErrorReply) return topic;

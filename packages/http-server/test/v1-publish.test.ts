@@ -410,6 +410,17 @@ describe('POST /v1/topics/{topic}/messages', () => {
     expect([answer.status, json(answer.text)['detail']]).toEqual([400, detail]);
   });
 
+  it.each([
+    ['in base64', (bytes: number) => ({ bodyBase64: Buffer.alloc(bytes).toString('base64') })],
+    ['as JSON', (bytes: number) => ({ body: 'x'.repeat(bytes - 2), key: 'k' })],
+  ])('accepts a body of exactly the size limit %s', async (_, messageOf) => {
+    await using calls = await TopicCalls.start({}, { bodyBytesMax: 6400 });
+    expect((await calls.post('messages', messageOf(6400))).status).toBe(201);
+    const halves = { messages: [messageOf(3200), messageOf(3201)] };
+    for (const body of [messageOf(6401), halves, { ...messageOf(6400), key: 'k'.repeat(100) }])
+      expect(await refusal(calls.post('messages', body))).toEqual([413, 'body-too-large']);
+  });
+
   it('rejects bodies that are too large or truncated', async () => {
     await using calls = await TopicCalls.start({}, { bodyBytesMax: 100 });
     const large = calls.post('messages', { body: 'x'.repeat(100) });

@@ -103,3 +103,11 @@ def test_a_lost_response_does_not_publish_twice(
     monkeypatch.setattr(httpx.Client, "send", lose_response)
     topic.publish(1)
     assert cluster.stats(topic.name)["published"] == 1
+
+
+def test_a_binary_body_can_have_8_mib(topic: rrmq.Topic) -> None:
+    body = b"\xfe" * (8 * 1024 * 1024)
+    topic.start(lambda job: job.body == body)
+    assert topic.publish_and_wait(body, timeout=60) is True
+    with pytest.raises(rrmq.RrmqError, match="limit of 8388608 bytes"):
+        topic.publish(body + b"x")

@@ -5,6 +5,7 @@ import type { NewMessage } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { utf8Length } from '../platform/bytes.ts';
+import { isBinary } from '../transport/body-json.ts';
 import {
   type AddressedMessage,
   type TopicTarget,
@@ -28,7 +29,7 @@ export interface FollowUp<Body = unknown> extends NewMessage<Body> {
 export interface AckPayload {
   /** JSON members, each with a leading comma. */
   readonly members: string;
-  /** Upper bound for the size of `members`. */
+  /** Upper bound for the size of `members`. Like a node, it does not count what base64 adds. */
   readonly bytes: number;
   readonly hasLargeResult: boolean;
   /** The topic of each follow-up message. */
@@ -72,9 +73,10 @@ export class FollowUps {
       throw invalidCall('invalid-body', text);
     }
     const encoded = encodeAddressed(this.#publishing, topic, message, name);
-    const bytes = this.#bytes + utf8Length(encoded.members) + '{},'.length;
+    const base64Bytes = isBinary(message.body) ? Math.floor(message.body.byteLength / 3) : 0;
+    const bytes = this.#bytes + utf8Length(encoded.members) - base64Bytes + '{},'.length;
     if (bytes > BYTES_MAX) {
-      const text = `The follow-up messages are ${bytes} bytes as JSON, but the limit for one ack is ${BYTES_MAX}. Store the data elsewhere and publish references.`;
+      const text = `The follow-up messages are ${bytes} bytes, but the limit for one ack is ${BYTES_MAX}. Store the data elsewhere and publish references.`;
       throw invalidCall('body-too-large', text);
     }
     this.#bytes = bytes;
@@ -102,7 +104,7 @@ export class FollowUps {
     const bytes = (plain?.bytes ?? 0) + this.#bytes;
     const hasLargeResult = plain?.hasLargeResult === true;
     if (hasLargeResult && bytes > PAYLOAD_BYTES_MAX) {
-      const text = `The result and the follow-up messages are ${bytes} bytes as JSON, but the limit for one ack is ${PAYLOAD_BYTES_MAX}. Store the data elsewhere and use references.`;
+      const text = `The result and the follow-up messages are ${bytes} bytes, but the limit for one ack is ${PAYLOAD_BYTES_MAX}. Store the data elsewhere and use references.`;
       throw invalidCall('body-too-large', text);
     }
     const list = this.#messages.map(({ members }) => `{${members}}`).join(',');

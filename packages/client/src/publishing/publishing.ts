@@ -81,6 +81,7 @@ export class Publishing {
     return new Promise((resolve, reject) => {
       checkOptions('publish()', options, OPTIONS.publish);
       const { text, detached } = encodeMessage(body, this.traced(options, carrier));
+      checkSize(detached);
       const keys = orderingKeysOf(options);
       const hasDedupId = options.dedupId !== undefined;
       const take: PendingPublish['resolve'] = (receipts, first) =>
@@ -151,7 +152,6 @@ export class Publishing {
     const { pending } = this.#options.api;
     const { text, detached, count, keys, hasDedupId, cut, resolve, reject } = content;
     const chars = charsOf(content);
-    if (chars * 3 > MESSAGES_BYTES_MAX) checkSize(utf8Length(text) + chars - text.length);
     const limitMs = timeoutMs === undefined ? pending.timeoutMs : parseTimeoutMs(timeoutMs);
     pending.enter(chars);
     const publish: PendingPublish = {
@@ -213,6 +213,7 @@ function bundlesOf(messages: readonly NewMessage[]): Bundle[] {
     const encode = (message: NewMessage, index: number): MessagesText => {
       const encoded = encodeMessage(message.body, message, `messages[${from + index}].body`);
       checkOptions('A message', message, OPTIONS.message);
+      checkSize(encoded.detached);
       return encoded;
     };
     const first = some.slice(0, 1).map(encode);
@@ -277,12 +278,12 @@ function countFitting(texts: readonly MessagesText[]): number {
 }
 
 /**
- * Checks that `bytes` of JSON fit in one request.
+ * Checks the size of a message's body. A large body is always detached.
  * @throws {RrmqError} `body-too-large`
  */
-function checkSize(bytes: number): void {
-  if (bytes <= MESSAGES_BYTES_MAX) return;
-  const what = `The message is ${bytes} bytes as JSON, but the limit is ${MESSAGES_BYTES_MAX}. Split the message, or store the data elsewhere and publish a reference.`;
+function checkSize([body]: MessagesText['detached']): void {
+  if (body === undefined || body.bytes.length <= BODY_BYTES_MAX) return;
+  const what = `The body is ${body.bytes.length} bytes${body.isJson ? ' as JSON' : ''}, but the limit is ${BODY_BYTES_MAX}. Split the message, or store the data elsewhere and publish a reference.`;
   throw invalidCall('body-too-large', what);
 }
 

@@ -88,7 +88,7 @@ export function isArrayBuffer(value: object): value is ArrayBufferLike {
   return 'byteLength' in value && /^(?:Shared)?ArrayBuffer$/.test(tagOf(value));
 }
 
-const isBinary = (value: unknown): boolean =>
+export const isBinary = (value: unknown): value is ArrayBufferView | ArrayBufferLike =>
   typeof value === 'object' &&
   value !== null &&
   (ArrayBuffer.isView(value) || isArrayBuffer(value));

@@ -138,10 +138,15 @@ export class Forwarder {
   #collect(call: Call): Promise<Buffer | undefined> {
     return new Promise((resolve) => {
       call.onDone(() => resolve(undefined));
-      readBody(call.request, this.#node.bodyBudget, BUFFERED_BYTES_MAX, (body) => {
-        if (body instanceof ErrorReply) call.respond(TOO_MANY);
-        resolve(body instanceof ErrorReply ? undefined : body);
-      });
+      readBody(
+        call.request,
+        this.#node.bodyBudget,
+        { bodyBytesMax: BUFFERED_BYTES_MAX },
+        (body) => {
+          if (body instanceof ErrorReply) call.respond(TOO_MANY);
+          resolve(body instanceof ErrorReply ? undefined : body);
+        },
+      );
     });
   }
 

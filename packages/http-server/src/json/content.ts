@@ -93,6 +93,10 @@ export function checkContent(
 
 type Parser = (json: Buffer, ends?: KnownEnds) => ParsedJson;
 
+/** Returns whether the requests of an endpoint can contain messages. */
+export const carriesBodies = (name: string, row: V1Endpoint): boolean =>
+  (row.rawBody ?? row.keepsBody ?? settleShapes[name]) !== undefined;
+
 /** Returns the parser for an endpoint's JSON, which leaves the values that must be stored byte for byte unparsed. */
 export function parserOf(name: string, row: V1Endpoint): Parser {
   const shape = settleShapes[name];

@@ -137,6 +137,6 @@ function bareCarriageReturns(name: string): Failure {
 
 function tooLarge(what: string, bytesMax = BODY_BYTES_MAX): Failure {
   const hint =
-    'Split the data into smaller messages. The limit is 8 MiB per message, including JSON encoding.';
+    'Split the data into smaller messages. The limit is 8 MiB per message. Text counts with its JSON escapes.';
   return new Failure(`${what} is larger than ${bytesMax} bytes.`, hint);
 }
