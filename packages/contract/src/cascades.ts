@@ -41,15 +41,15 @@ export function sumCascades(results: readonly Cascading[]): Cascading {
 }
 
 const WORDS = [
-  ['deleted', 'child job', { preview: 'deletes', result: 'deleted' }],
-  ['failed', 'dependent step', { preview: 'fails', result: 'failed' }],
-  ['redriven', 'child job', { preview: 'redrives', result: 'redrove' }],
+  ['deleted', 'child job', { preview: 'deletes', bound: 'deletes up to', result: 'deleted' }],
+  ['failed', 'dependent step', { preview: 'fails', bound: 'fails up to', result: 'failed' }],
+  ['redriven', 'child job', { preview: 'redrives', bound: 'redrives up to', result: 'redrove' }],
 ] as const;
 
-/** Returns one sentence for each effect, such as `This also deletes 37 child jobs in "pages".` */
+/** Returns one sentence for each effect, such as `This also deletes 37 child jobs in "pages".` A `bound` previews a part of the counted jobs. */
 export function describeCascade(
   { cascade = [], cascadeIncomplete }: Cascading,
-  tense: 'preview' | 'result',
+  tense: 'preview' | 'bound' | 'result',
 ): string[] {
   const sentences = WORDS.flatMap(([effect, noun, verbs]) => {
     const parts = cascade

@@ -35,7 +35,7 @@ import {
 import { messageOf } from '../components/notices.tsx';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
-import { listLosses } from './losses.ts';
+import { findLosses } from './losses.ts';
 import { RETENTION, SETTING_GROUPS, type SettingGroup } from './setting-groups.ts';
 
 const SETTINGS = SETTING_GROUPS.flatMap(({ settings }) => settings);
@@ -149,6 +149,11 @@ function throwWithLabels(error: unknown): never {
 
 export const etagOf = ({ number, version }: TopicBody): string => `"${number}-${version}"`;
 
+interface Preview {
+  readonly settings: TopicSettingsBody;
+  readonly losses: readonly string[];
+}
+
 interface Props extends DialogProps {
   readonly topic: TopicBody;
   /** Whether the dialog opens with retention switched on. */
@@ -161,8 +166,8 @@ interface Props extends DialogProps {
  */
 export function SettingsDialog(props: Props) {
   const [topic] = useState(props.topic);
-  const [preview, setPreview] = useState<TopicSettingsBody | undefined>(undefined);
-  const changed = preview && listChanges(topic.settings, preview);
+  const [preview, setPreview] = useState<Preview | undefined>(undefined);
+  const changed = preview && listChanges(topic.settings, preview.settings);
   const dropPreview = () => setPreview(undefined);
   const submit = async (form: FormData) => {
     const dryRun = preview === undefined;
@@ -172,10 +177,10 @@ export function SettingsDialog(props: Props) {
       body: readSettings(form, topic.settings),
       headers: { 'If-Match': etagOf(topic) },
     }).catch(throwWithLabels);
-    if (dryRun) setPreview(settings);
+    if (dryRun) setPreview({ settings, losses: await findLosses(topic.name, settings) });
     return dryRun ? undefined : 'Settings saved.';
   };
-  const losses = preview ? listLosses(props.topic, preview) : [];
+  const losses = preview?.losses ?? [];
   return (
     <Dialog
       title={`Settings for ${topic.name}`}
