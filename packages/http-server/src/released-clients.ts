@@ -10,6 +10,29 @@ export const EARLIER_SDK_AGENT = 'rrmq-client';
 export const isEarlierSdk = ({ headers }: IncomingMessage): boolean =>
   headers['user-agent'] === EARLIER_SDK_AGENT;
 
+/** The agent of the SDKs and CLIs from before cluster version 12, which know only the first options of a subscription. */
+const SECOND_AGENT = `${EARLIER_SDK_AGENT}/2`;
+
+/** The agent of two releases. The first knows the settings of cluster version 12, and the second those of version 16. */
+const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
+
+/** The agents for which the leader adapts its behavior, so a follower must forward them. */
+export const RELEASED_AGENTS: readonly unknown[] = [EARLIER_SDK_AGENT, SECOND_AGENT, THIRD_AGENT];
+
+export const knowsSubscriptionOptions = ({ headers }: IncomingMessage): boolean =>
+  headers['user-agent'] !== SECOND_AGENT;
+
+/**
+ * Returns whether a `PUT` that names none of the settings of cluster versions 15 and 16 must keep them, because it may come
+ * from a `rrmq apply` that cannot see them. Of the two releases with `THIRD_AGENT`, the first applies a file only with
+ * `If-Match`, and only if another setting differs. So the second can still remove them in a change of their own.
+ */
+export function keepsNewerSettings({ headers }: IncomingMessage, changesOthers: boolean): boolean {
+  const agent = headers['user-agent'];
+  const isApply = headers['if-match'] !== undefined && changesOthers;
+  return agent === SECOND_AGENT || (agent === THIRD_AGENT && isApply);
+}
+
 /** Returns the topic as the client can read it. An earlier SDK gets the highest `maxFailures` instead of unlimited. */
 export function readableTopic(request: IncomingMessage, topic: TopicBody): TopicBody {
   if (!isEarlierSdk(request)) return topic;
@@ -31,7 +54,7 @@ export function readableMessage(
 
 /** SDKs from before cluster version 12 know a cancelled flow as failed. */
 export const knowsCancelledFlows = ({ headers }: IncomingMessage): boolean =>
-  headers['user-agent'] !== `${EARLIER_SDK_AGENT}/2`;
+  headers['user-agent'] !== SECOND_AGENT;
 
 /** Returns the states of the flows that the client sees in `state`. */
 export const statesShownAs = (request: IncomingMessage, state: Flow['state']): Flow['state'][] =>

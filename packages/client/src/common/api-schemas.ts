@@ -37,7 +37,25 @@ export type ReplyParser = (json: unknown) => unknown;
 export function replyParser(name: V1EndpointName, status: number): ReplyParser | undefined {
   const endpoint: V1Endpoint = v1Endpoints[name];
   const schema = endpoint.replies[status];
-  return typeof schema === 'object' ? (json) => schema.safeParse(json).data : undefined;
+  if (typeof schema !== 'object') return undefined;
+  const parse: ReplyParser = (json) => schema.safeParse(json).data;
+  return DEFINITIONS.has(name) ? (json) => withUnknownFields(parse(json), json) : parse;
+}
+
+/** The responses that a client may edit and send back. They keep the settings that a later release adds. */
+const DEFINITIONS = new Set<V1EndpointName>(['getTopic', 'getSchedule', 'listSubscriptions']);
+
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null;
+
+/** Restores the fields of `json` that parsing has removed. */
+function withUnknownFields(parsed: unknown, json: unknown): unknown {
+  if (parsed === json || !isObject(parsed) || !isObject(json)) return parsed;
+  if (Array.isArray(parsed)) return parsed.map((item, at) => withUnknownFields(item, json[at]));
+  return Object.fromEntries([
+    ...Object.entries(parsed).map(([name, value]) => [name, withUnknownFields(value, json[name])]),
+    ...Object.entries(json).filter(([name]) => !Object.hasOwn(parsed, name)),
+  ]);
 }
 
 /** Parses the JSON of a successful root API response. Returns `undefined` if the JSON is invalid. */

@@ -42,7 +42,7 @@ const JOINED_CHARS_MAX = 4096;
 const STREAM_IDLE_MS = 90_000;
 
 /** Nodes adapt their responses to earlier SDKs, which have a lower number or none. See `released-clients.ts`. */
-const USER_AGENT = 'rrmq-client/3';
+const USER_AGENT = 'rrmq-client/4';
 
 /**
  * In Deno 2.9, destroying a request on a reused connection leaves the connection open. An aborted long poll would keep

@@ -13,6 +13,7 @@ import {
   type Identity,
   type Kind,
   type Resources,
+  describeUnknown,
   isSame,
   labelOf,
   ofKind,
@@ -58,12 +59,21 @@ export async function checked(
       return change;
     }
   });
-  if (objections.length === 0) return previews.filter((each) => each !== undefined);
+  const remaining = previews.filter((each) => each !== undefined);
+  objections.push(...remaining.flatMap(checkUnknown));
+  if (objections.length === 0) return remaining;
   const problems = objections.map(([change, path, text]) => ({
     ...config.locate(change, path),
     text,
   }));
   throw new InvalidFiles(problems);
+}
+
+/** Refuses an update that would remove settings of a later release. */
+function checkUnknown(change: Change): Objection[] {
+  const unknown = change.after && describeUnknown(change.before);
+  const advice = 'The change would remove them, so upgrade rrmq first.';
+  return unknown === undefined ? [] : [[change, '', `${unknown} ${advice}`]];
 }
 
 const MISSING_TOPIC = new Set<RrmqErrorCode>(['unknown-topic', 'unknown-target']);

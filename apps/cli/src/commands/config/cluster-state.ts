@@ -6,9 +6,10 @@ import {
   type Subscription,
   type TopicInfo,
 } from '@rrmq/client';
+import { v1Endpoints } from '@rrmq/contract';
 import type { Session } from '../../session.ts';
 import { scheduleFields, subscriptionFields, topicFields } from './canonical.ts';
-import { type Identity, type Resource, type Resources, labelOf } from './resources.ts';
+import { type Identity, type Resource, type Resources, isFields, labelOf } from './resources.ts';
 
 /** Enough requests in flight to hide the latency of a remote cluster without crowding out other clients. */
 const REQUESTS_MAX = 16;
@@ -32,13 +33,31 @@ export async function mapConcurrently<Item, Result>(
   return results;
 }
 
+const SETTINGS = v1Endpoints.getTopic.replies[200].shape.settings;
+const SUBSCRIPTION = v1Endpoints.listSubscriptions.replies[200].shape.subscribers.element;
+const SCHEDULE = v1Endpoints.getSchedule.replies[200];
+
+/** Lists the paths of the fields that `given` has and `known` lacks. */
+function listUnknown(given: unknown, known: unknown): string[] {
+  if (given === known || !isFields(given) || !isFields(known)) return [];
+  return Object.entries(given).flatMap(([name, value]) =>
+    Object.hasOwn(known, name)
+      ? listUnknown(value, known[name]).map((path) => `${name}.${path}`)
+      : name,
+  );
+}
+
 export function topicResource(info: TopicInfo): Resource {
-  return { kind: 'topic', name: info.name, fields: topicFields(info.settings), info };
+  const { name, settings } = info;
+  const unknownPaths = listUnknown(settings, SETTINGS.safeParse(settings).data);
+  return { kind: 'topic', name, fields: topicFields(settings), info, unknownPaths };
 }
 
 function subscriptionResource(subscription: Subscription): Resource {
   const { topic: name, source, etag } = subscription;
-  return { kind: 'subscription', name, source, fields: subscriptionFields(subscription), etag };
+  const fields = subscriptionFields(subscription);
+  const unknownPaths = listUnknown(subscription, SUBSCRIPTION.safeParse(subscription).data);
+  return { kind: 'subscription', name, source, fields, etag, unknownPaths };
 }
 
 /** Converts a schedule that was read with `EXACT_BODIES`. */
@@ -46,7 +65,11 @@ export function scheduleResource(schedule: ScheduleInfo): Resource {
   const { name, etag, message } = schedule;
   const { body } = message;
   const fields = scheduleFields(schedule, Buffer.isBuffer(body) ? body : Buffer.from(String(body)));
-  return { kind: 'schedule', name, fields, etag, isFinished: isFinished(schedule) };
+  // The counts are statistics, to which a later release may add.
+  const unknownPaths = listUnknown(schedule, SCHEDULE.safeParse(schedule).data).filter(
+    (path) => !path.startsWith('counts.'),
+  );
+  return { kind: 'schedule', name, fields, etag, isFinished: isFinished(schedule), unknownPaths };
 }
 
 function isFinished({ at, paused, nextAt, runs }: ScheduleSummary): boolean {

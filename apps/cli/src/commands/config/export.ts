@@ -1,4 +1,5 @@
 import { Document, Scalar, visit } from 'yaml';
+import { Failure } from '../../failure.ts';
 import { serializeJson } from '../../json-output.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
 import type { Context } from '../../session.ts';
@@ -13,6 +14,7 @@ import {
   type Kind,
   type Resource,
   type Resources,
+  describeUnknown,
   labelOf,
   ofKind,
   referencesOf,
@@ -32,6 +34,9 @@ export async function exportConfig({ io, output, connect }: Context): Promise<vo
   for (const warning of warningsOf(resources)) warn(io, warning);
   if (Buffer.byteLength(text) > FILE_BYTES_MAX || findExcess(text) !== undefined)
     warn(io, 'The export is too large for `rrmq apply`. Split it before you apply it.');
+  const unknown = [...resources.values()].flatMap((each) => describeUnknown(each) ?? []);
+  if (unknown.length > 0)
+    throw new Failure(unknown, 'The export lacks these settings. Upgrade rrmq, and export again.');
 }
 
 function configOf(resources: Resources): object {

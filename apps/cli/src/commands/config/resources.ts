@@ -31,6 +31,8 @@ export type Resource = Identity & {
   readonly etag?: string | undefined;
   /** Whether this is a one-off schedule that has already run. */
   readonly isFinished?: boolean;
+  /** The paths of the fields that the cluster reports and this release does not know. `fields` lacks them. */
+  readonly unknownPaths?: readonly string[];
 };
 
 /** Resources by the result of `labelOf`. */
@@ -40,6 +42,12 @@ export type Resources = ReadonlyMap<string, Resource>;
 export function labelOf({ kind, name, source }: Identity): string {
   const from = source === undefined ? '' : ` from ${JSON.stringify(source)} to`;
   return `${kind}${from} ${JSON.stringify(name)}`;
+}
+
+/** Returns a sentence that names the settings of a resource that this release does not know, if it has any. */
+export function describeUnknown(resource: Resource | undefined): string | undefined {
+  if (!resource?.unknownPaths?.length) return undefined;
+  return `The ${labelOf(resource)} has settings that this release of rrmq does not know: ${resource.unknownPaths.join(', ')}.`;
 }
 
 export const topicLabel = (name: string): string => labelOf({ kind: 'topic', name });

@@ -6,6 +6,7 @@ import { quote, topicPath } from '../../error-text.ts';
 import { parseTopic } from '../../parameters.ts';
 import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
 import { queueError, unknownTopic } from '../../queue-errors.ts';
+import { knowsSubscriptionOptions } from '../../released-clients.ts';
 import { ErrorReply, invalidBody, jsonReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
 import { serveRead } from '../shared/reads.ts';
@@ -58,16 +59,32 @@ function parseSubscription(
   };
 }
 
+/** Adds the options of a stored subscription to the definition from a client that cannot know them. */
+function withOptionsOf(
+  { match, deadLetterTo, recordSource, keepIfMissing }: Subscription,
+  given: Omit<Subscription, 'copied'>,
+): Omit<Subscription, 'copied'> {
+  return {
+    ...(match && { match }),
+    ...(deadLetterTo !== undefined && given.whenFull === 'dead-letter' && { deadLetterTo }),
+    ...(recordSource && { recordSource }),
+    ...(keepIfMissing && { keepIfMissing }),
+    ...given,
+  };
+}
+
 function subscribe(call: Call, input: Input<'subscribe'>): MaybeReply {
   const { topic, body } = input;
   const source = parseTopic(call, call.params.source);
   if (source instanceof ErrorReply) return source;
-  const wanted = parseSubscription(topic, source, body);
-  if (wanted instanceof ErrorReply) return wanted;
-  const { deadLetterTo } = wanted;
+  const given = parseSubscription(topic, source, body);
+  if (given instanceof ErrorReply) return given;
   return confirm(call, () => {
-    // Applications declare their subscriptions on every startup. An unchanged one sends nothing new to the topic.
     const known = find(call, topic, source);
+    const wanted =
+      known && !knowsSubscriptionOptions(call.request) ? withOptionsOf(known, given) : given;
+    const { deadLetterTo } = wanted;
+    // Applications declare their subscriptions on every startup. An unchanged one sends nothing new to the topic.
     const isSame = known !== undefined && subscriptionEtag(known) === subscriptionEtag(wanted);
     const denied =
       checkTransfer(call.grant, { from: source, to: isSame ? undefined : topic }) ??
