@@ -7,6 +7,63 @@ import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const PATH = '/v1/topics/orders';
 
+describe('a PUT that omits newer settings', () => {
+  const newer = {
+    maxCrashes: 3,
+    deadRetention: { maxAgeMs: null, maxMessages: 5 },
+    keys: { holdWhileWaiting: true },
+  };
+  const headOf = (agent: number, isApply = true) => ({
+    'User-Agent': `rrmq-client/${agent}`,
+    'RRMQ-Forward': 'always',
+    ...(isApply && { 'If-Match': '*' }),
+  });
+  const cases = [
+    ['keeps them for the second SDK', headOf(2, false), false, true],
+    ['keeps them when the third CLI applies another change', headOf(3), true, true],
+    ['removes them when the third CLI changes nothing else', headOf(3), false, false],
+    ['removes them when the third SDK replaces the definition', headOf(3, false), true, false],
+    ['removes them for the current CLI', headOf(4), true, false],
+  ] as const;
+
+  it.each(cases)('of a topic %s, also through a follower', async (_, head, changes, isKept) => {
+    await using t = await TopicCalls.start(newer);
+    await using follower = await startNode();
+    const address = { ip: '127.0.0.1', port: t.node.port, internalPort: t.node.port };
+    follower.group.overrides = { role: 'follower', leader: { id: nodeId(2), address } };
+    const { text } = await follower.call('PUT', PATH, changes ? { leaseMs: 5000 } : {}, head);
+    const { maxCrashes, deadRetention, keys, leaseMs } = topicSchema.parse(json(text)).settings;
+    expect([leaseMs, maxCrashes, deadRetention, keys?.holdWhileWaiting]).toEqual([
+      changes ? 5000 : 30_000,
+      ...(isKept ? [3, newer.deadRetention, true] : [undefined, undefined, undefined]),
+    ]);
+  });
+
+  it.each(cases)('of a schedule %s', async (_, head, changes, isKept) => {
+    await using t = await TopicCalls.start();
+    const put = (everyMs: number, message: object, given?: Record<string, string>) =>
+      t.node.call('PUT', '/v1/schedules/s', { topic: 'orders', everyMs, message }, given);
+    await put(1000, { body: 1, maxCrashes: 3 });
+    const { status, text } = await put(changes ? 2000 : 1000, { body: 1 }, head);
+    expect([status, text.includes('"maxCrashes":3')]).toEqual([200, isKept]);
+  });
+
+  it.each([
+    [2, true],
+    [3, false],
+  ])('of a subscription from SDK %i keeps them: %s', async (agent, isKept) => {
+    await using t = await TopicCalls.start();
+    for (const name of ['source', 'spare']) await t.node.call('PUT', `/v1/topics/${name}`, {});
+    const path = `${PATH}/subscriptions/source`;
+    const options = { match: { body: { a: [1] } }, deadLetterTo: 'spare', recordSource: true };
+    await t.node.call('PUT', path, { ...options, keepIfMissing: true });
+    const body = { whenFull: 'dead-letter', filter: { type: ['a'] } };
+    const saved = json((await t.node.call('PUT', path, body, headOf(agent))).text);
+    expect(saved).toMatchObject({ ...body, ...(isKept && options) });
+    expect('keepIfMissing' in saved).toBe(isKept);
+  });
+});
+
 describe('a topic response', () => {
   it.each([
     ['rrmq-client', 1000],

@@ -21,6 +21,7 @@ import { quote } from '../../error-text.ts';
 import { isFailing } from '../../observations/filters.ts';
 import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
+import { keepsNewerSettings } from '../../released-clients.ts';
 import {
   ErrorReply,
   type Reply,
@@ -181,7 +182,7 @@ function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
       known !== undefined && isDeepStrictEqual(known.timing, timing)
         ? resumeTime(known, wallTimeOf(call))
         : firstTime(timing, wallTimeOf(call), known?.doneThrough);
-    const command = {
+    const command = withKeptCrashLimit(call, {
       kind: 'put-schedule',
       name,
       topic,
@@ -191,7 +192,7 @@ function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
       message,
       nextAt,
       ...condition,
-    } as const;
+    });
     if (query.dryRun === 'true')
       return checkProposal(call, command) ?? preview(call, command, known);
     const reply = (created: boolean) => show(call, created ? 201 : 200, name);
@@ -201,6 +202,17 @@ function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
     checkWrite(call, topic) ??
     confirm(call, () => (find(call, name) ? withSchedule(call, put) : put()))
   );
+}
+
+/** Adds the `maxCrashes` of the stored schedule to a command from a client that cannot know that option. */
+function withKeptCrashLimit({ node, request }: Call, command: PutSchedule): PutSchedule {
+  const { schedules } = node.queue;
+  const { name, message } = command;
+  const maxCrashes = schedules.find(name) && schedules.messageOf(name)?.job?.maxCrashes;
+  if (maxCrashes === undefined || message.job?.maxCrashes !== undefined) return command;
+  const kept = { ...message, job: { ...message.job, maxCrashes } };
+  const changesOthers = scheduleEtag(command, kept) !== schedules.etagOf(name);
+  return keepsNewerSettings(request, changesOthers) ? { ...command, message: kept } : command;
 }
 
 /** Returns the schedule that the command would produce, for a dry run. */

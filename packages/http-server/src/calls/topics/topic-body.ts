@@ -33,7 +33,7 @@ import type { Call } from '../../call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { isObject } from '../../json/parse-json.ts';
 import { unknownTopic } from '../../queue-errors.ts';
-import { readableTopic } from '../../released-clients.ts';
+import { keepsNewerSettings, readableTopic } from '../../released-clients.ts';
 import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
 import type { ServingNode } from '../../serving-node.ts';
 import { sizesOf } from '../../topic-sizes.ts';
@@ -311,6 +311,43 @@ export function settingsOf(
     ...optionalSettings(body),
     ...tags,
   };
+}
+
+/** Converts the body of a `PUT` to the settings that replace `before`, and keeps those that the client cannot know. */
+export function replacedSettings(
+  { request }: Call,
+  given: PutTopicBody,
+  before: TopicSettings | undefined,
+): TopicSettings | ErrorReply {
+  if (before === undefined) return settingsOf(given, before);
+  // A worker with an `onDead` hook sets `copyDeadTo` by itself, and would miss dead letters if a restart removed it.
+  const body = { copyDeadTo: before.copyDeadTo ?? null, ...given };
+  const named = [
+    given.maxCrashes,
+    given.deadRetention,
+    given.keys?.holdWhileWaiting,
+    given.copyDeadTo,
+  ];
+  if (named.some((value) => value !== undefined)) return settingsOf(body, before);
+  const current = settingsBody(before);
+  const { maxCrashes, deadRetention, backoff } = current;
+  // An earlier export omits the default cap even where that omission lifts the cap today.
+  const hasOmittedCap =
+    given.backoff?.initialMs === backoff.maxMs &&
+    backoff.maxMs === defaultTopicSettings.backoff.maxMs;
+  const kept = settingsOf(
+    {
+      ...body,
+      ...(maxCrashes !== undefined && { maxCrashes }),
+      ...(deadRetention && { deadRetention }),
+      ...(before.keys?.holdWhileWaiting && { keys: { ...body.keys, holdWhileWaiting: true } }),
+      ...(hasOmittedCap && { backoff: { maxMs: backoff.maxMs, ...body.backoff } }),
+    },
+    before,
+  );
+  if (kept instanceof ErrorReply) return kept;
+  const changesOthers = !isDeepStrictEqual(settingsBody(kept), current);
+  return keepsNewerSettings(request, changesOthers) ? kept : settingsOf(body, before);
 }
 
 export function patchedSettings(

@@ -23,6 +23,7 @@ import {
   messagesIn,
   patchedSettings,
   previewTopic,
+  replacedSettings,
   settingsOf,
   topicReply,
 } from './topic-body.ts';
@@ -62,9 +63,7 @@ function putTopic(call: Call, input: Input<'putTopic'>): MaybeReply {
       const code = precondition?.header === 'If-Match' ? 'version-mismatch' : 'topic-exists';
       return queueError(code, { topic });
     }
-    // A worker with an `onDead` hook sets `copyDeadTo` by itself, and would miss dead letters if a restart removed it.
-    const { copyDeadTo = found?.settings.copyDeadTo ?? null } = body;
-    const settings = checked(call, topic, settingsOf({ ...body, copyDeadTo }, found?.settings));
+    const settings = checked(call, topic, replacedSettings(call, body, found?.settings));
     if (settings instanceof ErrorReply) return settings;
     if (query.dryRun === 'true') return preview(call, topic, settings);
     // The reserved tags come from `found`, so the update must fail if the settings change first.
