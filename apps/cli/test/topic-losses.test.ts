@@ -143,6 +143,34 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
     expect((await real.client.topics.get(name)).settings).toMatchObject({ deadRetention });
   });
 
+  it.each([
+    ['--dead-retention-messages 0', { deadRetention: { maxMessages: 0 } }, 'dead', 'deletes 3'],
+    ['--dead-retention 1m', { deadRetention: { maxAgeMs: 60_000 } }, 'dead', 'deletes up to 3'],
+    ['--on-expiry discard', { onExpiry: 'discard' }, 'waiting', 'deletes up to 3'],
+  ] as const)('counts the live children that go with %s', async (flags, after, state, counted) => {
+    const [name, children] = [`t${++count}`, `t${++count}`];
+    await real.client.topics.create(name, { retention });
+    await real.client.topics.create(children);
+    const topic = real.client.topic(name);
+    const { id } = await topic.publish(1, { ttlMs: DAY_MS });
+    const consumer = topic.consume(
+      (job) => Promise.all(['a', 'b', 'c'].map((step) => job.call(step, children, step))),
+      { idleMs: 0 },
+    );
+    await until(
+      'the suspension',
+      async () => (await topic.message(id)).state === 'waiting' || undefined,
+    );
+    await consumer.stop();
+    if (state === 'dead') {
+      const body = JSON.stringify({ action: 'reject', state: 'waiting' });
+      const headers = { 'content-type': 'application/json' };
+      await fetch(`${real.url}/v1/topics/${name}/bulk`, { method: 'POST', headers, body });
+    }
+    const { err } = await change(name, [flags, {}, after], '--dry-run');
+    expect(err).toContain(`This also ${counted} child jobs in "${children}".`);
+  });
+
   it('asks before drop-oldest starts to enforce a limit that the topic already exceeds', async () => {
     const name = await filled({});
     await real.client.topics.update(name, { limits: { maxMessages: 2 } });

@@ -3,6 +3,7 @@
 // Other settings delete nothing that is already stored. A TTL and `onCopied` apply only to new messages, and a lower
 // `maxFailures` affects only later failures.
 import { RrmqError, type TopicInfo } from '@rrmq/client';
+import { describeCascade, sumCascades } from '@rrmq/contract/internal';
 import { countIn, formatMessages } from '../message-content.ts';
 import type { Session } from '../session.ts';
 import { formatBytes, formatDuration, formatInteger } from '../units.ts';
@@ -31,21 +32,76 @@ export const LOSSES_QUESTION = 'Change the settings and delete the messages in t
 const isLower = (after: Bound, before: Bound): after is number =>
   (after ?? Infinity) < (before ?? Infinity);
 
-/** Returns one sentence for each way in which the settings `after` delete messages that `topic` holds now. */
+/** Returns one warning for each way in which the settings `after` delete messages that `topic` holds now. */
 export async function findLosses(
   session: Session,
   topic: TopicInfo,
   after: DeletingSettings,
 ): Promise<string[]> {
-  const losses = [
-    ...historyLosses(topic, after),
-    await ageLoss(session, topic, after),
-    deadCountLoss(topic, after),
-    await deadAgeLoss(session, topic, after),
-    ...overflowLosses(topic, after),
-    await expiryLoss(session, topic, after),
+  const { maxMessages, maxAgeMs } = after.deadRetention ?? {};
+  const ready = [{ state: 'ready' }] as const;
+  // The children of a completed job outlive it.
+  const losses: (readonly [
+    loss: string | undefined,
+    from?: readonly Selection[],
+    isAll?: boolean,
+  ])[] = [
+    ...historyLosses(topic, after).map((loss) => [loss] as const),
+    [await ageLoss(session, topic, after)],
+    [deadCountLoss(topic, after), [{ state: 'dead' }], maxMessages === 0],
+    [await deadAgeLoss(session, topic, after), [selectAging('dead', maxAgeMs ?? 0)]],
+    ...overflowLosses(topic, after).map((loss) => [loss, ready] as const),
+    [
+      await expiryLoss(session, topic, after),
+      [...ready, { state: 'delayed' }, { state: 'waiting' }],
+    ],
   ];
-  return losses.flatMap((loss) => (loss === undefined ? [] : `Topic "${topic.name}" ${loss}.`));
+  const texts: string[] = [];
+  for (const [loss, from = [], isAll = false] of losses) {
+    if (loss === undefined) continue;
+    const cascade = await describeRelatives(session, topic, from, isAll);
+    texts.push([`Topic "${topic.name}" ${loss}.`, ...cascade].join(' '));
+  }
+  return texts;
+}
+
+/** The messages from which a setting deletes some or all. */
+interface Selection {
+  readonly state: 'ready' | 'delayed' | 'waiting' | 'dead' | 'completed';
+  readonly olderThanMs?: number;
+}
+
+/** Selects the messages that reach an age within `SOON_MS`. */
+const selectAging = (state: Selection['state'], ageMs: number): Selection => ({
+  state,
+  olderThanMs: Math.max(ageMs - SOON_MS, 0),
+});
+
+/** Counts messages with the dry run of a purge. Resolves to `undefined` while a real purge prevents that. */
+async function previewPurge({ client, call }: Session, topic: string, selection: Selection) {
+  try {
+    return await client.topics.purge(topic, { ...call, ...selection, dryRun: true });
+  } catch (error) {
+    if (error instanceof RrmqError && error.code === 'in-progress') return undefined;
+    throw error;
+  }
+}
+
+/** Describes the child jobs and dependent steps that go with the messages. Unless all of those go, the counts are bounds. */
+async function describeRelatives(
+  session: Session,
+  { name, stats }: TopicInfo,
+  selections: readonly Selection[],
+  isAll: boolean,
+): Promise<string[]> {
+  const filled = selections.filter(({ state }) => countIn(stats, state) > 0);
+  const counts = await Promise.all(filled.map((each) => previewPurge(session, name, each)));
+  if (counts.includes(undefined))
+    return ['Their child jobs go with them, but cannot be counted while a purge is running.'];
+  return describeCascade(
+    sumCascades(counts.map((each) => each ?? {})),
+    isAll ? 'preview' : 'bound',
+  );
 }
 
 function historyLosses({ settings, stats }: TopicInfo, { retention }: DeletingSettings): string[] {
@@ -68,21 +124,13 @@ function historyLosses({ settings, stats }: TopicInfo, { retention }: DeletingSe
 
 /** Counts the messages that reach an age within `SOON_MS`. Resolves to `undefined` if the node cannot count them all. */
 async function countAging(
-  { client, call }: Session,
+  session: Session,
   topic: string,
   state: 'completed' | 'dead',
   ageMs: number,
 ): Promise<number | undefined> {
-  const olderThanMs = Math.max(ageMs - SOON_MS, 0);
-  try {
-    const options = { ...call, state, olderThanMs, dryRun: true };
-    const { purged, goesOn } = await client.topics.purge(topic, options);
-    return goesOn ? undefined : purged;
-  } catch (error) {
-    // A node cannot count while a purge is running.
-    if (error instanceof RrmqError && error.code === 'in-progress') return undefined;
-    throw error;
-  }
+  const counted = await previewPurge(session, topic, selectAging(state, ageMs));
+  return counted?.goesOn === false ? counted.purged : undefined;
 }
 
 async function ageLoss(
