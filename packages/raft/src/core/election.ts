@@ -7,7 +7,9 @@ import { becomeLeader } from './leader.ts';
 import { NO_NODE, type NodeId, type Term, median, term } from './numbers.ts';
 import { isQuorum, tallyVotes } from './quorum.ts';
 import { tickForwarded } from './reads.ts';
+import type { Candidate, PreCandidate } from './role.ts';
 import type { RequestVote, TimeoutNow, VoteReply } from './rpc.ts';
+import { awaitsSlowElection } from './slow-disks.ts';
 import type { CoreState } from './state.ts';
 
 /** Interval between the staggered campaigns of followers when the leader's process is known to be down. */
@@ -34,13 +36,16 @@ export function tickElection(core: CoreState): void {
   switch (role.kind) {
     case 'follower':
       tickForwarded(core, role);
-      if (core.electionClockMs >= role.campaignAt && core.mayCampaign) {
-        preCampaign(core, role.fastRetryUntil);
-      }
+      if (core.electionClockMs < role.campaignAt || !core.mayCampaign) return;
+      if (awaitsSlowElection(core))
+        role.campaignAt = core.electionClockMs + core.electionTimeoutMs();
+      else preCampaign(core, role.fastRetryUntil, undefined);
       return;
     case 'pre-candidate':
     case 'candidate':
-      if (core.electionClockMs >= role.giveUpAt) preCampaign(core, role.fastRetryUntil);
+      if (core.electionClockMs < role.giveUpAt) return;
+      if (awaitsSlowElection(core)) prolongCampaign(core, role);
+      else preCampaign(core, role.fastRetryUntil, role.kind === 'candidate' ? role : role.overdue);
       return;
     case 'leader':
       return;
@@ -49,11 +54,21 @@ export function tickElection(core: CoreState): void {
   }
 }
 
+/** Gives slow voters another election timeout. The request is repeated, because losing it would waste the whole wait. */
+function prolongCampaign(core: CoreState, role: PreCandidate | Candidate): void {
+  role.giveUpAt = core.electionClockMs + core.electionTimeoutMs();
+  if (role.kind === 'candidate') requestVotes(core, { pre: false, transfer: false });
+}
+
 /** Starts a pre-vote, which checks whether this node could win an election without changing any node's term. */
-function preCampaign(core: CoreState, fastRetryUntil: number): void {
+function preCampaign(
+  core: CoreState,
+  fastRetryUntil: number,
+  overdue: Candidate | undefined,
+): void {
   const votes = new Map([[core.id, true]]);
   const giveUpAt = core.electionClockMs + core.electionTimeoutMs();
-  core.role = { kind: 'pre-candidate', votes, giveUpAt, fastRetryUntil };
+  core.role = { kind: 'pre-candidate', votes, giveUpAt, fastRetryUntil, overdue };
   if (tallyVotes(core.configuration, votes) === 'won') {
     campaign(core, { transfer: false, fastRetryUntil });
     return;
@@ -73,6 +88,7 @@ function campaign(
     kind: 'candidate',
     votes: new Map(),
     wallClocks: [],
+    askedAtMs: core.now.monotonicMs,
     // The timeout starts once this node's own vote is durable, because vote requests are not sent until then. Otherwise
     // a slow disk could make the campaign time out.
     giveUpAt: Number.POSITIVE_INFINITY,
@@ -117,6 +133,8 @@ function hasLiveLeader(core: CoreState): boolean {
 export function onRequestVote(core: CoreState, rpc: RequestVote): void {
   const live = !rpc.transfer && hasLiveLeader(core);
   if (rpc.pre) {
+    // A rejection would end the sender's pre-vote, and the sender may be waiting for this node's vote.
+    if (rpc.term > core.term && awaitsSlowElection(core)) return;
     const couldWin =
       !live && rpc.term > core.term && core.log.isUpToDate(rpc.lastIndex, rpc.lastTerm);
     const grantsClock = core.settings.knowsClockSteps && isOlderClockRequest(core, rpc);
@@ -168,15 +186,25 @@ export function onVoteReply(core: CoreState, rpc: VoteReply): void {
     role.votes.set(rpc.from, rpc.granted);
     countVotes(core, role.votes);
   } else if (!rpc.pre && role.kind === 'candidate' && rpc.term === core.term) {
-    if (rpc.granted) role.wallClocks.push(rpc.wallMs);
-    role.votes.set(rpc.from, rpc.granted);
+    recordVote(role, rpc);
     if (core.electionClockMs < role.fastRetryUntil && !mayWin(core, role.votes)) {
       // The vote split during fast failover. Retry soon, staggered by node ID.
       const retryAt = core.electionClockMs + staggerMs(core, votersOf(core.configuration));
       role.giveUpAt = Math.min(role.giveUpAt, retryAt);
     }
     countVotes(core, role.votes);
+  } else if (!rpc.pre && role.kind === 'pre-candidate' && role.overdue && rpc.term === core.term) {
+    // A candidate with a fast disk times out before slow voters reply. A vote is valid for its whole term.
+    recordVote(role.overdue, rpc);
+    if (tallyVotes(core.configuration, role.overdue.votes) !== 'won') return;
+    core.role = role.overdue;
+    countVotes(core, role.overdue.votes);
   }
+}
+
+function recordVote(candidate: Candidate, { from, granted, wallMs }: VoteReply): void {
+  if (granted && !candidate.votes.has(from)) candidate.wallClocks.push(wallMs);
+  candidate.votes.set(from, granted);
 }
 
 /** Checks whether this node can still win, assuming that every connected voter that has not replied grants its vote. */
@@ -193,6 +221,7 @@ export function onOwnVoteDurable(core: CoreState, ofTerm: Term): void {
   const { role } = core;
   if (role.kind !== 'candidate' || core.term !== ofTerm) return;
   role.giveUpAt = core.electionClockMs + core.electionTimeoutMs();
+  role.askedAtMs = core.now.monotonicMs;
   role.votes.set(core.id, true);
   role.wallClocks.push(core.now.wallMs);
   countVotes(core, role.votes);
@@ -211,7 +240,10 @@ function countVotes(core: CoreState, votes: ReadonlyMap<NodeId, boolean>): void 
     return;
   }
   assert(role.kind === 'candidate', 'only a candidate can win an election');
-  becomeLeader(core, median(role.wallClocks) ?? 0);
+  // The voters read their wall clocks before they wrote their votes, so slow writes make those readings stale.
+  const waitedMs = core.now.monotonicMs - role.askedAtMs;
+  const staleMs = waitedMs < core.settings.electionTimeoutMinMs ? 0 : waitedMs;
+  becomeLeader(core, (median(role.wallClocks) ?? 0) + staleMs);
 }
 
 /** Handles a peer process that is known to be down. If that peer was the leader, schedules an early, staggered campaign. */

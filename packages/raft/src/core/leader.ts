@@ -1,4 +1,4 @@
-// The leader role: starting a term, periodic work, accepting proposals, and detecting stalled disks and streams.
+// The leader role: starting a term, periodic work, accepting proposals, and detecting stalled streams.
 import { assert } from './assert.ts';
 import { tickCommitNotice } from './commit.ts';
 import { receiversOf } from './configuration.ts';
@@ -13,6 +13,7 @@ import { isQuorum } from './quorum.ts';
 import { tickReads } from './reads.ts';
 import { replicate } from './replication.ts';
 import { HeartbeatRounds, type Leader, PendingBytes, PendingReads } from './role.ts';
+import { replyAllowanceMs, tickDisk } from './slow-disks.ts';
 import type { CoreState } from './state.ts';
 import { tickTransfer, transfer } from './transfer.ts';
 import { newClockWatch, tickClocks } from './wall-clocks.ts';
@@ -141,22 +142,6 @@ function* inChunks(payloads: readonly Uint8Array[], maxBytes: number): Generator
 const APPEND_TIMEOUT_MS_MAX = 60_000;
 
 /**
- * Transfers leadership if a local write has stalled and another voter is reachable. The leader can keep committing
- * through its followers' disks, but only for a limited time.
- */
-function tickDisk(core: CoreState, leader: Leader): void {
-  const { now, settings, outbox } = core;
-  const token = outbox.oldestWrite;
-  if (token === undefined) {
-    leader.oldestWrite = undefined;
-  } else if (token !== leader.oldestWrite?.token) {
-    leader.oldestWrite = { token, sinceMs: now.monotonicMs };
-  } else if (now.monotonicMs - leader.oldestWrite.sinceMs >= 2 * settings.electionTimeoutMaxMs) {
-    if (leader.transfer === undefined) transfer(core, undefined);
-  }
-}
-
-/**
  * Transfers leadership if the local disk is full or the state machine is blocked, since either stalls the whole group.
  * Retries periodically, because a suitable successor may become available later.
  */
@@ -180,6 +165,7 @@ function tickHealth(core: CoreState, leader: Leader): void {
 function tickAppendStreams(core: CoreState, leader: Leader): void {
   const { monotonicMs } = core.now;
   const timeoutMs = 2 * core.settings.electionTimeoutMaxMs;
+  const allowanceMs = replyAllowanceMs(core, core.lastWriteMs);
   for (const [peer, progress] of leader.progress) {
     const hasUnacked = progress.inflights.count > 0 || progress.probing;
     if (!hasUnacked || progress.match !== progress.waitingFrom) {
@@ -189,7 +175,8 @@ function tickAppendStreams(core: CoreState, leader: Leader): void {
       continue;
     }
     const isAlive = isLive(core, progress);
-    if (!isAlive || monotonicMs - progress.waitingSinceMs < progress.timeoutMs) continue;
+    if (!isAlive || monotonicMs - progress.waitingSinceMs < progress.timeoutMs + allowanceMs)
+      continue;
     core.outbox.reopen.push(peer);
     progress.waitingSinceMs = monotonicMs;
     progress.timeoutMs = Math.min(2 * progress.timeoutMs, APPEND_TIMEOUT_MS_MAX);

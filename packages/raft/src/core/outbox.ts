@@ -183,7 +183,8 @@ export class Outbox {
     const write = this.#inFlight.shift();
     assert(write !== undefined && write.token === token, 'writes must become durable in order');
     this.#durable = logIndex(Math.max(this.#durable, write.durableThrough));
-    this.#messages.push(...write.thenSend);
+    // A disk that hangs for hours defers more RPCs than one call can take as arguments.
+    for (const rpc of write.thenSend) this.#messages.push(rpc);
     return write;
   }
 

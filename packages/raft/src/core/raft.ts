@@ -27,6 +27,7 @@ import type { Ready, SnapshotMark, WriteToken } from './ready.ts';
 import { onLoaded, onPeerDisconnected } from './replication.ts';
 import type { Role } from './role.ts';
 import type { Chunk, InstallReply, InstallSnapshot, ReadId, ReadRefusal, Rpc } from './rpc.ts';
+import { awaitsSlowElection } from './slow-disks.ts';
 import {
   type SnapshotOutcome,
   replyToChunk,
@@ -163,9 +164,21 @@ export class Raft {
 
   /** Reports that a write is durable. Writes must be reported in the order in which they were issued. */
   persisted(token: WriteToken): void {
-    const { ownVote } = this.#core.outbox.persisted(token);
+    const { outbox, election, electionClockMs } = this.#core;
+    const { ownVote } = outbox.persisted(token);
+    if (election !== undefined && outbox.hardStateDurable) election.durableAt ??= electionClockMs;
     if (ownVote !== undefined) onOwnVoteDurable(this.#core, ownVote);
     onOwnEntriesDurable(this.#core);
+  }
+
+  /** Reports how long the latest durable write took, whether or not the core issued it. See `slow-disks.ts`. */
+  setLastWriteMs(writeMs: number): void {
+    this.#core.lastWriteMs = writeMs;
+  }
+
+  /** Whether this node takes part in an election that slow disks may still be delaying. */
+  get awaitsSlowElection(): boolean {
+    return awaitsSlowElection(this.#core);
   }
 
   /** Reports that entries up to `index` have been applied. */

@@ -23,19 +23,23 @@ export interface Follower {
   readonly reads: Map<ReadId, number>;
 }
 
-interface PreCandidate {
+export interface PreCandidate {
   readonly kind: 'pre-candidate';
   readonly votes: Map<NodeId, boolean>;
   /** When to retry the pre-vote. */
   giveUpAt: number;
   readonly fastRetryUntil: number;
+  /** This node's timed-out campaign in the current term, if any. Votes that arrive late can still win it. */
+  readonly overdue: Candidate | undefined;
 }
 
-interface Candidate {
+export interface Candidate {
   readonly kind: 'candidate';
   readonly votes: Map<NodeId, boolean>;
   /** Wall clocks of the voters that granted their vote, including this node. */
   readonly wallClocks: number[];
+  /** Monotonic time at which the vote requests were sent, which is about when the voters read their wall clocks. */
+  askedAtMs: number;
   /** When to restart the campaign. Infinite until this node's own vote is durable. */
   giveUpAt: number;
   /** End of the fast failover period, during which a split vote is retried quickly. */
@@ -71,6 +75,17 @@ interface ClockWatch {
   suspects: { readonly ids: string; readonly sinceMs: number };
 }
 
+/** The leader's oldest write in flight, and how fast the group has committed in the meantime. */
+interface OldestWrite {
+  readonly token: WriteToken;
+  /** Monotonic time at which the write became the oldest. */
+  readonly sinceMs: number;
+  /** The last entry of the log at that time. */
+  readonly newest: { readonly index: LogIndex; readonly appendedAtMs: number };
+  /** How long that entry took to commit, or `undefined` if it is not committed yet. */
+  commitMs: number | undefined;
+}
+
 export interface Leader {
   readonly kind: 'leader';
   /** Index of the no-op entry that starts this leader's term. */
@@ -82,8 +97,7 @@ export interface Leader {
   readonly pending: PendingBytes;
   /** Monotonic time of the last append. */
   appendedAtMs: number;
-  /** The oldest write in flight, and the monotonic time when it became the oldest. */
-  oldestWrite: { readonly token: WriteToken; readonly sinceMs: number } | undefined;
+  oldestWrite: OldestWrite | undefined;
   /**
    * When the disk became full or the state machine became blocked. In either case the leader tries to transfer
    * leadership, and resets this time after each attempt.

@@ -100,6 +100,13 @@ export class CoreState {
   readonly connected = new Set<NodeId>();
   /** Whether this node has seen a leader since startup. */
   knewLeader = false;
+  /** Duration of the latest durable write, as the driver reported it. */
+  lastWriteMs = 0;
+  /**
+   * When the term or vote last changed and when that change became durable, on the election clock. It is `undefined`
+   * before the first change, and once the term's leader is known.
+   */
+  election: { readonly changedAt: number; durableAt: number | undefined } | undefined;
   #role: Role;
   #hardState: HardState;
   #committed: LogIndex;
@@ -134,6 +141,7 @@ export class CoreState {
   set role(role: Role) {
     const before = this.#role;
     this.#role = role;
+    if (this.leader !== NO_NODE) this.election = undefined;
     if (before.kind === 'follower') this.refuseForwarded(before, 'not-leader');
     if (before.kind !== 'leader') return;
     this.outbox.snapshots.length = 0;
@@ -227,6 +235,7 @@ export class CoreState {
     assert(term > oldTerm || oldVote === NO_NODE || oldVote === vote, 'must vote once per term');
     if (term === oldTerm && vote === oldVote) return;
     this.#hardState = { term, vote };
+    this.election = { changedAt: this.electionClockMs, durableAt: undefined };
     this.outbox.writeHardState(this.#hardState);
   }
 

@@ -234,11 +234,13 @@ export class RaftNode<Result> implements Group<Result> {
     const nowMs = clock.monotonicMs();
     const gapMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
+    core.setLastWriteMs(this.#log.lastWriteMs);
     core.tick({ monotonicMs: nowMs, wallMs: clock.wallMs() });
     if (gapMs >= electionTimeoutMinMs) this.#emit({ kind: 'stalled', gapMs });
     this.#watchRole();
     this.#peers.reopenSilent(nowMs, {
-      expectsReplies: core.role !== 'follower' && gapMs < electionTimeoutMinMs,
+      expectsReplies:
+        core.role !== 'follower' && !core.awaitsSlowElection && gapMs < electionTimeoutMinMs,
     });
     // Reject proposals while the applier is waiting for a flush, because the proposals would only pile up.
     const flusher = this.#flusher;
@@ -287,6 +289,8 @@ export class RaftNode<Result> implements Group<Result> {
   }
 
   #persisted({ token, install }: ReadyWrite): void {
+    // Waiting for a slow write is not idleness. An idle record right behind that write would delay the next one.
+    if (this.#log.lastWriteMs >= IDLE_MS) this.#wroteAtMs = this.#tickedAtMs;
     this.#step(() => {
       this.#core.persisted(token);
       if (install !== undefined) this.#snapshots.adopt(install.mark);

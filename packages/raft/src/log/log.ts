@@ -101,6 +101,11 @@ export class DurableLog {
     };
   }
 
+  /** Duration of the latest durable write. */
+  get lastWriteMs(): number {
+    return this.#parts.times.lastMs;
+  }
+
   /**
    * Queues a write and calls `done` when the write is durable. Never blocks or throws on disk errors. After a failure
    * or `close`, the write is dropped and `done` is never called.
