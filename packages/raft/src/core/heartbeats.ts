@@ -41,7 +41,10 @@ export function onHeartbeatReply(core: CoreState, leader: Leader, rpc: Heartbeat
     return;
   }
   const mustProbe = progress.state === 'probe' || progress.inflights.count > 0;
-  maybeSendAppend(core, rpc.from, { evenEmpty: mustProbe });
+  // Entries that wait for room in the window would miss a slow peer's next write, and take a whole write longer.
+  const waitedMs = core.now.monotonicMs - progress.waitingSinceMs;
+  const isSlowPeer = progress.inflights.full && waitedMs >= core.settings.electionTimeoutMaxMs;
+  maybeSendAppend(core, rpc.from, { evenEmpty: mustProbe, isSlowPeer });
 }
 
 /** Confirms the latest heartbeat round that a quorum has acknowledged, and completes the reads waiting for that round. */

@@ -7,7 +7,7 @@ import { isLive } from './peer-status.ts';
 import type { Progress } from './progress.ts';
 import type { Leader } from './role.ts';
 import type { AppendEntries, AppendReply } from './rpc.ts';
-import type { InflightLimits } from './settings.ts';
+import { type InflightLimits, SLOW_PEER_APPENDS_MAX } from './settings.ts';
 import type { CoreState } from './state.ts';
 import { maybeSendTimeoutNow } from './transfer.ts';
 
@@ -19,16 +19,24 @@ export function replicate(core: CoreState, leader: Leader): void {
 
 /**
  * Sends entries to a peer until the peer's in-flight window is full, and requests a disk read for entries that are not
- * in memory. With `evenEmpty`, sends an empty append if no entries could be sent.
+ * in memory. With `evenEmpty`, sends an empty append if no entries could be sent. With `isSlowPeer`, the window is
+ * limited mainly by its size in bytes.
  */
-export function maybeSendAppend(core: CoreState, peer: NodeId, { evenEmpty = false } = {}): void {
+export function maybeSendAppend(
+  core: CoreState,
+  peer: NodeId,
+  { evenEmpty = false, isSlowPeer = false } = {},
+): void {
   const progress = core.progressOf(peer);
   if (progress === undefined) return;
   if (needsSnapshot(core, progress)) {
     maybeRequestSnapshot(core, progress);
     return;
   }
-  progress.inflights.limits = learnerWindowOf(core, peer) ?? core.settings;
+  const limits = learnerWindowOf(core, peer) ?? core.settings;
+  progress.inflights.limits = isSlowPeer
+    ? { appendsInFlightMax: SLOW_PEER_APPENDS_MAX, inflightBytesMax: limits.inflightBytesMax }
+    : limits;
   let sent = 0;
   while (!progress.paused && progress.next <= core.log.last) {
     const { appendBytesMax } = core.settings;
@@ -41,6 +49,7 @@ export function maybeSendAppend(core: CoreState, peer: NodeId, { evenEmpty = fal
     sendAppend(core, progress, batches);
     sent += 1;
   }
+  progress.inflights.limits = limits;
   if (evenEmpty && sent === 0) sendFromNext(core, progress, []);
 }
 

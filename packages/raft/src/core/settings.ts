@@ -45,6 +45,12 @@ export interface Settings {
 
 export type InflightLimits = Pick<Settings, 'appendsInFlightMax' | 'inflightBytesMax'>;
 
+/**
+ * Replaces `appendsInFlightMax` for a peer that is slow to acknowledge entries. Such a peer gets more entries once per
+ * heartbeat, so this number covers about 12 s.
+ */
+export const SLOW_PEER_APPENDS_MAX = 256;
+
 /** Default timing and limits. */
 export const DEFAULT_SETTINGS = {
   heartbeatMs: 50,

@@ -1,7 +1,7 @@
 import { type LogIndex, type NodeId, logIndex } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
-import { DEFAULT_SETTINGS, type Settings } from '../core/settings.ts';
+import { DEFAULT_SETTINGS, SLOW_PEER_APPENDS_MAX, type Settings } from '../core/settings.ts';
 import { ENTRIES_MAX } from '../driver/applier.ts';
 import type { GroupGauges } from '../driver/group.ts';
 import { DEFAULT_FLUSH_LIMITS, type FlushLimits } from '../driver/options.ts';
@@ -38,6 +38,8 @@ export class MemoryBounds {
   readonly #pending = new WeakMap<Raft, Pending>();
   /** Number of consecutive commands that each node has applied while its unflushed changes exceeded `dirtyBytesMax`. */
   readonly #appliedFull = new Map<NodeId, number>();
+  /** For each leader and peer, the heartbeat round that the peer had answered when an append last fit in the window. */
+  readonly #fitInRound = new Map<string, number>();
 
   constructor(limits: Partial<MemoryLimits> = {}) {
     const { dirtyBytesMax } = DEFAULT_FLUSH_LIMITS;
@@ -134,9 +136,14 @@ export class MemoryBounds {
     }
     const peer = core.peers().find(({ id }) => id === to);
     if (peer === undefined) return;
-    const { inflightAppends: appends, inflightBytes } = peer;
+    const { inflightAppends: appends, inflightBytes, answeredRound } = peer;
+    const link = `${core.id} to ${to}`;
+    if (appends <= appendsInFlightMax) this.#fitInRound.set(link, answeredRound);
+    // Only a peer that answers heartbeats while its window is full can be slow.
+    const maybeSlow = answeredRound > (this.#fitInRound.get(link) ?? 0);
+    const appendsMax = maybeSlow ? SLOW_PEER_APPENDS_MAX : appendsInFlightMax;
     // An append larger than the byte limit is allowed if it is the only one in flight.
-    if (appends > appendsInFlightMax || (appends > 1 && inflightBytes > inflightBytesMax)) {
+    if (appends > appendsMax || (appends > 1 && inflightBytes > inflightBytesMax)) {
       violated(`memory: leader ${core.id} has ${appends} appends in flight to node ${to}`);
     }
   }

@@ -82,6 +82,17 @@ describe.each(GROUPS)(
 );
 
 describe('slow disks', () => {
+  scenario('E24 under load, a commit takes at most two writes', async (seed) => {
+    const stage = new Stage(seed, { node: NODE });
+    await stage.begin();
+    setDisks(stage, stage.ids, [2_000, 2_000]);
+    stage.load(200);
+    // The leader has to measure its disk first.
+    await stage.run(6_000 + 2_000 * stage.random.next());
+    const offer = stage.offer(stage.text());
+    await stage.until('the item is acknowledged', () => offer.outcome?.kind === 'committed', 4_100);
+  });
+
   scenario('E24 failover is fast again as soon as the disks have recovered', async (seed) => {
     const stage = new Stage(seed, { node: NODE });
     const first = (await stage.begin()).core.id;
