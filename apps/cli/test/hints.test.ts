@@ -93,3 +93,66 @@ describe('an error and its hint', () => {
     expect(error).toBe('Topic "a. Use b" already exists. [topic-exists]');
   });
 });
+
+/** Returns the arguments of the first command that a hint suggests. */
+const suggested = (hint: string): string[] => /`rrmq ([^`]*)`/.exec(hint)?.[1]?.split(' ') ?? [];
+
+/** Sends a request to the HTTP API, and returns the status and the error's text. */
+async function send(method: string, path: string, body?: string, headers = {}) {
+  const response = await fetch(real.url + path, {
+    method,
+    headers: { 'content-type': 'application/json', ...headers },
+    ...(body === undefined ? {} : { body }),
+  });
+  const { detail = '' } = (await response.json()) as { detail?: string };
+  return { status: response.status, detail };
+}
+
+describe('following the advice', () => {
+  it.each([
+    ['peek missing', 'peek missing'],
+    ['dead redrive orders --to target', 'dead redrive orders --to target --dry-run'],
+    ['publish paused x --timeout 1s', 'publish paused x'],
+  ])('of `rrmq %s` makes the command work', async (line, again) => {
+    const { hint } = await fail(line.split(' '));
+    expect(await real.run(suggested(hint))).toMatchObject({ code: 0 });
+    expect(await real.run(again.split(' '))).toMatchObject({ code: 0 });
+  });
+
+  it('of a failed move sends the rest to the same destination', async () => {
+    const { topics } = real.client;
+    await topics.create('from');
+    await topics.create('to', { limits: { maxMessageBytes: 4 } });
+    await real.client.topic('from').publishMany([{ body: 'a' }, { body: 'too large' }]);
+    const { err } = await real.run(['move', 'start', 'from', '--to', 'to']);
+    await topics.update('to', { limits: { maxMessageBytes: 100 } });
+    expect(await real.run(suggested(err))).toMatchObject({ code: 0 });
+    expect(await real.bodies('to')).toEqual(['a', 'too large']);
+  });
+
+  it('to delete a completed message keeps the rest of the history', async () => {
+    await real.run(['topic', 'create', 'kept', '--retention', '1d']);
+    const topic = real.client.topic('kept');
+    const [first, second] = await topic.publishMany([{ body: 1 }, { body: 2 }]);
+    for (const message of await topic.receive({ max: 2 })) await message.ack();
+    const { detail } = await send('DELETE', `/v1/topics/kept/messages/${first?.id}`);
+    const [, path = '', body] = /POST (\S+) with the body (.*)\.$/.exec(detail) ?? [];
+    expect(await send('POST', path, body)).toMatchObject({ status: 200 });
+    const left: string[] = [];
+    for await (const { id } of topic.peek({ state: 'completed' })) left.push(id);
+    expect(left).toEqual([second?.id]);
+  });
+
+  it('to change an existing topic keeps its other settings', async () => {
+    await real.run(['topic', 'create', 'tuned', '--retention', '1d']);
+    const { settings } = await real.client.topics.get('tuned');
+    const change = '{"leaseMs":5000}';
+    const { detail } = await send('PUT', '/v1/topics/tuned', change, { 'if-none-match': '*' });
+    const [, method = '', path = ''] = /use (\w+) (\S+)\.$/.exec(detail) ?? [];
+    expect(await send(method, path, change)).toMatchObject({ status: 200 });
+    expect((await real.client.topics.get('tuned')).settings).toEqual({
+      ...settings,
+      leaseMs: 5000,
+    });
+  });
+});

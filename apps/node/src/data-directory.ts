@@ -63,7 +63,7 @@ export async function warnOfRemoteDisk(logger: Logger, directory: string): Promi
   const stats = await statfs(directory).catch(() => undefined);
   const name = remoteName(stats?.type ?? 0);
   if (name === undefined) return;
-  const text = `Data directory ${directory} is on a network file system (${name}), which can corrupt the store. Set --data-dir to a directory on a local disk.`;
+  const text = `Data directory ${directory} is on a network file system (${name}), which can corrupt the store. Stop the node, move the directory to a local disk, and set --data-dir to the new path.`;
   const fields = { event: 'remote-disk', directory };
   warnOperator(logger, fields, text);
 }

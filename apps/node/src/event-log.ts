@@ -182,7 +182,7 @@ function describeRole({ role, term, leader }: Extract<NodeEvent, { kind: 'role-c
 /** Advice for the operator, keyed by the peer's rejection code. */
 const HINTS: Readonly<Record<string, string>> = {
   instance:
-    'This node is using a different data directory than before, so it cannot participate. Stop the node, restore the original directory, and restart the node.',
+    'This node is using a different data directory than before, so it cannot participate. Restart the node with its original directory, but never with a copy or a backup of it. If the original is lost, run "rrmq-node --join <url> --replaces <id>" with an empty directory.',
   removed:
     'This node was removed from the cluster. Stop the node. To rejoin as a new member, start the node with an empty --data-dir and --join <url>.',
   unauthenticated: 'Use the same cluster secret on all nodes.',

@@ -147,7 +147,7 @@ function lockedFailure(
 ): NodeFailure {
   const hint =
     whenLocked ??
-    'The node may already be running. Stop the other process, or use a different --data-dir.';
+    'The node may already be running. Stop the other process. If this is meant to be another node, use a different --data-dir.';
   const message = `Data directory ${directory} is in use by another process.`;
   return new NodeFailure(message, ExitCode.dataDirectory, hint, error);
 }
@@ -156,7 +156,7 @@ function wrongDirectoryFailure(error: WrongDirectory): NodeFailure {
   const message = `The data directory belongs to a different node. ${error.message}`;
   const hint = isEmbedded(error.directory)
     ? "An embedded queue created this directory. Use a config file that lists only this node, and add other nodes with --join. After a node has joined, this node's address cannot change."
-    : 'Start the node with the config file and index that were used to create the directory, or use a different --data-dir.';
+    : 'Start the node with the config file and index that were used to create the directory. A different --data-dir starts an empty node, without the messages in this directory.';
   return new NodeFailure(message, ExitCode.dataDirectory, hint, error);
 }
 
@@ -208,7 +208,8 @@ function divergedFailure(error: StateDiverged, { directory }: FailureContext): N
   return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
-const PERMISSIONS_HINT = "Check the directory's permissions, or use a different --data-dir.";
+const PERMISSIONS_HINT =
+  "Check the directory's permissions. To use a different --data-dir, move any existing data there first.";
 const OPEN_FILES_HINT =
   'Too many files and connections are open. Raise the limit with `ulimit -n` (`LimitNOFILE=` in systemd) and restart the node. Acknowledged data will be recovered.';
 const DISK_SPACE_HINT =

@@ -25,8 +25,10 @@ const HINTS: Readonly<
   >
 > = {
   'config-file': {
-    taken: "Stop the other process, or change this node's port in the config file.",
-    denied: "Set this node's port to 1024 or higher in the config file.",
+    taken:
+      "Stop the other process. If the cluster has never run, you can instead change this node's port in the config file.",
+    denied:
+      "Allow this user to bind to the port. If the cluster has never run, you can instead set this node's port to 1024 or higher in the config file.",
     foreign:
       "Check the node index and this node's address in the config file. If the node is behind NAT, add --listen.",
   },
@@ -36,8 +38,10 @@ const HINTS: Readonly<
     foreign: "Set --ip to one of this machine's addresses.",
   },
   peers: {
-    taken: "Stop the other process, or change this node's ports in --peers or --advertise.",
-    denied: 'Use ports 1024 or higher, or bind to different ports with --listen.',
+    taken:
+      "Stop the other process. If the cluster has never run, you can instead change this node's ports in --peers or --advertise.",
+    denied:
+      'Allow this user to bind to the port, or bind to different ports with --listen. A cluster that has never run can instead use ports 1024 or higher.',
     foreign: 'If this node is reached through NAT or a proxy, add --listen 0.0.0.0.',
   },
   listen: {
@@ -49,9 +53,9 @@ const HINTS: Readonly<
     taken:
       'This node may already be running. Stop the other process or, to add another node, use a different --data-dir and --port.',
     denied:
-      'A node keeps the ports it joined with. Allow this user to bind to those ports, or join as a new node with a different --data-dir and --port.',
+      'A node keeps the ports it joined with. Allow this user to bind to those ports, or join as a new node with --replaces, a different --data-dir and --port.',
     foreign:
-      'A node keeps the address it joined with. Start the node on the machine that has this address, or join as a new node with a different --data-dir and --ip.',
+      'A node keeps the address it joined with. Start the node on the machine that has this address, or join as a new node with --replaces, a different --data-dir and --ip.',
   },
 };
 

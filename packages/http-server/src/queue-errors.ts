@@ -63,7 +63,7 @@ const TOKEN_ID = /^[\da-f]{12}$/;
 /** The error message (`detail`) for each queue rejection that a client can cause. */
 const details = {
   'topic-exists': (s) =>
-    `Topic ${topicOf(s)} already exists. To replace its settings, omit the If-None-Match header.`,
+    `Topic ${topicOf(s)} already exists. To change some of its settings and keep the others, use PATCH ${pathOf(s)}.`,
   'unknown-topic': ({ topic }) => `Topic ${createIt(topic)}`,
   'unknown-target': ({ to }) => `Target topic ${createIt(to)}`,
   'unknown-source': ({ source }) => `Source topic ${createIt(source)}`,
@@ -93,7 +93,7 @@ const details = {
   'producer-gap': (s) =>
     `Sequence number ${s.producer?.sequence} is not the next one for producer ${producerOf(s)}. Send the requests with the missing numbers first. A new producer or epoch must start at 1.`,
   'stale-producer': (s) =>
-    `Producer ${producerOf(s)} has published with an epoch above ${s.producer?.epoch}, or sequence number ${s.producer?.sequence} is too old to deduplicate. Continue with a higher epoch or a new producer ID.`,
+    `Producer ${producerOf(s)} has published with an epoch above ${s.producer?.epoch}, or sequence number ${s.producer?.sequence} is too old to deduplicate. Continue with a higher epoch or a new producer ID. Messages that an earlier attempt published would then be published twice if you send them again.`,
   'step-reused': (s) =>
     `Producer ${producerOf(s)} already used sequence number ${s.producer?.sequence} for a different number of messages. Use the next sequence number.`,
   restoring: () => 'A backup is being restored. Retry when the restore has finished.',

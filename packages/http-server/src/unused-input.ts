@@ -49,10 +49,16 @@ export function decodeEmptyBody(row: V1Endpoint, bytes: Buffer): Content | Error
   if (/^[ \t\r\n]*(?:\{[ \t\r\n]*\}[ \t\r\n]*)?$/.test(json.toString('latin1'))) return NO_FIELDS;
   const parsed = parseJson(json);
   const [field] = parsed.kind === 'json' && isObject(parsed.value) ? Object.keys(parsed.value) : [];
+  const names = queryNamesOf(row);
+  // The body may have been meant to narrow a destructive request, so simply dropping it is not safe advice.
+  const options =
+    names.length === 0
+      ? 'It has no options'
+      : `Its options are the query parameters ${names.join(', ')}`;
   const advice =
-    field !== undefined && queryNamesOf(row).includes(field)
+    field !== undefined && names.includes(field)
       ? `Send ${quote(field)} as a query parameter instead.`
-      : 'Send the request without a body.';
+      : `${options}. Remove the body only if the request should run without the restrictions that the body describes.`;
   const found = field === undefined ? '' : `, but the request has the field ${quote(field)}`;
   return invalidBody(`This endpoint does not accept a request body${found}. ${advice}`);
 }
@@ -91,7 +97,7 @@ const MISPLACED_DRY_RUN = invalidParameter(
 
 const unsupportedHeader = (name: string): ErrorReply =>
   invalidParameter(
-    `This endpoint does not support the ${quote(name)} header, so the request was not executed. Send the request without that header.`,
+    `This endpoint does not support the ${quote(name)} header, so the request was not executed. Remove the header only if the request is safe without its effect.`,
   );
 
 /**

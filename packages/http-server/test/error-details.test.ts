@@ -29,7 +29,7 @@ const cases: [V1EndpointName, ProblemCode, string[]][] = [
   ['peekMessages', 'unknown-topic', ['Topic "unknown"']],
   ['putSchedule', 'unknown-topic', ['Topic "unknown"']],
   ['runSchedule', 'unknown-topic', ['Topic "orders"']],
-  ['putTopic', 'topic-exists', ['Topic "orders"', 'If-None-Match']],
+  ['putTopic', 'topic-exists', ['Topic "orders"', 'PATCH /v1/topics/orders']],
   ['patchTopic', 'version-mismatch', ['Topic "orders"', 'GET /v1/topics/orders']],
   ['publishMessages', 'paused', ['Publishing to topic "orders"', '/v1/topics/orders/resume']],
   ['runSchedule', 'paused', ['Publishing to topic "orders"']],

@@ -94,9 +94,9 @@ describe('deleting a topic', () => {
 
   it.each([
     ['{"dryRun":true}', JSON_TYPE, 'Send "dryRun" as a query parameter instead.'],
-    ['dryRun=true', form, 'Send the request without a body.'],
-    ['{}{"dryRun":true}', {}, 'Send the request without a body.'],
-    ['null', JSON_TYPE, 'Send the request without a body.'],
+    ['dryRun=true', form, 'Its options are the query parameters dryRun'],
+    ['{}{"dryRun":true}', {}, 'Its options are the query parameters dryRun'],
+    ['null', JSON_TYPE, 'Its options are the query parameters dryRun'],
   ])('with the body %s fails and keeps the topic', async (body, head, advice) => {
     await using t = await TopicCalls.start();
     expect(json((await t.node.call('DELETE', ORDERS, body, head)).text)['detail']).toContain(

@@ -12,6 +12,8 @@ import { reportChange, withCascade } from './cascades.ts';
 
 interface BulkCommand {
   readonly verb: 'move' | 'purge';
+  /** The value of `--max`, if it was given. */
+  readonly max?: number | undefined;
   readonly isDryRun: boolean;
   /** The fields that JSON output has in addition to the counts. */
   readonly fields: object;
@@ -53,7 +55,7 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
 
 async function execute(
   { io, call }: Session,
-  { verb, run, describe }: BulkCommand,
+  { verb, max, run, describe }: BulkCommand,
   { cursor, changed: total }: BulkResult,
 ): Promise<BulkResult> {
   using progress = new Progress(io, countingTo(`${verb}d`, total));
@@ -63,7 +65,8 @@ async function execute(
     if (progress.count === 0 && !io.stop.aborted) throw error;
     const { message, exitCode } = toFailure(error);
     const what = onOneLine(`The command stopped after it ${verb}d ${describe(progress.count)}.`);
-    const hint = `Run the command again to ${verb} the rest.`;
+    const limit = max === undefined ? '' : ` with --max ${max - progress.count}`;
+    const hint = `Run the command again${limit} to ${verb} the rest.`;
     if (exitCode === exitCodes.interrupted) throw new Failure(what, hint, exitCode);
     // The exit code for an unavailable cluster promises that nothing was changed.
     throw new Failure(

@@ -69,7 +69,7 @@ export function checkScope(topic: string | undefined, { allTopics }: FilterOptio
   if (topic !== undefined && allTopics)
     throw usageFailure(
       '--all-topics cannot be combined with a topic or IDs.',
-      'Remove either the arguments or --all-topics.',
+      'Remove --all-topics, unless the command is meant for every topic.',
     );
 }
 

@@ -90,9 +90,16 @@ async function start(session: Session, topic: string, { to, rate }: StartOptions
   else await output.note(`Moved ${moved} from "${topic}".`);
   if (task.state === 'completed') return;
   const { failure = 'it was cancelled' } = task;
+  // Without the same options, the rest would go to another destination, and at full speed.
+  const again = [
+    topicArgument(topic),
+    ...(to === undefined ? [] : ['--to', topicArgument(to)]),
+    ...(rate === undefined ? [] : ['--rate', String(rate)]),
+  ];
+  const fix = failure === 'no-origin' ? ' with --to for their destination' : '';
   throw new Failure(
     `The move task stopped after ${moved} because ${problems[failure] ?? failure}.`,
-    `To move the remaining messages, run \`rrmq move start ${topicArgument(topic)}\` again, with --to for another destination.`,
+    `To move the remaining messages, run \`rrmq move start ${again.join(' ')}\`${fix}.`,
   );
 }
 

@@ -102,7 +102,10 @@ async function redrive(
       return redriveOldest(session, found, options);
   }
   if (ids.length > 0)
-    throw usageFailure('Filters cannot be combined with IDs.', 'Remove the filters or the IDs.');
+    throw usageFailure(
+      'Filters cannot be combined with IDs.',
+      'Remove the filters to move only the given dead letters, or remove the IDs to move every match.',
+    );
   if (topic === undefined && options.to !== undefined)
     throw usageFailure(
       '--to cannot be combined with --all-topics.',
@@ -145,6 +148,7 @@ async function redriveMatching(
   };
   const result = await runBulkCommand(session, {
     verb: 'move',
+    max,
     isDryRun: dryRun,
     fields: { topic, to: to ?? topic },
     run: (step) => client.jobs.redrive({ ...step, ...selection }),
@@ -245,7 +249,7 @@ async function redriveIds(
 ): Promise<void> {
   const { to, max, rate, fromStep, dryRun = false } = options;
   if ((max ?? rate) !== undefined) {
-    const hint = 'Remove the options to move the given dead letters, or remove the IDs.';
+    const hint = 'Remove --max and --rate to move only the given dead letters.';
     throw new Failure('--max and --rate cannot be combined with IDs.', hint);
   }
   const { unknown, ...result } =

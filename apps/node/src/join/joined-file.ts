@@ -69,7 +69,7 @@ function parseJoined(text: string, file: string): Joined {
   if (parsed.success) return parsed.data;
   const message = `Cannot parse ${file}. It was modified, or written by an incompatible version.`;
   const hint =
-    'Restore the file from a backup, or start the node with an empty data directory and --join.';
+    'Restore the file from a backup, or move the directory aside and replace the node with "rrmq-node --join <url> --replaces <id>".';
   throw new NodeFailure(message, ExitCode.dataDirectory, hint);
 }
 

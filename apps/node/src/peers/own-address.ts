@@ -56,6 +56,6 @@ export function requireSameAddress(advertise: Endpoint | undefined, known: NodeA
   if (advertise === undefined || matchesAddress(advertise, known)) return;
   const message = `The cluster knows this node as ${endpointText(known)}, but --advertise is ${endpointText(advertise)}.`;
   const hint =
-    'A member cannot change its address. Advertise a stable DNS name, or join as a new node with an empty data directory.';
+    'A member cannot change its address. Advertise the address that the cluster knows. If that address is gone and a majority of the other members are running, run "rrmq-node --join <url> --replaces <id>" with an empty data directory.';
   throw new NodeFailure(message, ExitCode.usage, hint);
 }

@@ -20,7 +20,7 @@ export async function publishAll(
   const startedMs = performance.now();
   let error: unknown;
   const ids = printIds && output.list<PublishReceipt>(({ id }) => id);
-  const tally: Tally = { progress, duplicates: 0, ids };
+  const tally: Tally = { progress, duplicates: 0, uncertain: 0, ids };
   try {
     for await (const batch of batchesOf(source.messages)) {
       await publishBatch(session, topic, batch, tally);
@@ -37,7 +37,7 @@ export async function publishAll(
     warn(io, `Skipped ${what} with a deduplication ID that is already in use in "${topic}".`);
   }
   const publishedTotal = skipped + progress.count;
-  const resume = `The command published ${formatQuantity(publishedTotal, 'message')} before it stopped. Add --skip ${publishedTotal} to resume.`;
+  const resume = `The command published ${formatQuantity(publishedTotal, 'message')} before it stopped. ${howToResume(publishedTotal, tally.uncertain)}`;
   if (error !== undefined) {
     if (publishedTotal === 0) throw error;
     const invocation = { command: 'rrmq publish', flags: [], names: { topic } };
@@ -60,6 +60,11 @@ export async function publishAll(
   await output.note(`Published ${what} to "${topic}"${rate}.`);
 }
 
+function howToResume(published: number, uncertain: number): string {
+  if (uncertain === 0) return `Add --skip ${published} to resume.`;
+  return `It may also have published the next ${formatQuantity(uncertain, 'message')}. To resume, add --skip ${published} plus the number of those that are in the topic or have been consumed.`;
+}
+
 const describeDuplicate = ({ id, replaced }: PublishReceipt, topic: string): string =>
   replaced
     ? `Replaced message ${id} in "${topic}".`
@@ -69,6 +74,8 @@ interface Tally {
   readonly progress: Progress;
   /** Number of messages that were dropped as duplicates. */
   duplicates: number;
+  /** Number of messages in a request whose outcome is unknown. */
+  uncertain: number;
   last?: PublishReceipt | undefined;
   /** Where to print the receipts, if requested. */
   readonly ids: RecordList<PublishReceipt> | undefined;
@@ -102,6 +109,7 @@ async function publishBatch(
     const published = error instanceof RrmqError ? (error.published ?? 0) : 0;
     progress.step(published);
     const rest = batch.slice(published);
+    if (error instanceof RrmqError && error.outcome === 'unknown') tally.uncertain = rest.length;
     if (rest.length === 1 || !isCausedByOneMessage(error)) throw error;
     const middle = Math.ceil(rest.length / 2);
     await publishBatch(session, topic, rest.slice(0, middle), tally);

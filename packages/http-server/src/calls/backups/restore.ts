@@ -310,7 +310,7 @@ class Restore {
 const restoreErrors: Readonly<Record<string, readonly [ProblemCode, string]>> = {
   'not-empty': [
     'not-empty',
-    'The cluster already has topics or schedules. Delete them first, or restore into a new cluster.',
+    'The cluster already has topics or schedules. Restore into a new cluster, because a backup cannot be merged with existing data.',
   ],
   'no-restore': [
     'restore-conflict',

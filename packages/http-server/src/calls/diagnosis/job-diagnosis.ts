@@ -118,7 +118,8 @@ function explainDead({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis
       cause: 'failed',
       summary:
         'The job is a dead letter, and cannot be redriven because a dependency has not completed.',
-      advice: 'Wait for the dependency, or publish the flow again if the dependency was removed.',
+      advice:
+        'Wait for the dependency. If it was removed, publish a new flow with only the steps that have not completed.',
       command,
     };
   }

@@ -31,7 +31,7 @@ const FIELD_HEADERS: ReadonlySet<string> = new Set(
 export type HeaderFields = Omit<NewMessage, 'body' | 'contentType' | 'deliverAt'>;
 
 export const SHARED_DEDUP_ID = invalidParameter(
-  `The ${headers.dedupId} header would make every message after the first a duplicate. Set a dedupId on each message instead.`,
+  `The ${headers.dedupId} header would make every message after the first a duplicate. Give each message its own dedupId instead.`,
 );
 
 const TOO_MANY_ATTRIBUTES = invalidParameter(
@@ -43,7 +43,7 @@ const BACKOFF_CONFLICT = invalidParameter(
 );
 
 const NO_DEDUP_ID = invalidParameter(
-  `The ${headers.dedupUntil} header applies to every message, and dedupUntil requires dedupId. Set a dedupId on each message.`,
+  `The ${headers.dedupUntil} header applies to every message, and dedupUntil requires dedupId. Give each message its own dedupId.`,
 );
 
 const NOT_REPLACEABLE = invalidParameter(
