@@ -61,6 +61,11 @@ export const headers = {
    * it back. A node of the same cluster with a lower epoch then rejects the request with `no-leader`.
    */
   cluster: 'RRMQ-Cluster',
+  /**
+   * How many milliseconds a write currently takes to commit. The leader sends it with successful responses only while
+   * writes are slow, so that clients wait longer instead of retrying.
+   */
+  commitMs: 'RRMQ-Commit-Ms',
   /** Names the worker in receive, stream and settle requests, in percent-encoded UTF-8. */
   worker: 'RRMQ-Worker',
   /** IP address of the client whose request a node is forwarding. It is only displayed and grants no access. */
