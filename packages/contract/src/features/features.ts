@@ -164,16 +164,10 @@ export const FEATURES = {
 
   /** The steps, signals and output of a job count toward the bytes of its topic. */
   countedJobData: 17,
-  /** Of the jobs that share a dedup ID with `onDuplicate: "replace"`, the one with the latest body runs last. */
-  orderedReplacements: 17,
-  /** A topic with subscribers does not accept a `dedupUntil` that it cannot honor. */
+  /** A follow-up message with `dedupUntil` is not a duplicate of a job that waits in a topic which only fans out. */
   uniqueFanOut: 17,
   /** The limits on copies count recorded sources, and the follow-up messages of all acks in a request. */
   countedCopies: 17,
-  /** A copy that goes to the dead-letter topic of a subscription keeps what an ordinary copy keeps. */
-  wholeDivertedCopies: 17,
-  /** Every dead letter has a reason. */
-  deathReasons: 17,
   /** A completed job records that its result was dropped. */
   droppedResults: 17,
 } as const;
