@@ -63,8 +63,7 @@ export class DeadLetters {
   constructor(
     rows: Rows,
     slot: number,
-    { count, bytes }: DeadCounts,
-    detailBytes = 0,
+    { count, bytes, detailBytes = 0 }: DeadCounts & { readonly detailBytes?: number | undefined },
     cluster: { readonly counting?: Counting | undefined } = {},
   ) {
     this.#cluster = cluster;

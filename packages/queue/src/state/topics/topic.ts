@@ -72,7 +72,12 @@ export function topicOf(
     ready: new Ready({ rows, keyCache, live, slot, blocks, returnTimes }, record.ready),
     leases: new Leases(allLeases, slot),
     delayed: new Delayed(rows, slot, record.delayed),
-    dead: new DeadLetters(rows, slot, record.dead, record.deadDetailBytes, shared),
+    dead: new DeadLetters(
+      rows,
+      slot,
+      { ...record.dead, detailBytes: record.deadDetailBytes },
+      shared,
+    ),
     settlements: new Settlements(rows, slot, record.settlements),
     keyRates: new KeyRates(rows, slot, record.keyRates),
     rates: new Rates(),
