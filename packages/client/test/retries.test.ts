@@ -31,6 +31,19 @@ describe('A slow node', () => {
     expect(node.seen.length).toBeGreaterThan(1);
   });
 
+  it('gets twice the commit time that it reports, until it stops reporting one', async () => {
+    const reports = ['4000', undefined, undefined];
+    await using node = await V1Node.start((_seen, response) => {
+      const commitMs = reports.shift();
+      if (commitMs !== undefined) response.setHeader('RRMQ-Commit-Ms', commitMs);
+      json(response, 200, topicBody('t'));
+    });
+    await using client = connect(node.url, { answerTimeoutMs: 10_000, timeoutMs: 60_000 });
+    for (let call = 0; call < 3; call++) await client.topics.update('t', {});
+    const timeouts = node.seen.map(({ headers }) => headers['rrmq-timeout-ms']);
+    expect(timeouts).toEqual(['9000', '17000', '9000']);
+  });
+
   it('gets the full timeout for a request that cannot be retried', async () => {
     const token = { id: 'a', name: 'a', scopes: [], createdAt: '2026-03-01T12:00:00.000Z' };
     const body = { ...token, expiresAt: null, expired: false, token: 'rrmq_a_b' };

@@ -178,7 +178,7 @@ export class Call implements DeadlineEntry {
   /** Sends the reply, unless one has already been sent. */
   respond(given: MaybeReply): void {
     if (given === undefined) return;
-    const reply = withEpoch(this.node, this.request, given);
+    const reply = withCommitMs(this.node, withEpoch(this.node, this.request, given));
     if (reply instanceof ErrorReply && reply.cause === 'leadership' && this.#tryReforward()) return;
     // After a 5xx error the request may still be applied at a later index, so omit the index header.
     if (!this.route.showsIndex || reply.status >= 500) return this.relay(reply);
@@ -259,4 +259,14 @@ export class Call implements DeadlineEntry {
     this.#wasReforwarded = true;
     return true;
   }
+}
+
+/** Commits count as slow when they take half of the time that the SDKs wait for a response by default. */
+const SLOW_COMMIT_MS = 750;
+
+/** Adds the current commit time to a successful response while commits are slow. */
+function withCommitMs({ group: { commitMs = 0 } }: ServingNode, reply: Reply): Reply {
+  if (commitMs < SLOW_COMMIT_MS || reply instanceof ErrorReply) return reply;
+  const head = [...reply.head, headers.commitMs, String(Math.ceil(commitMs))];
+  return { status: reply.status, head, body: reply.body };
 }

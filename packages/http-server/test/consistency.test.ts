@@ -34,6 +34,21 @@ describe('RRMQ-Index', () => {
   });
 });
 
+describe('RRMQ-Commit-Ms', () => {
+  it.each([
+    [20, undefined],
+    [2999.5, '3000'],
+  ])('with commits of %d ms is %s', async (commitMs, expected) => {
+    await using calls = await TopicCalls.start();
+    calls.node.group.commitMs = commitMs;
+    const responses = [
+      await calls.post('messages', { body: 1 }),
+      await calls.node.call('GET', '/status'),
+    ];
+    expect(responses.map(({ headers }) => headers['rrmq-commit-ms'])).toEqual([expected, expected]);
+  });
+});
+
 describe('a read', () => {
   const paths = ['/v1/topics', '/v1/topics/orders', '/v1/topics/orders/messages'];
 

@@ -1,4 +1,4 @@
-import { headers } from '@rrmq/contract';
+import { V1_TIMEOUT_MS, headers } from '@rrmq/contract';
 import { asSentence, RrmqError, plainCause } from '../common/error.ts';
 import { exchangeRawJson } from './raw-json.ts';
 import { type Retry, type Settings, TIMER_MS_MAX } from '../common/options.ts';
@@ -26,6 +26,8 @@ const REDIRECTS_MAX = 3;
  * the retry, a definite failure would turn into an unknown outcome.
  */
 const LAST_TRY_MS_MIN = 100;
+
+const COMMIT_MS = headers.commitMs.toLowerCase();
 
 /** A request that only the leader can serve. */
 export interface LeaderRequest extends RawRequest {
@@ -67,6 +69,8 @@ export class RetryingCaller {
   readonly #leaders: LeaderLocator;
   readonly #settings: RetrySettings;
   readonly #epoch = new ClusterEpoch();
+  /** Extra time for each attempt while the leader reports slow commits, and otherwise 0. */
+  #patienceMs = 0;
 
   constructor(transport: Transport, leaders: LeaderLocator, settings: RetrySettings) {
     this.#transport = transport;
@@ -95,7 +99,9 @@ export class RetryingCaller {
     scope: CallScope,
   ): Promise<AttemptResult<RawReply>> {
     const fields = this.withEpoch(given.headers);
-    const request = fields === given.headers ? given : { ...given, headers: fields };
+    const request = this.#withPatience(
+      fields === given.headers ? given : { ...given, headers: fields },
+    );
     const { rawJson, onRequest } = this.#settings;
     const exchange = (sent: RawRequest): Promise<RawReply | RrmqError> =>
       untraced(() => this.#transport.exchange(url, sent, scope));
@@ -115,7 +121,33 @@ export class RetryingCaller {
       return failed(reply);
     }
     if (this.#epoch.observe(reply)) this.#leaders.startOver();
+    this.#observeCommits(reply, request.name);
     return { kind: 'success', value: reply };
+  }
+
+  /**
+   * Extends a request's timeouts while commits are slow. An attempt that gives up early only adds another write, and a
+   * consumer would never receive a message.
+   */
+  #withPatience(request: RawRequest): RawRequest {
+    if (this.#patienceMs === 0) return request;
+    const { responseTimeoutMs, headers: fields } = request;
+    const nodeMs = fields[headers.timeoutMs];
+    if (responseTimeoutMs === undefined || nodeMs === undefined) return request;
+    return {
+      ...request,
+      responseTimeoutMs: Math.min(responseTimeoutMs + this.#patienceMs, TIMER_MS_MAX),
+      headers: { ...fields, [headers.timeoutMs]: String(Number(nodeMs) + this.#patienceMs) },
+    };
+  }
+
+  /** Allows for twice the reported commit time, because a write may have to wait for the one before it. */
+  #observeCommits(reply: RawReply, name: RawRequest['name']): void {
+    const reported = reply.headers[COMMIT_MS];
+    if (typeof reported === 'string' && /^\d+$/.test(reported))
+      this.#patienceMs = Math.min(2 * Number(reported), V1_TIMEOUT_MS);
+    // Errors and a follower's status never carry the header.
+    else if (reply.status < 300 && name !== 'status') this.#patienceMs = 0;
   }
 
   /**

@@ -85,6 +85,7 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
   readonly machine = new QueueMachine({ host: new MemoryStoreHost() });
   readonly log = new CommandLog();
   behaviour: Behaviour = 'commit';
+  commitMs = 0;
   overrides: Partial<GroupStatus> = {};
   gaugeOverrides: Partial<GroupGauges> = {};
   /** The outcome of membership changes. If `undefined`, they never finish. */

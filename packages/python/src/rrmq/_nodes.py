@@ -19,6 +19,8 @@ class Nodes:
         self.search_at = 0.0
         # The recent response time. Timing out early on a slow link would only add load.
         self.latency = 0.0
+        # Extra time for each attempt while the leader reports slow commits.
+        self.patience = 0.0
         self._epoch = ("", 0)
 
     @property
@@ -36,6 +38,11 @@ class Nodes:
     def note_leader(self, index: int) -> None:
         self.current = index
         self.failed.clear()
+
+    def note_commits(self, headers: Mapping[str, str]) -> None:
+        """Allows for twice the reported commit time, because a write may wait for the one before it."""
+        reported = headers.get("RRMQ-Commit-Ms", "")
+        self.patience = 2 * int(reported) / 1000 if re.fullmatch(r"[0-9]{1,9}", reported) else 0.0
 
     def observe(self, headers: Mapping[str, str], latency: float) -> None:
         if latency >= 0:

@@ -160,10 +160,11 @@ class Transport:
         """Sends a request. The default method is GET, or POST if there is a body.
 
         `wait` is the duration of a long poll. `once` adds an idempotency key, and also retries while the
-        topic is paused or full. An `urgent` request does not queue behind the application's requests.
+        topic is paused or full. An `urgent` request does not queue behind the application's requests,
+        and its timeout grows while commits are slow.
         """
         method = method or ("GET" if body is None else "POST")
-        timeout = timeout or self.timeout
+        timeout = (timeout or self.timeout) + (self._nodes.patience if urgent else 0)
         deadline = monotonic() + timeout + wait
         headers = dict(headers or {})
         outcome: Literal["none", "unknown"] = "none"
@@ -179,7 +180,8 @@ class Transport:
                     if remaining <= 0:
                         text = f"The request did not succeed within {timeout:g} seconds."
                         raise RrmqError(text, "timeout", retryable=True)
-                    return await attempt(method, path, body, headers, min(silence, remaining), wait)
+                    limit = min(silence + self._nodes.patience, remaining)
+                    return await attempt(method, path, body, headers, limit, wait)
             except RrmqError as error:
                 if method != "GET" and error.outcome == "unknown":
                     outcome = "unknown"
@@ -269,6 +271,7 @@ class Transport:
             ) from cause
         nodes.observe(response.headers, monotonic() - started - wait)
         if response.is_success and "json" in response.headers.get("Content-Type", ""):
+            nodes.note_commits(response.headers)
             return response
         if response.is_server_error or response.is_redirect:
             nodes.skip(index)
@@ -284,6 +287,7 @@ class Transport:
                 response = await self.network.send("GET", url, timeout, 0, headers=headers)
                 if response.json()["role"] == "Leader":
                     nodes.note_leader(index)
+                    nodes.note_commits(response.headers)
                     return True
             return False
 

@@ -124,6 +124,8 @@ export interface Group<Result> {
    */
   read(done: (outcome: ReadOutcome) => void): void;
   status(): GroupStatus;
+  /** Approximately how long a proposal currently takes to commit. It is 0 unless this node is the leader. */
+  readonly commitMs?: number;
   /**
    * Returns the log time, accurate to 1 ms, that an entry proposed now would carry. Returns `undefined` unless this
    * node is the leader and is `ready`.

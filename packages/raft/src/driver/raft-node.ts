@@ -10,6 +10,7 @@ import type { DurableLog } from '../log/log.ts';
 import { Admin } from './admin.ts';
 import { Applier } from './applier.ts';
 import { CoarseTimer } from './coarse-timer.ts';
+import { CommitTimer } from './commit-timer.ts';
 import { Completions } from './completions.ts';
 import { type DiskSpaceWatch, watchDiskSpace } from './disk-space-watch.ts';
 import { Flusher } from './flusher.ts';
@@ -54,6 +55,7 @@ export class RaftNode<Result> implements Group<Result> {
   readonly #admin: Admin;
   readonly #core: Raft;
   readonly #proposals = new Proposals<Result>();
+  readonly #commitTimer = new CommitTimer();
   readonly #timer: CoarseTimer;
   readonly #progress: ProgressWatch;
   #turnScheduled = false;
@@ -185,6 +187,10 @@ export class RaftNode<Result> implements Group<Result> {
     };
   }
 
+  get commitMs(): number {
+    return this.#commitTimer.ms;
+  }
+
   logTime(): LogTime | undefined {
     if (this.#stopped || this.#core.role !== 'leader') return undefined;
     return this.#core.logTimeAt({ monotonicMs: this.#options.ports.clock.monotonicMs() });
@@ -249,6 +255,7 @@ export class RaftNode<Result> implements Group<Result> {
     if (flusher.isFull) this.#proposals.refuseAll(flusher.hitDiskFull ? 'disk-full' : 'overloaded');
     this.#offer(nowMs);
     this.#reads.offer(nowMs, (id) => core.read(id));
+    this.#commitTimer.poke(core, nowMs);
     this.#handle(core.ready());
     this.#timer.set(nowMs, Math.min(core.dueInMs, this.#proposals.dueInMs(nowMs)));
   }

@@ -91,6 +91,9 @@ describe('slow disks', () => {
     await stage.run(6_000 + 2_000 * stage.random.next());
     const offer = stage.offer(stage.text());
     await stage.until('the item is acknowledged', () => offer.outcome?.kind === 'committed', 4_100);
+    expect(stage.leader.node.commitMs).toBeGreaterThan(1_500);
+    setDisks(stage, stage.ids, HEALTHY);
+    await stage.until('commits are fast', () => stage.leader.node.commitMs < 50, 2_500);
   });
 
   scenario('E24 failover is fast again as soon as the disks have recovered', async (seed) => {
