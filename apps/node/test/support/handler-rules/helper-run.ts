@@ -43,6 +43,7 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
   'Its topics have no limits and no dead-letter topics, and it has no unconsumed ones.': (each) =>
     listSettings(each).some((name) => name !== 'maxFailures') ||
     Object.values(each.topics).some(({ consumed }) => consumed === false),
+  'It has no node that stores why a result was dropped.': (each) => 'dropped' in each.expect,
   'It runs one version of a handler.': (each) =>
     listActions(each).some(
       (action) => 'deploy' in action && ('handler' in action.deploy || 'handlers' in action.deploy),

@@ -36,6 +36,7 @@ const countHoursUntil = (time = ''): number =>
 export interface Observed {
   readonly topic: string;
   readonly reason?: string | undefined;
+  readonly droppedResult?: JobStatus['droppedResult'];
   readonly steps: readonly {
     readonly name: string;
     readonly phase?: string | undefined;
@@ -53,6 +54,7 @@ export function project(status: Observed, wanted: Status): Record<string, unknow
     job: wanted.job,
     topic: status.topic.slice(status.topic.indexOf('-') + 1),
     reason: status.reason?.includes(reason) === true ? reason : status.reason,
+    dropped: status.droppedResult && (status.droppedResult.incidental ? 'incidental' : 'data'),
     // The nodes of earlier releases report only a state.
     steps: mapKeys(
       wanted.steps ?? {},

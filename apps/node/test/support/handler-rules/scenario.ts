@@ -73,6 +73,8 @@ const status = z
     topic: name,
     failures: z.number(),
     result: z.unknown(),
+    /** Whether the result that could not be stored was data, or an incidental value such as a logger. */
+    dropped: z.enum(['data', 'incidental']),
     progress: z.unknown(),
     /** A part of the reason why the job is dead. */
     reason: z.string(),
