@@ -287,7 +287,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * with `JobFailed` for a dead letter, with `unknown-message` if the message is gone, and with `no-retention` if the
    * topic has no retention.
    */
-  async waitFor(ref: JobRef, options: CallOptions = {}): Promise<Result> {
+  waitFor(ref: JobRef, options?: CallOptions): Promise<Result>;
+  async waitFor(ref: JobRef, options: CallOptions = {}, extra?: unknown): Promise<Result> {
+    if (typeof options === 'number' && !isIteration(ref, options, extra))
+      throw wrongCall('waitFor', 'its timeout as an option', 'id, { timeoutMs: 5000 }');
     checkOptions('waitFor()', options, OPTIONS.read);
     noteWait(this.name);
     return this.#results.waitFor(encodeRef(ref), options);

@@ -124,6 +124,7 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.publishAndWait', ['welcome', DATA], `publishAndWait(${NAME_FIRST}`],
   ['topic.publishMany', [[{ name: 'welcome', data: DATA, opts: {} }]], '{ body: data }'],
   ['topic.publishMany', [[{ body: 1 }, DATA]], '{ body: data }'],
+  ['topic.waitFor', ['1-1', 5000], 'waitFor(id, { timeoutMs: 5000 })'],
   ['topic.publishMany', [[1, 2]], '{ body }'],
   ['topic.publishMany', ['welcome', [DATA]], '[{ body }]'],
   ['topic.publishMany', [[{ name: 'cleanup' }, { body: 1 }]], [null, 1]],
