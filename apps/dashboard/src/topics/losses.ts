@@ -87,7 +87,9 @@ function deadLosses({ settings, stats: { dead } }: TopicBody, after: TopicSettin
 }
 
 function liveLosses({ settings, stats }: TopicBody, after: TopicSettingsBody): Loss[] {
-  const { ready, leased, delayed, waitingMessages = 0, bytes } = stats;
+  const { ready, leased, delayed, waitingMessages = 0 } = stats;
+  // The limit counts only bodies.
+  const bytes = stats.bytes - (stats.jobData?.unfinished ?? 0);
   const live = ready + leased + delayed + waitingMessages;
   const { overflow, maxMessages, maxBytes } = after.limits;
   // With any other overflow setting, the earlier limits deleted nothing.
