@@ -230,7 +230,8 @@ const hints: Hints = {
   'topic-exists':
     'Pass --if-not-exists to ignore existing topics, or change the settings with `rrmq topic set`.',
   'invalid-topic-name': 'Choose a name of 1 to 4096 bytes of UTF-8.',
-  'body-too-large': 'Send less data. The limit is 8 MiB per message. Text counts with its JSON escapes.',
+  'body-too-large':
+    'Send less data. The limit is 8 MiB per message. Text counts with its JSON escapes.',
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',
   'unknown-flow': 'Run `rrmq flow ls` to list the flow IDs.',

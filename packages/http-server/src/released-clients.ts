@@ -7,7 +7,7 @@ import type { Flow, PeekedMessage } from '@rrmq/queue';
 /** The exact `User-Agent` of those clients. Later SDKs append a version. */
 export const EARLIER_SDK_AGENT = 'rrmq-client';
 
-export const isEarlierSdk = ({ headers }: IncomingMessage): boolean =>
+const isEarlierSdk = ({ headers }: IncomingMessage): boolean =>
   headers['user-agent'] === EARLIER_SDK_AGENT;
 
 /** The agent of the SDKs and CLIs from before cluster version 12, which know only the first options of a subscription. */

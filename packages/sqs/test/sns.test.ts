@@ -333,7 +333,7 @@ describe('subscriptions', () => {
     const { queue } = await subscribe(TopicArn, { RedrivePolicy }, fifo);
     await queue.call('DeleteQueue', {});
     const ids = { MessageGroupId: 'ada', MessageDeduplicationId: 'payment-1' };
-    const MessageAttributes = { kind: text('card') };
+    const MessageAttributes = { kind: { DataType: 'String', StringValue: 'card' } };
     await sns.publish({ TopicArn, Message: 'a', Subject: 'Paid', MessageAttributes, ...ids });
     const { Body } = await healthy.queue.one();
     expect(await dead.one({ AttributeNames: ['All'] })).toMatchObject({

@@ -18,7 +18,7 @@ import nodeFetch from 'node-fetch';
 import nodemailer from 'nodemailer';
 import pLimit from 'p-limit';
 import PQueue from 'p-queue';
-import pg from 'pg';
+import { Pool } from 'pg';
 import pino from 'pino';
 import { Histogram } from 'prom-client';
 import { legacy_createStore as createStore } from 'redux';
@@ -42,7 +42,7 @@ export function createHandlers({ record, logStream, httpUrl, smtpPort, socketFol
     categories: { default: { appenders: ['main'], level: 'info' } },
   });
   const connection = { host: socketFolder, user: 'postgres', database: 'postgres' };
-  const pool = new pg.Pool(connection);
+  const pool = new Pool(connection);
   const knex = createKnex({ client: 'pg', connection });
   const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });
   const sequelize = new Sequelize({

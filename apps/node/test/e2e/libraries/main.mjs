@@ -10,7 +10,7 @@ import { Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import pg from 'pg';
+import { Pool } from 'pg';
 import { SMTPServer } from 'smtp-server';
 import { createHandlers } from './handlers.mjs';
 
@@ -27,10 +27,10 @@ const http = createServer((request, response) => response.end(record(request.url
 const smtp = new SMTPServer({
   authOptional: true,
   disableReverseLookup: true,
-  onData: (mail, _, done) => void text(mail).then(record).then(done),
+  onData: (mail, _, accept) => void text(mail).then(record).then(accept),
 });
 await Promise.all([http, smtp].map((server) => once(server.listen(0, '127.0.0.1'), 'listening')));
-const pool = new pg.Pool({ host: socketFolder, user: 'postgres' });
+const pool = new Pool({ host: socketFolder, user: 'postgres' });
 await pool.query('CREATE TABLE IF NOT EXISTS effects (id serial, tag text)');
 
 const handlers = createHandlers({
