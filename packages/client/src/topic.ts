@@ -426,11 +426,13 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     options?: HandleOptions<Body>,
   ): HandlerConsumer<Body>;
   consume(
-    first: Handler<Body> | Handlers<Body> | ConsumeOptions<Body> = {},
-    second?: HandleOptions<Body>,
-    extra?: unknown,
+    ...args: [
+      (Handler<Body> | Handlers<Body> | ConsumeOptions<Body> | undefined)?,
+      (HandleOptions<Body> | undefined)?,
+    ]
   ): Consumer<Body> | HandlerConsumer<Body> {
-    checkConsumeCall(first, second, extra);
+    checkConsumeCall(args);
+    const [first = {}, second] = args;
     const { name: topic } = this;
     const schema = this.#schema;
     const parts = { ...this.#parts, topic, schema };

@@ -2,6 +2,7 @@ import { isObject, wrongCall } from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { describeUnknownName } from '../common/named-jobs.ts';
 import { OPTIONS } from '../common/option-names.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import type { ConsumeOptions } from './consuming.ts';
 import type { Handler } from './handler-consumer.ts';
 
@@ -16,8 +17,12 @@ export type Handlers<Body = unknown, Result = unknown> = Readonly<
  */
 const TAKES_CALLBACK = /^[^(]*\([^()]*,\s*(?:done|cb|callback)\s*,?\s*\)/;
 
+/** Matches pg-boss's `([job]) => …`, which always fails because a job is not iterable. */
+const TAKES_BATCH = /^[^(=]*\(\s*\[/;
+
 /** Refuses the arguments of Bull's `process`, BullMQ's `Worker` and pg-boss's `work`, with which no job would complete. */
-export function checkConsumeCall(first: unknown, second: unknown, extra: unknown): void {
+export function checkConsumeCall(args: readonly unknown[]): void {
+  const [first = {}, second, extra] = args;
   const isFunction = typeof first === 'function';
   const isLoop = isObject(first) && !areHandlers(first as Handlers, second as object | undefined);
   if (
@@ -32,13 +37,22 @@ export function checkConsumeCall(first: unknown, second: unknown, extra: unknown
       'handler, { concurrency: 5 }) or consume({ welcome: handler }',
     );
   const handlers: unknown[] = isFunction ? [first] : Object.values(first as object);
-  for (const handler of isLoop ? [] : handlers)
-    if (typeof handler === 'function' && handler.length > 1 && TAKES_CALLBACK.test(String(handler)))
+  for (const handler of isLoop ? [] : handlers) {
+    if (typeof handler !== 'function') continue;
+    const source = Function.prototype.toString.call(handler);
+    if ((handler.length > 1 && TAKES_CALLBACK.test(source)) || TAKES_BATCH.test(source))
       throw wrongCall(
         'consume',
-        'a handler that returns or throws instead of calling a callback',
+        'a handler that takes one job, and returns or throws instead of calling a callback',
         'async (job) => result',
       );
+  }
+  // This can be a missing handler, but also the absent options of a loop.
+  if (args.length > 0 && args[0] === undefined)
+    emitWarning(
+      'consume() received undefined instead of a handler, so jobs run only if you iterate over its result. Omit the argument if you intend this.',
+      'RRMQ_NO_HANDLER',
+    );
 }
 
 /** Tells handlers from the options of a `for await` loop. A job can have the name of an option only if `options` follows. */

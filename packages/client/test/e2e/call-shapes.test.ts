@@ -139,6 +139,7 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.consume', [undefined, { concurrency: 2 }], HANDLER_FIRST],
   ['topic.consume', [handler, 5], HANDLER_FIRST],
   ['topic.consume', [(_: unknown, done: () => void) => done()], 'consume(async (job) => result)'],
+  ['topic.consume', [async ([job]: unknown[]) => job], 'a handler that takes one job'],
   ['named.consume', [{ welcome: (_: unknown, cb: () => void) => cb() }], 'a callback'],
   ['topic.receive', [10], 'Pass { signal, timeoutMs, max'],
   ['topic.peek', ['dead'], 'state'],
@@ -198,6 +199,15 @@ describe('a call', () => {
     expect([hasAdvice ? expected : refusal, bodies]).toEqual(
       isRefused ? [expected, []] : [undefined, expected],
     );
+  });
+
+  it('of consume warns about an undefined handler, but not about a loop', async () => {
+    const topic = client.topic(await createTopic());
+    const { calls } = jest.spyOn(process, 'emitWarning').mock;
+    await topic.consume().stop();
+    expect(calls).toEqual([]);
+    await topic.consume(undefined).stop();
+    expect(calls).toMatchObject([[expect.any(String), { code: 'RRMQ_NO_HANDLER' }]]);
   });
 
   it('of any method with missing or misplaced arguments throws only RRMQ errors, and deletes nothing', async () => {
