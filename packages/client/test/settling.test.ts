@@ -145,7 +145,7 @@ async function settleAfterOutput(
     ...new Set(settled.flatMap((each): unknown[] => each[kind] ?? [])),
   ];
   await until(() => list('ack').length + list('nack').length >= 2);
-  return { stored: [...new Set(stored)], ack: list('ack'), nack: list('nack'), errors };
+  return { stored: [...new Set(stored)].toSorted(), ack: list('ack'), nack: list('nack'), errors };
 }
 
 it('An ack waits for its output through an outage that outlasts the timeout', async () => {
