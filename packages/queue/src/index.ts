@@ -197,11 +197,6 @@ export {
   /** @internal */ defaultKeySettings,
   /** @internal */ type Rate,
 } from './settings/limit-settings.ts';
-export {
-  /** @internal */ encodeDroppedResult,
-  /** @internal */ explainDroppedResult,
-  /** @internal */ isDroppedResult,
-} from './message/dropped-result.ts';
 export { /** @internal */ PatternMatcher } from './message/pattern-matcher.ts';
 export {
   /** @internal */ attributeNamesIn,

@@ -1,10 +1,4 @@
-import {
-  type PurgeBody,
-  type TopicBody,
-  type TopicSettingsBody,
-  durationText,
-  sizeText,
-} from '@rrmq/contract';
+import { type TopicBody, type TopicSettingsBody, durationText, sizeText } from '@rrmq/contract';
 import { describeCascade, sumCascades } from '@rrmq/contract/internal';
 import { call, hasCode, topicPath } from '../api.ts';
 import { plural } from '../format.ts';
@@ -14,8 +8,12 @@ type Bound = number | null | undefined;
 const isLower = (after: Bound, before: Bound): after is number =>
   (after ?? Infinity) < (before ?? Infinity);
 
+interface Selection {
+  readonly state: 'ready' | 'delayed' | 'waiting' | 'dead';
+}
+
 /** A warning, and the messages from which the change deletes some or all. */
-type Loss = readonly [text: string, from?: readonly PurgeBody[], isAll?: boolean];
+type Loss = readonly [text: string, from?: readonly Selection[], isAll?: boolean];
 
 /** Returns a warning for each way in which the settings `after` delete stored jobs, including the jobs that go with them. */
 export async function findLosses(name: string, after: TopicSettingsBody): Promise<string[]> {
@@ -32,7 +30,7 @@ export async function findLosses(name: string, after: TopicSettingsBody): Promis
 /** Describes the child jobs and dependent steps of some messages. Unless all of those are deleted, the counts are bounds. */
 async function describeRelatives(
   topic: string,
-  selections: readonly PurgeBody[],
+  selections: readonly Selection[],
   isAll: boolean,
 ): Promise<string[]> {
   const options = { method: 'POST', query: { dryRun: true }, isRepeatable: true } as const;

@@ -1,6 +1,7 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
-import { type JobFields, explainDroppedResult, isDroppedResult, messageId } from '@rrmq/queue';
+import { type JobFields, messageId } from '@rrmq/queue';
+import { explainDroppedResult, isDroppedResult } from '@rrmq/queue/internal';
 import { overridesBody } from '../calls/shared/retry-fields.ts';
 import { typedAttributesBody } from '../calls/shared/typed-attributes.ts';
 

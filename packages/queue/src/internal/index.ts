@@ -7,3 +7,8 @@ export type { RelatedStep } from '../views/relations-view.ts';
 export { toLogTime, toWallTime } from '../views/clock-offsets.ts';
 export { planIdSkip } from '../commands/skip-ids.ts';
 export { findPathProblem } from '../message/pattern-paths.ts';
+export {
+  encodeDroppedResult,
+  explainDroppedResult,
+  isDroppedResult,
+} from '../message/dropped-result.ts';

@@ -9,13 +9,8 @@ import {
   partOfToken,
 } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import {
-  type FollowUp,
-  type Settlement,
-  encodeDroppedResult,
-  leaseTerms,
-  reasonBytesMax,
-} from '@rrmq/queue';
+import { type FollowUp, type Settlement, leaseTerms, reasonBytesMax } from '@rrmq/queue';
+import { encodeDroppedResult } from '@rrmq/queue/internal';
 import { assert } from '@rrmq/raft';
 import { forbidden } from '../../access/guard.ts';
 import type { Call } from '../../call.ts';
