@@ -9,10 +9,11 @@ import { Waits } from './waiting/waits.ts';
 import { isHttpMocked } from './platform/network.ts';
 import { RetryingCaller } from './transport/retrying-caller.ts';
 import { explainHangUp } from './transport/tls-errors.ts';
-import { Transport } from './transport/transport.ts';
+import { Transport, type TransportPort } from './transport/transport.ts';
 import { ClusterClient } from './admin/cluster.ts';
 import { joinEmbeddedQueue } from './consuming/embedded-link.ts';
-import { LeaseThread } from './consuming/lease-thread.ts';
+import { type Isolation, isolation as sharedIsolation } from './consuming/isolation.ts';
+import { LeaseThread, type LeaseThreadPort } from './consuming/lease-thread.ts';
 import { bindMethods } from './common/bound-methods.ts';
 import { RrmqError, invalidCall } from './common/error.ts';
 import { isSendingOutput } from './output/output-batcher.ts';
@@ -65,6 +66,17 @@ export type WorkerInfo = WorkerBody;
 export type History = HistoryBody;
 
 /**
+ * The parts of a client that a simulator replaces, so that several workers can run in one process without a network. The
+ * clock is the remaining port. It is `platform/timers.ts`, which all clients of a process share.
+ */
+export interface Ports {
+  readonly transport: TransportPort;
+  readonly thread: LeaseThreadPort;
+  /** The clients that crash together must share one instance. */
+  readonly isolation: Isolation;
+}
+
+/**
  * A client for one RRMQ cluster. Create a client with {@link connect}.
  *
  * The client finds the leader, handles failover, and retries failed requests when that is safe, until the call times
@@ -86,36 +98,39 @@ export class RrmqClient {
   /** Saves and restores backups. */
   readonly backup: BackupClient;
   readonly #urls: readonly string[];
-  readonly #transport: Transport;
+  readonly #transport: TransportPort;
   readonly #api: ApiCaller;
   readonly #parts: TopicParts;
   readonly #leaveEmbeddedQueue: () => void;
   #hasDiscovered = false;
 
-  constructor(urls: readonly string[], settings: Settings) {
+  constructor(urls: readonly string[], settings: Settings, ports: Partial<Ports>) {
     this.#urls = urls;
-    this.#transport = new Transport(settings);
+    this.#transport = ports.transport ?? new Transport(settings);
     const leaders = new LeaderLocator(urls, (url, timeoutMs) => this.#probe(url, timeoutMs));
     const caller = new RetryingCaller(this.#transport, leaders, settings);
     const api = new ApiCaller(caller, settings, describeServer(urls));
     this.#api = api;
     const requestsMax = settings.ordered ? 1 : settings.maxConcurrentPublishes;
     const publishing = new Publishing({ api, requestsMax, traceContext: settings.traceContext });
-    const thread = new LeaseThread({
-      // Mocks do not apply in other threads, so the thread's requests would reach a real node.
-      nodes: () => (isHttpMocked() ? [] : leaders.nodes),
-      headers: api.withWorker({
-        'content-type': 'application/json',
-        ...api.credentialsFor('extend'),
-      }),
-      logins: settings.logins,
-      network: settings.network,
-    });
+    const thread =
+      ports.thread ??
+      new LeaseThread({
+        // Mocks do not apply in other threads, so the thread's requests would reach a real node.
+        nodes: () => (isHttpMocked() ? [] : leaders.nodes),
+        headers: api.withWorker({
+          'content-type': 'application/json',
+          ...api.credentialsFor('extend'),
+        }),
+        logins: settings.logins,
+        network: settings.network,
+      });
     const consumers = new Set<AsyncDisposable>();
     const discoverMembers = (): void => void this.#discoverMembers(leaders);
     const waits = new Waits(api, new EventStreams(api, caller, this.#transport));
     const topics = new TopicsClient(api);
-    this.#parts = { api, publishing, waits, consumers, thread, topics, discoverMembers };
+    const { isolation = sharedIsolation } = ports;
+    this.#parts = { api, publishing, waits, consumers, thread, isolation, topics, discoverMembers };
     this.#leaveEmbeddedQueue = joinEmbeddedQueue(urls, {
       inspect: () => ({
         isSending: api.isSending || isSendingOutput(api) || !publishing.validations.isEmpty,
@@ -275,7 +290,16 @@ export function connect(
   urls: string | readonly string[],
   options: ConnectOptions = {},
 ): RrmqClient {
+  return connectWith({}, urls, options);
+}
+
+/** Works like `connect`, but replaces the given ports. The package does not export this function. */
+export function connectWith(
+  ports: Partial<Ports>,
+  urls: string | readonly string[],
+  options: ConnectOptions = {},
+): RrmqClient {
   checkOptions('connect()', options, OPTIONS.connect);
   const { urls: nodes, logins } = parseUrls(urls);
-  return new RrmqClient(nodes, { ...parseOptions(options), logins });
+  return new RrmqClient(nodes, { ...parseOptions(options), logins }, ports);
 }

@@ -3,7 +3,7 @@ import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import type { LeaderLocator } from '../transport/leader-locator.ts';
-import type { Transport } from '../transport/transport.ts';
+import type { TransportPort } from '../transport/transport.ts';
 import { invalidCall } from '../common/error.ts';
 import { readReports } from './member-reports.ts';
 import { checkOptions } from '../common/option-check.ts';
@@ -47,7 +47,7 @@ export interface TransferOptions extends CallOptions {
 interface ClusterParts {
   readonly api: ApiCaller;
   readonly leaders: LeaderLocator;
-  readonly transport: Transport;
+  readonly transport: TransportPort;
 }
 
 /**
@@ -65,7 +65,7 @@ const ATTEMPTS_PER_MEMBER = 3;
 export class ClusterClient {
   readonly #api: ApiCaller;
   readonly #leaders: LeaderLocator;
-  readonly #transport: Transport;
+  readonly #transport: TransportPort;
 
   constructor({ api, leaders, transport }: ClusterParts) {
     this.#transport = transport;

@@ -3,7 +3,7 @@ import type { ClusterSample, WatchedMember } from '@rrmq/contract';
 import { routes } from '../common/api-schemas.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { parseJson, readText, unexpected, v1Failure } from '../transport/reply.ts';
-import type { Transport } from '../transport/transport.ts';
+import type { TransportPort } from '../transport/transport.ts';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 
 /**
@@ -31,7 +31,7 @@ interface ReportsRequest {
  * `RrmqError` on failure.
  */
 export async function readReports(
-  transport: Transport,
+  transport: TransportPort,
   { url, headers, scope }: ReportsRequest,
 ): Promise<readonly WatchedMember[]> {
   const request = { method: 'GET', path: routes.watchCluster.path, headers } as const;

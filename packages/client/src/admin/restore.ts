@@ -19,7 +19,7 @@ import {
   v1Failure,
 } from '../transport/reply.ts';
 import type { RetryingCaller } from '../transport/retrying-caller.ts';
-import type { ByteSource, Transport } from '../transport/transport.ts';
+import type { ByteSource, TransportPort } from '../transport/transport.ts';
 import { transferError } from './transfer-error.ts';
 import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { delay } from '../platform/delay.ts';
@@ -49,7 +49,7 @@ export interface BackupParts {
   readonly api: ApiCaller;
   readonly caller: RetryingCaller;
   readonly leaders: LeaderLocator;
-  readonly transport: Transport;
+  readonly transport: TransportPort;
 }
 
 interface UploadOptions {

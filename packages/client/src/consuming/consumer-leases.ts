@@ -10,7 +10,7 @@ import { describeFailure } from '../handlers/failure-text.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { LeaseChecker } from './lease-checker.ts';
 import { LeaseExtender } from './lease-extender.ts';
-import { type LeaseThread, SharedLeaseTable } from './lease-thread.ts';
+import { type LeaseThreadPort, SharedLeaseTable } from './lease-thread.ts';
 import { ProgressReporter } from './progress-reporter.ts';
 import type { SettleWaiter } from './settle-batch.ts';
 import {
@@ -38,7 +38,7 @@ export interface ConsumerLeasesOptions extends JobParts {
   readonly extendForMs: number;
   /** Number of messages handled concurrently. */
   readonly concurrency: number;
-  readonly thread: LeaseThread;
+  readonly thread: LeaseThreadPort;
   /** Called when a settlement fails or a lease is lost. */
   readonly onError: (error: unknown, delivery: Delivery) => void;
   /** Called when a job has run for most of `extendForMs`. */

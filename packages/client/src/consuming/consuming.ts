@@ -11,7 +11,8 @@ import type { JobParts } from '../handlers/job.ts';
 import { parsePolicy } from '../steps/step-policy.ts';
 import type { StepPolicy } from '../steps/step-types.ts';
 import { isEmbeddedQueue } from './embedded-link.ts';
-import type { LeaseThread } from './lease-thread.ts';
+import type { Isolation } from './isolation.ts';
+import type { LeaseThreadPort } from './lease-thread.ts';
 import { Prefetcher } from './prefetcher.ts';
 
 /** The key of the process's consumers by `id`. A hot reload creates a new copy of this module, but keeps the globals. */
@@ -108,7 +109,8 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
 export interface ConsumerParts extends JobParts {
   /** The client's running consumers. */
   readonly consumers: Set<AsyncDisposable>;
-  readonly thread: LeaseThread;
+  readonly thread: LeaseThreadPort;
+  readonly isolation: Isolation;
   readonly topics: TopicSetup;
   /** Discovers the other cluster members, because a consumer may outlive the only node that the client knows. */
   readonly discoverMembers: () => void;
@@ -168,6 +170,7 @@ export function startHandlerConsumer<Body>(
           consume: (topic, hook) => startCopyConsumer({ ...parts, topic }, hook, options),
         })),
     urls,
+    isolation: parts.isolation,
     durable: {
       policy: stepPolicy === undefined ? undefined : parsePolicy('stepPolicy', stepPolicy),
       idleMs: wholeNumber('idleMs', idleMs, TIMER_MS_MAX, 0),

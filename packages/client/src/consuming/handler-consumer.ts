@@ -29,7 +29,7 @@ import {
   settlementOf,
 } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
-import { type IsolationMember, isolation } from './isolation.ts';
+import type { Isolation, IsolationMember } from './isolation.ts';
 import type { Prefetcher } from './prefetcher.ts';
 import type { Failure } from './settler.ts';
 
@@ -64,6 +64,7 @@ interface HandlingOptions<Body> {
   readonly concurrency: number;
   readonly jobTimeoutMs: number | undefined;
   readonly durable: DurableOptions;
+  readonly isolation: Isolation;
   /** The URLs of the nodes. If one is an embedded queue, its clock also triggers job timeouts. */
   readonly urls: readonly string[];
   /** Called when the handler times out or throws anything other than `RetryLater`, `Reject` or `Snooze`. Never throws. */
@@ -185,7 +186,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       isStopping: () => this.#stopped !== undefined || this.isPaused,
       spare: (delivery) => this.#prefetcher.leases.extender.spare(delivery),
     };
-    isolation.members.add(this.#member);
+    options.isolation.members.add(this.#member);
     const { jobTimeoutMs } = options;
     if (jobTimeoutMs !== undefined) {
       this.#leaveEmbeddedQueue = joinEmbeddedQueue(options.urls, {
@@ -275,7 +276,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     await this.#prefetcher.end();
     await this.#completions?.end();
     clearInterval(this.#pause?.timer);
-    isolation.members.delete(this.#member);
+    this.#options.isolation.members.delete(this.#member);
     this.#context.end();
     this.#leaveEmbeddedQueue?.();
     const finish = (): void => this.#finish(this.#prefetcher.error);
@@ -332,7 +333,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       const delivery = this.#prefetcher.take(untilMs);
       if (delivery === undefined) break;
       if (untilMs === Infinity) untilMs = this.#prefetcher.nowMs + TIME_SLICE_MS;
-      if (isolation.applies(delivery)) {
+      if (this.#options.isolation.applies(delivery)) {
         this.#handleInTurn(delivery);
         continue;
       }
@@ -355,7 +356,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   #handleInTurn(delivery: Delivery<Body>): void {
     this.#running++;
-    isolation.enqueue(this.#member, delivery, (mayStart) => {
+    this.#options.isolation.enqueue(this.#member, delivery, (mayStart) => {
       this.#running--;
       if (!mayStart) this.#prefetcher.leases.release(delivery);
       const announced = mayStart ? this.#prefetcher.announce(delivery) : Promise.resolve(false);

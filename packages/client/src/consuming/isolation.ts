@@ -48,7 +48,7 @@ interface Turn {
  * stay marked as prefetched. A second crash then makes suspects instead of dead letters. Jobs that must never run twice
  * cannot be spared, so they do not run beside a job that is at risk.
  */
-class Isolation {
+export class Isolation {
   readonly members = new Set<IsolationMember>();
   readonly #waiting = new Set<Turn>();
   readonly #spared = new WeakSet<Delivery>();

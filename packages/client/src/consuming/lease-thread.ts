@@ -112,6 +112,9 @@ interface LeaseThreadOptions {
   readonly network: Network;
 }
 
+/** What a consumer needs from the thread. A simulator has no thread, because its handlers never block. */
+export type LeaseThreadPort = Pick<LeaseThread, keyof LeaseThread>;
+
 /** The `workerData` passed to the worker thread. */
 interface ThreadData extends Pick<LeaseThreadOptions, 'headers' | 'logins' | 'network'> {
   readonly tokenLength: number;

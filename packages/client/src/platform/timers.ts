@@ -1,6 +1,7 @@
 /**
  * The SDK's timers and clock, which keep running while a test uses fake timers. Import them in place of the globals
- * with the same names.
+ * with the same names. This file is the SDK's clock port: a simulator installs its own clock before the SDK loads, and
+ * lint rules keep every other clock out of the consumer and the step engine.
  *
  * Jest replaces only the globals, so the functions come from `node:timers`. Vitest and `node:test` also patch that
  * module, so the functions are captured when the SDK loads. The web build uses `timers.web.ts` instead of this file.

@@ -10,7 +10,7 @@ import { ClusterEpoch } from './cluster-epoch.ts';
 import type { LeaderLocator } from './leader-locator.ts';
 import { type Failure, type RawReply, type AttemptResult, failed } from './reply.ts';
 import { isHandshakeFailure } from './tls-errors.ts';
-import type { RawRequest, Transport } from './transport.ts';
+import type { RawRequest, TransportPort } from './transport.ts';
 
 /**
  * Interval between checks for a new leader while a response is overdue, and the delay before the first check. The
@@ -65,14 +65,14 @@ type RetrySettings = Pick<
 
 /** Sends a request to the leader and retries until the request succeeds, fails permanently, times out or is aborted. */
 export class RetryingCaller {
-  readonly #transport: Transport;
+  readonly #transport: TransportPort;
   readonly #leaders: LeaderLocator;
   readonly #settings: RetrySettings;
   readonly #epoch = new ClusterEpoch();
   /** Extra time for each attempt while the leader reports slow commits, and otherwise 0. */
   #patienceMs = 0;
 
-  constructor(transport: Transport, leaders: LeaderLocator, settings: RetrySettings) {
+  constructor(transport: TransportPort, leaders: LeaderLocator, settings: RetrySettings) {
     this.#transport = transport;
     this.#leaders = leaders;
     this.#settings = settings;

@@ -105,6 +105,9 @@ interface Target {
   readonly headerLines: string;
 }
 
+/** What the client needs from the network. A simulator implements it in memory. */
+export type TransportPort = Pick<Transport, keyof Transport>;
+
 type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'network' | 'logins'>;
 
 /**
@@ -382,7 +385,7 @@ function toBytes(body: RequestBody): Uint8Array {
   return ArrayBuffer.isView(body) ? body : Buffer.concat(body);
 }
 
-function decodeReply(
+export function decodeReply(
   status: number,
   headers: RawReply['headers'],
   bytes: Buffer,
@@ -420,7 +423,7 @@ function startRequest(
   );
 }
 
-function transportError(failure: NoResponse, url: string, scope: CallScope): RrmqError {
+export function transportError(failure: NoResponse, url: string, scope: CallScope): RrmqError {
   const { cause: error, isSent: sent } = failure;
   const outcome = sent ? 'unknown' : 'none';
   const details = { outcome, retryable: true, url, cause: plainCause(error) } as const;

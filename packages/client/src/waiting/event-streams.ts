@@ -8,7 +8,7 @@ import { routes } from '../common/api-schemas.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { type AttemptResult, failed, readText, unexpected, v1Failure } from '../transport/reply.ts';
 import type { RetryingCaller } from '../transport/retrying-caller.ts';
-import type { Transport } from '../transport/transport.ts';
+import type { TransportPort } from '../transport/transport.ts';
 import { untilAborted } from './wait-target.ts';
 
 /** A stream is broken if it misses this many keep-alives. */
@@ -45,9 +45,9 @@ interface OpenStream {
 export class EventStreams {
   readonly #api: ApiCaller;
   readonly #caller: RetryingCaller;
-  readonly #transport: Transport;
+  readonly #transport: TransportPort;
 
-  constructor(api: ApiCaller, caller: RetryingCaller, transport: Transport) {
+  constructor(api: ApiCaller, caller: RetryingCaller, transport: TransportPort) {
     this.#api = api;
     this.#caller = caller;
     this.#transport = transport;
