@@ -1,6 +1,6 @@
 import { RrmqError } from '../common/error.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
-import type { SettleItem } from './delivery.ts';
+import type { SettleItem } from './job-record.ts';
 import type { SharedLeaseTable } from './lease-thread.ts';
 import type { SettleWaiter } from './settle-batch.ts';
 import type { Settler } from './settler.ts';

@@ -5,7 +5,8 @@ import { withDroppedResult } from './dropped-result.ts';
 import { RawJson, encodeResult } from '../messages/json-value.ts';
 import { clearInterval, performance, setInterval } from '../platform/timers.ts';
 import { BLOCKED_ACKS_MAX, BlockedAcks, UNOBSERVED } from './blocked-acks.ts';
-import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
+import type { DeliverySettler, JobRecord, SettleItem } from './job-record.ts';
 import { describeFailure } from '../handlers/failure-text.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { LeaseChecker } from './lease-checker.ts';
@@ -40,11 +41,11 @@ export interface ConsumerLeasesOptions extends JobParts {
   readonly concurrency: number;
   readonly thread: LeaseThreadPort;
   /** Called when a settlement fails or a lease is lost. */
-  readonly onError: (error: unknown, delivery: Delivery) => void;
+  readonly onError: (error: unknown, job: Delivery) => void;
   /** Called when a job has run for most of `extendForMs`. */
-  readonly onNearLimit: (delivery: Delivery) => void;
+  readonly onNearLimit: (job: Delivery) => void;
   /** Called when a result, a progress value or output could not be stored. */
-  readonly onLostValue: (error: unknown, delivery: Delivery) => void;
+  readonly onLostValue: (error: unknown, job: Delivery) => void;
 }
 
 /** Keeps the leases of one consumer alive, settles them, and reports the ones that are lost. */
@@ -62,7 +63,7 @@ export class ConsumerLeases implements DeliverySettler {
   /** The topic's default lease duration, if the consumer knows it. */
   #topicLeaseMs: number | undefined;
   /** The latest call that threw because of an invalid argument. Its error may end a `for await` loop. */
-  #invalidCall: { readonly error: unknown; readonly delivery: Delivery } | undefined;
+  #invalidCall: { readonly error: unknown; readonly record: JobRecord } | undefined;
   /** Errors already passed to `onError`. */
   readonly #reported = new WeakSet<object>();
   /**
@@ -98,7 +99,7 @@ export class ConsumerLeases implements DeliverySettler {
       leaseTable: this.#leaseTable,
       settler: this.settler,
       prefetchSettler: new Settler({ ...options, isPrefetch: true }),
-      onLost: (error, delivery) => this.#lost(error, delivery),
+      onLost: (error, record) => this.#lost(error, record),
     });
     this.#checker = new LeaseChecker({
       ...options,
@@ -147,7 +148,7 @@ export class ConsumerLeases implements DeliverySettler {
   /** Returns a waiter that retries transient errors, and reports the others. */
   #createWaiter(onAcked?: () => void): SettleWaiter {
     const resend = (item: SettleItem): void =>
-      this.settler.add(item, waiter, item.delivery && Delivery.prepareAck(item.delivery, item));
+      this.settler.add(item, waiter, item.record && item.record.prepareAck(item));
     const waiter: SettleWaiter = {
       settled: (settlement, item) => {
         if (!settlement.ok) this.#report(lostError(settlement.code, item), item);
@@ -156,8 +157,8 @@ export class ConsumerLeases implements DeliverySettler {
       failed: (error, item) => {
         const mayHelp = error instanceof RrmqError && error.retryable;
         if (mayHelp && performance.now() < this.#retryUntilMs) resend(item);
-        else if (item.delivery !== undefined && isResultRefusal(error, item))
-          resend(this.#dropResult(error, item.delivery));
+        else if (item.record !== undefined && isResultRefusal(error, item))
+          resend(this.#dropResult(error, item.record));
         else this.#report(error, item);
       },
     };
@@ -173,16 +174,16 @@ export class ConsumerLeases implements DeliverySettler {
     unwatch?.();
   }
 
-  settle(item: SettleItem, delivery: Delivery): Promise<void> {
-    const wasHeld = item.kind !== 'extend' && this.extender.drop(delivery);
-    const reported = item.kind === 'ack' ? item : { ...item, delivery };
+  settle(item: SettleItem, record: JobRecord): Promise<void> {
+    const wasHeld = item.kind !== 'extend' && this.extender.drop(record);
+    const reported = item.kind === 'ack' ? item : { ...item, record };
     const listener = wasHeld ? this.#heldListener : this.#unheldListener;
-    const settled = this.settler.settle(reported, this.#prepare(delivery, item), listener);
+    const settled = this.settler.settle(reported, this.#prepare(record, item), listener);
     const leaseMs = item.kind === 'extend' ? (item.item.leaseMs ?? this.#topicLeaseMs) : undefined;
     if (leaseMs !== undefined) {
       const endsMs = performance.now() + leaseMs;
       // The caller of `extend` handles a failure.
-      settled.then(() => this.extender.extended(delivery, endsMs)).catch(() => undefined);
+      settled.then(() => this.extender.extended(record, endsMs)).catch(() => undefined);
     }
     return settled;
   }
@@ -191,18 +192,18 @@ export class ConsumerLeases implements DeliverySettler {
    * Settles a delivery in the background, retrying transient errors. Does nothing and returns `false` if the delivery
    * is already settled or its lease is lost.
    */
-  conclude(item: SettleItem, delivery: Delivery, waiter = this.#retrying): boolean {
-    const isHeld = this.extender.drop(delivery);
-    if (isHeld) this.settler.add(item, waiter, this.#prepare(delivery, item));
+  conclude(item: SettleItem, record: JobRecord, waiter = this.#retrying): boolean {
+    const isHeld = this.extender.drop(record);
+    if (isHeld) this.settler.add(item, waiter, this.#prepare(record, item));
     return isHeld;
   }
 
   /** Prepares a settlement. The extender has dropped the lease, so this extends it while the last output is stored. */
-  #prepare(delivery: Delivery, item: SettleItem): Promise<unknown> | undefined {
-    const ready = Delivery.prepare(delivery, item);
-    if (ready === undefined || Delivery.outputOf(delivery) === undefined) return ready;
+  #prepare(record: JobRecord, item: SettleItem): Promise<unknown> | undefined {
+    const ready = record.prepare(item);
+    if (ready === undefined || record.output === undefined) return ready;
     const { leaseMs } = this.extender;
-    const extension = { kind: 'extend', item: { token: delivery.token, leaseMs } } as const;
+    const extension = { kind: 'extend', item: { token: record.token, leaseMs } } as const;
     const timer = setInterval(() => this.settler.add(extension, UNOBSERVED), leaseMs / 5);
     const stop = (): void => clearInterval(timer);
     ready.then(stop, stop);
@@ -213,63 +214,62 @@ export class ConsumerLeases implements DeliverySettler {
    * Acks a delivery whose handler returned `value`. If the value cannot be stored, the ack says why. A
    * flow step is rejected instead, because its dependents would otherwise run with a missing result.
    */
-  complete(delivery: Delivery, value: unknown): void {
+  complete(record: JobRecord, value: unknown): void {
     const { onAcked } = this;
-    const waiter = onAcked && this.#createWaiter(() => onAcked(delivery, value));
-    const hasResult =
-      value !== undefined && delivery.keepsResult && Delivery.leaseOf(delivery) !== undefined;
+    const waiter = onAcked && this.#createWaiter(() => onAcked(record.job, value));
+    const hasResult = value !== undefined && record.keepsResult && record.lease !== undefined;
     let item: SettleItem;
     try {
-      item = Delivery.ackOf(delivery, hasResult ? encodeResult(value) : undefined);
+      item = record.ackOf(hasResult ? encodeResult(value) : undefined);
     } catch (error) {
       const incidental = !(value instanceof RawJson) && isLiveObject(value, error);
-      item = this.#dropResult(error, delivery, incidental);
+      item = this.#dropResult(error, record, incidental);
     }
-    this.conclude(item, delivery, waiter);
+    this.conclude(item, record, waiter);
   }
 
   /** Reports a result that cannot be stored, and returns the settlement that replaces its ack. */
-  #dropResult(error: unknown, delivery: Delivery, incidental = false): SettleItem {
-    this.#options.onLostValue(error, delivery);
+  #dropResult(error: unknown, record: JobRecord, incidental = false): SettleItem {
+    this.#options.onLostValue(error, record.job);
     const reason = reasonOf(error);
-    if (delivery.flow === undefined) {
-      const ack = { ...Delivery.ackOf(delivery), delivery };
+    if (record.job.flow === undefined) {
+      const ack = { ...record.ackOf(), record };
       return withDroppedResult(ack, this.#options.api, { reason, incidental });
     }
     const text = `${reason} The handler has finished its work, which a redrive would repeat.`;
     return {
       kind: 'reject',
-      item: { token: delivery.token, reason: describeFailure(text) },
-      delivery,
+      item: { token: record.token, reason: describeFailure(text) },
+      record,
     };
   }
 
-  progressOf(delivery: Delivery): ProgressReporter {
-    const onError = (error: unknown): void => this.onValueError(error, delivery);
-    const send = (read: () => string): Promise<void> => this.settler.report(delivery.token, read);
+  progressOf(record: JobRecord): ProgressReporter {
+    const onError = (error: unknown): void => this.onValueError(error, record);
+    const send = (read: () => string): Promise<void> => this.settler.report(record.token, read);
     return new ProgressReporter({ pending: this.#options.api.pending, send, onError });
   }
 
-  onValueError(error: unknown, delivery: Delivery): void {
+  onValueError(error: unknown, record: JobRecord): void {
     if (!(error instanceof RrmqError && isLeaseCode(error.code)))
-      this.#options.onLostValue(error, delivery);
+      this.#options.onLostValue(error, record.job);
     // If the delivery is already settled, that settlement reports the lost lease.
-    else this.lose(lostError(error.code), delivery);
+    else this.lose(lostError(error.code), record);
   }
 
   /** Reports a lost lease, unless the delivery is already settled or the loss is known. */
-  lose(error: RrmqError, delivery: Delivery): void {
+  lose(error: RrmqError, record: JobRecord): void {
     this.#reported.add(error);
-    if (this.extender.drop(delivery)) this.#lost(error, delivery);
+    if (this.extender.drop(record)) this.#lost(error, record);
   }
 
-  onInvalidCall(error: unknown, delivery: Delivery): void {
-    this.#invalidCall = { error, delivery };
+  onInvalidCall(error: unknown, record: JobRecord): void {
+    this.#invalidCall = { error, record };
   }
 
   /** Releases a delivery in the background. See `conclude`. */
-  release(delivery: Delivery): boolean {
-    return this.conclude({ kind: 'release', item: delivery.token }, delivery);
+  release(record: JobRecord): boolean {
+    return this.conclude({ kind: 'release', item: record.token }, record);
   }
 
   /** Returns whether `error` was already passed to `onError`. */
@@ -290,9 +290,9 @@ export class ConsumerLeases implements DeliverySettler {
   async end(): Promise<void> {
     this.#retryUntilMs = performance.now() + this.#options.api.pending.timeoutMs;
     if (this.#invalidCall !== undefined) {
-      const { error, delivery } = this.#invalidCall;
-      const item = { token: delivery.token, reason: failureReason(error) };
-      this.conclude({ kind: 'nack', item, delivery }, delivery);
+      const { error, record } = this.#invalidCall;
+      const item = { token: record.token, reason: failureReason(error) };
+      this.conclude({ kind: 'nack', item, record }, record);
     }
     this.#checker.stop();
     this.extender.stop();
@@ -305,35 +305,35 @@ export class ConsumerLeases implements DeliverySettler {
     const isRisky = describeRiskyFeature(settled) !== undefined;
     // A failed extension or immediate release does not discard completed work, so the failure is not reported.
     if (kind === 'extend' || (kind === 'release' && !isRisky)) return;
-    const delivery = findDelivery(settled);
-    if (delivery === undefined) return;
+    const record = findRecord(settled);
+    if (record === undefined) return;
     const fallback = chooseFallback(error, settled);
-    if (fallback !== undefined) this.settler.add({ ...fallback, delivery }, this.#retrying);
-    this.#lost(error, delivery);
+    if (fallback !== undefined) this.settler.add({ ...fallback, record }, this.#retrying);
+    this.#lost(error, record);
   }
 
   #reportBlocked(code: string, ack: SettleItem): void {
-    const delivery = findDelivery(ack);
-    if (delivery === undefined) return;
+    const record = findRecord(ack);
+    if (record === undefined) return;
     const error = settleError(code, ack);
     const text = `${error.reason} The consumer keeps the message and retries the ack.`;
-    this.#options.onError(amended(error, text, {}), Delivery.open(delivery));
+    this.#options.onError(amended(error, text, {}), record.job);
   }
 
-  #lost(error: unknown, delivery: Delivery): void {
+  #lost(error: unknown, record: JobRecord): void {
     // An extension fails if it arrives just after the request that suspends the job.
-    if (Delivery.executionOf(delivery)?.isAway === true) return;
+    if (record.execution?.isAway === true) return;
     if (typeof error === 'object' && error !== null) this.#reported.add(error);
-    Delivery.abort(delivery, error);
-    this.#options.onError(error, Delivery.open(delivery));
+    record.abort(error);
+    this.#options.onError(error, record.job);
   }
 }
 
 const tableSizeFor = (concurrency: number): number =>
   Math.max(concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX + IDLE_RUNS_MAX;
 
-const findDelivery = (item: SettleItem): Delivery | undefined =>
-  (item.kind === 'ack' ? item.recall?.(item.item) : undefined) ?? item.delivery;
+const findRecord = (item: SettleItem): JobRecord | undefined =>
+  (item.kind === 'ack' ? item.recall?.(item.item) : undefined) ?? item.record;
 
 /** Returns whether an older cluster or a proxy has refused an ack, probably because of its large result. */
 const isResultRefusal = (error: unknown, item: SettleItem): boolean =>

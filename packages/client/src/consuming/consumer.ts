@@ -1,4 +1,5 @@
 import type { Delivery } from './delivery.ts';
+import type { JobRecord } from './job-record.ts';
 import type { Prefetcher, PrefetcherHooks } from './prefetcher.ts';
 
 /** Creates a consumer's prefetcher. */
@@ -57,31 +58,31 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   }
 
   #next(): Promise<Next<Body>> {
-    const delivery = this.#prefetcher.take();
-    if (delivery !== undefined) return this.#deliver(delivery);
+    const record = this.#prefetcher.take();
+    if (record !== undefined) return this.#deliver(record);
     return new Promise((resolve, reject) => {
       this.#waiters.push({ resolve, reject });
       if (this.#prefetcher.isStopped) this.#serve();
     });
   }
 
-  #deliver(delivery: Delivery<Body>): Promise<Next<Body>> {
-    const announced = this.#prefetcher.begin(delivery);
+  #deliver(record: JobRecord<Body>): Promise<Next<Body>> {
+    const announced = this.#prefetcher.begin(record);
     return announced === undefined
-      ? Promise.resolve({ done: false, value: delivery })
-      : this.#deliverWhenAnnounced(announced, delivery);
+      ? Promise.resolve({ done: false, value: record.job })
+      : this.#deliverWhenAnnounced(announced, record);
   }
 
   async #deliverWhenAnnounced(
     announced: Promise<boolean>,
-    delivery: Delivery<Body>,
+    record: JobRecord<Body>,
   ): Promise<Next<Body>> {
-    return (await announced) ? { done: false, value: delivery } : this.#next();
+    return (await announced) ? { done: false, value: record.job } : this.#next();
   }
 
-  async #pass(waiter: Waiter<Body>, delivery: Delivery<Body>): Promise<void> {
+  async #pass(waiter: Waiter<Body>, record: JobRecord<Body>): Promise<void> {
     try {
-      waiter.resolve(await this.#deliver(delivery));
+      waiter.resolve(await this.#deliver(record));
     } catch (error) {
       waiter.reject(error);
     }
@@ -89,11 +90,11 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
 
   #serve(): void {
     while (this.#waiters.length > 0) {
-      const delivery = this.#prefetcher.take();
-      if (delivery === undefined && !this.#prefetcher.isStopped) return;
+      const record = this.#prefetcher.take();
+      if (record === undefined && !this.#prefetcher.isStopped) return;
       const waiter = this.#waiters.shift();
       if (waiter === undefined) return;
-      if (delivery !== undefined) void this.#pass(waiter, delivery);
+      if (record !== undefined) void this.#pass(waiter, record);
       else if (this.#prefetcher.error === undefined)
         waiter.resolve({ done: true, value: undefined });
       else {

@@ -5,7 +5,8 @@ import { performance } from '../platform/timers.ts';
 import type { DurableOptions, Ending, ExecutionHost } from '../steps/execution-host.ts';
 import { Execution } from '../steps/execution.ts';
 import { JournalCache } from '../steps/journal-cache.ts';
-import { Delivery } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
+import type { JobRecord } from './job-record.ts';
 import { IDLE_RUNS_MAX } from './consumer-leases.ts';
 import type { Prefetcher } from './prefetcher.ts';
 
@@ -25,7 +26,7 @@ interface ConsumerControl {
   readonly options: DurableOptions;
   isStopping(): boolean;
   hasFreeSlot(): boolean;
-  onError(error: unknown, delivery: Delivery): void;
+  onError(error: unknown, job: Delivery): void;
 }
 
 /** The runs of one consumer that hold a lease but no slot. */
@@ -42,8 +43,8 @@ export class DurableRuns {
     this.journals = new JournalCache(consumer.prefetcher.leases.parts);
   }
 
-  createExecution(delivery: Delivery, control: JobControl): Execution {
-    return new RunHost(this, delivery, control).execution;
+  createExecution(record: JobRecord, control: JobControl): Execution {
+    return new RunHost(this, record, control).execution;
   }
 
   /** Gives free slots to the runs that wait for one. They take precedence over new jobs. */
@@ -87,6 +88,7 @@ class RunHost implements ExecutionHost {
   readonly #runs: DurableRuns;
   readonly #control: JobControl;
   readonly #leases: Prefetcher<unknown>['leases'];
+  readonly #record: JobRecord;
   readonly job: Delivery;
   readonly parts: JobParts;
   readonly options: DurableOptions;
@@ -96,20 +98,21 @@ class RunHost implements ExecutionHost {
   /** Whether the run took its suspended job back while the consumer was paused. */
   #hasReturnedInPause = false;
 
-  constructor(runs: DurableRuns, job: Delivery, control: JobControl) {
+  constructor(runs: DurableRuns, record: JobRecord, control: JobControl) {
     this.#runs = runs;
     this.#control = control;
     this.#leases = runs.consumer.prefetcher.leases;
-    this.job = job;
+    this.#record = record;
+    this.job = record.job;
     this.parts = this.#leases.parts;
     this.options = runs.consumer.options;
     this.journals = runs.journals;
-    this.hasSteps = Delivery.hasSteps(job);
+    this.hasSteps = record.hasSteps;
     this.execution = new Execution(this);
   }
 
   get output(): ExecutionHost['output'] {
-    return Delivery.outputOf(this.job);
+    return this.#record.output;
   }
 
   isInHandler(): boolean {
@@ -128,25 +131,25 @@ class RunHost implements ExecutionHost {
   }
 
   hasPromisedLastAttempt(): boolean {
-    return Delivery.hasPromisedLastAttempt(this.job);
+    return this.#record.hasPromisedLastAttempt;
   }
 
   wasInterrupted(): boolean {
-    return Delivery.wasInterrupted(this.job);
+    return this.#record.wasInterrupted;
   }
 
   checkLease(): ReturnType<ExecutionHost['checkLease']> {
-    const lease = Delivery.leaseOf(this.job);
-    if (lease === undefined) return Delivery.wasAborted(this.job) ? 'lost' : 'settled';
+    const lease = this.#record.lease;
+    if (lease === undefined) return this.#record.wasAborted ? 'lost' : 'settled';
     return performance.now() < lease.endsMs ? 'held' : 'unconfirmed';
   }
 
   confirmLease(): Promise<void> {
-    return this.#leases.extender.verify(this.job);
+    return this.#leases.extender.verify(this.#record);
   }
 
   onLeaseLost(error: RrmqError): void {
-    this.#leases.lose(error, this.job);
+    this.#leases.lose(error, this.#record);
   }
 
   takeSlot(): boolean {
@@ -158,7 +161,7 @@ class RunHost implements ExecutionHost {
 
   enterSlot(): void {
     // The limits on the duration of a run start again, as they would after a suspension.
-    this.#leases.extender.restart(this.job);
+    this.#leases.extender.restart(this.#record);
     this.#control.moveTo('slot');
   }
 
@@ -169,8 +172,8 @@ class RunHost implements ExecutionHost {
 
   onSuspended(willReturn: boolean): void {
     if (!willReturn) this.#runs.remove(this);
-    this.#leases.extender.drop(this.job);
-    Delivery.noteSuspension(this.job);
+    this.#leases.extender.drop(this.#record);
+    this.#record.onRunEnd?.();
     this.#control.moveTo('away');
   }
 
@@ -182,15 +185,15 @@ class RunHost implements ExecutionHost {
     const sentMs = performance.now();
     const token = await request(extender.leaseMs);
     if (token === undefined) return false;
-    Delivery.replaceToken(this.job, token);
-    extender.keep(this.job, extender.grant(1, sentMs, undefined));
-    extender.begin(this.job);
+    this.#record.replaceToken(token);
+    extender.keep(this.#record, extender.grant(1, sentMs, undefined));
+    extender.begin(this.#record);
     this.#runs.addIdle(this);
     return true;
   }
 
   flushProgress(): Promise<void> | undefined {
-    return Delivery.flushProgress(this.job);
+    return this.#record.reporter?.flush();
   }
 
   report(error: unknown): void {
@@ -198,12 +201,14 @@ class RunHost implements ExecutionHost {
   }
 
   onEnd(ending: Ending): void {
-    Delivery.endRun(this.job, ending);
+    // The handler may never return, so the job counts as settled from now on.
+    this.#record.isSettled = true;
+    this.#record.onRunEnd?.(ending);
     this.onClosed();
     this.#control.end(ending);
     if (ending.kind !== 'threw' && ending.kind !== 'lost') return;
     const text = 'This run of the job has ended, so its remaining work was aborted.';
-    Delivery.abort(this.job, invalidCall('aborted', text));
+    this.#record.abort(invalidCall('aborted', text));
   }
 
   onClosed(): void {

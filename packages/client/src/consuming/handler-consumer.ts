@@ -16,7 +16,8 @@ import type { DurableOptions, Ending } from '../steps/execution-host.ts';
 import type { Execution } from '../steps/execution.ts';
 import { CompletionHooks, type Hook } from './completion-hooks.ts';
 import type { MakePrefetcher } from './consumer.ts';
-import { Delivery } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
+import type { JobRecord } from './job-record.ts';
 import { DurableRuns, type Place } from './durable-runs.ts';
 import { type Activity, joinEmbeddedQueue } from './embedded-link.ts';
 import { type HandlerCall, HandlerContext } from './handler-context.ts';
@@ -87,8 +88,8 @@ export interface StopOptions {
 }
 
 /** An async handler invocation that has not finished. */
-interface Job<Body> {
-  readonly delivery: Delivery<Body>;
+interface RunningJob<Body> {
+  readonly record: JobRecord<Body>;
   readonly call: HandlerCall | undefined;
   /** The timer for `jobTimeoutMs`. */
   timer: Timer | undefined;
@@ -116,13 +117,13 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #prefetcher: Prefetcher<Body>;
   readonly #context = new HandlerContext();
   /** The running jobs, in no particular order. A `Set` would cost a tenth of all the work per message. */
-  readonly #jobs: Job<Body>[] = [];
-  /** The deliveries whose start is being announced. */
-  readonly #announcing = new Set<Delivery>();
+  readonly #jobs: RunningJob<Body>[] = [];
+  /** The jobs whose start is being announced. */
+  readonly #announcing = new Set<JobRecord>();
   readonly #member: IsolationMember;
   readonly #completions: CompletionHooks | undefined;
   /** What the handlers of failed attempts have thrown, for `onFailed`. */
-  readonly #errors = new WeakMap<Delivery, unknown>();
+  readonly #errors = new WeakMap<JobRecord, unknown>();
   readonly #companion: Companion | undefined;
   #concurrency: number;
   /** Set while the consumer is paused. The timer keeps the process alive, as receive requests otherwise do. */
@@ -166,9 +167,9 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       isStopping: () => this.#stopped !== undefined,
       hasFreeSlot: () => this.#running < this.#concurrency,
       // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
-      onError: (error, delivery) => options.onError(error, delivery as Delivery<Body>),
+      onError: (error, job) => options.onError(error, job as Delivery<Body>),
     });
-    this.#prefetcher.leases.createExecution = (delivery) => this.#createExecution(delivery);
+    this.#prefetcher.leases.createExecution = (record) => this.#createExecution(record);
     const { onCompleted, onFailed } = options;
     if (onCompleted !== undefined || onFailed !== undefined)
       this.#completions = new CompletionHooks((error, job) =>
@@ -178,13 +179,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       onCompleted && ((job, result) => void this.#completions?.run(onCompleted, job, result));
     this.#member = {
       topic: this.#prefetcher.leases.parts.topic,
-      listJobs: () => [
-        ...this.#jobs,
-        ...Array.from(this.#announcing, (delivery) => ({ delivery })),
-      ],
+      listJobs: () => [...this.#jobs, ...Array.from(this.#announcing, (record) => ({ record }))],
       isSettling: () => this.#prefetcher.isSettling,
       isStopping: () => this.#stopped !== undefined || this.isPaused,
-      spare: (delivery) => this.#prefetcher.leases.extender.spare(delivery),
+      spare: (record) => this.#prefetcher.leases.extender.spare(record),
     };
     options.isolation.members.add(this.#member);
     const { jobTimeoutMs } = options;
@@ -269,7 +267,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   async #stop(): Promise<void> {
-    for (const { delivery } of this.#jobs) Delivery.executionOf(delivery)?.wake();
+    for (const { record } of this.#jobs) record.execution?.wake();
     this.#runs.wakeAll();
     await this.#prefetcher.close();
     await this.#idle(false);
@@ -302,8 +300,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     for (const job of this.#jobs.slice()) {
       if (isFromHandler && job.call?.isStopping === true) continue;
       const error = new RrmqError(text, { code: 'aborted', outcome: 'none', retryable: false });
-      Delivery.abort(job.delivery, error);
-      this.#prefetcher.leases.release(job.delivery);
+      job.record.abort(error);
+      this.#prefetcher.leases.release(job.record);
       this.#free(job);
     }
   }
@@ -330,16 +328,16 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     let untilMs = Infinity;
     this.#runs.assignSlots();
     while (this.#running < this.#concurrency) {
-      const delivery = this.#prefetcher.take(untilMs);
-      if (delivery === undefined) break;
+      const record = this.#prefetcher.take(untilMs);
+      if (record === undefined) break;
       if (untilMs === Infinity) untilMs = this.#prefetcher.nowMs + TIME_SLICE_MS;
-      if (this.#options.isolation.applies(delivery)) {
-        this.#handleInTurn(delivery);
+      if (this.#options.isolation.applies(record)) {
+        this.#handleInTurn(record);
         continue;
       }
-      const announced = this.#prefetcher.begin(delivery);
-      if (announced === undefined) this.#handle(delivery);
-      else void this.#handleWhenAnnounced(announced, delivery);
+      const announced = this.#prefetcher.begin(record);
+      if (announced === undefined) this.#handle(record);
+      else void this.#handleWhenAnnounced(announced, record);
     }
     if (this.#prefetcher.nowMs > untilMs) this.#workSoon();
     if (this.#prefetcher.error !== undefined) void this.stop();
@@ -354,41 +352,41 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     });
   }
 
-  #handleInTurn(delivery: Delivery<Body>): void {
+  #handleInTurn(record: JobRecord<Body>): void {
     this.#running++;
-    this.#options.isolation.enqueue(this.#member, delivery, (mayStart) => {
+    this.#options.isolation.enqueue(this.#member, record, (mayStart) => {
       this.#running--;
-      if (!mayStart) this.#prefetcher.leases.release(delivery);
-      const announced = mayStart ? this.#prefetcher.announce(delivery) : Promise.resolve(false);
-      void this.#handleWhenAnnounced(announced, delivery);
+      if (!mayStart) this.#prefetcher.leases.release(record);
+      const announced = mayStart ? this.#prefetcher.announce(record) : Promise.resolve(false);
+      void this.#handleWhenAnnounced(announced, record);
     });
   }
 
-  async #handleWhenAnnounced(announced: Promise<boolean>, delivery: Delivery<Body>): Promise<void> {
+  async #handleWhenAnnounced(announced: Promise<boolean>, record: JobRecord<Body>): Promise<void> {
     this.#running++;
-    this.#announcing.add(delivery);
+    this.#announcing.add(record);
     const mayRun = await announced;
-    this.#announcing.delete(delivery);
+    this.#announcing.delete(record);
     this.#running--;
-    if (mayRun) this.#handle(delivery);
+    if (mayRun) this.#handle(record);
     this.#notifyIdle();
     this.#work();
   }
 
-  #handle(delivery: Delivery<Body>): void {
+  #handle(record: JobRecord<Body>): void {
     const startedMs = this.#options.jobTimeoutMs === undefined ? 0 : performance.now();
     let call: HandlerCall | undefined;
     try {
-      const handled = this.#context.run(this.#options, delivery);
+      const handled = this.#context.run(this.#options, record.job);
       // Avoid creating a promise for synchronous handlers, because that would double the cost per message.
       const isPromise =
         isThenable(handled) ||
-        Delivery.executionOf(delivery) !== undefined ||
-        Delivery.outputOf(delivery)?.isBacklogged === true;
+        record.execution !== undefined ||
+        record.output?.isBacklogged === true;
       call = this.#context.returned(isPromise);
       if (isPromise)
         return this.#await(handled, {
-          delivery,
+          record,
           call,
           timer: undefined,
           startedMs,
@@ -396,11 +394,11 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
           index: -1,
           place: 'slot',
         });
-      this.#returned(handled, delivery);
+      this.#returned(handled, record);
     } catch (error) {
       call = this.#context.returned(false);
-      Delivery.executionOf(delivery)?.close(error);
-      this.#failed(error, delivery);
+      record.execution?.close(error);
+      this.#failed(error, record);
     }
     return this.#markFinished(call);
   }
@@ -409,7 +407,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
    * Settles the delivery when an async handler finishes. This method uses `then` because an `async` method would
    * allocate an extra promise.
    */
-  #await(handled: unknown, job: Job<Body>): void {
+  #await(handled: unknown, job: RunningJob<Body>): void {
     void Promise.resolve(handled).then(
       (value) => this.#ended(job, value),
       (error: unknown) => this.#ended(job, undefined, { error }),
@@ -419,19 +417,19 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#startTimer(job);
   }
 
-  #startTimer(job: Job<Body>): void {
+  #startTimer(job: RunningJob<Body>): void {
     const { jobTimeoutMs } = this.#options;
     if (jobTimeoutMs === undefined) return;
     const dueMs = job.startedMs + jobTimeoutMs;
     job.timer = setTimeout(() => this.#timeOut(job), Math.max(0, dueMs - performance.now()));
   }
 
-  #createExecution(delivery: Delivery): Execution {
+  #createExecution(record: JobRecord): Execution {
     // A handler can make its first durable call before it is listed as a job.
-    let job: Job<Body> | undefined;
-    const find = (): Job<Body> | undefined =>
-      (job ??= this.#jobs.findLast((each) => each.delivery === delivery));
-    return this.#runs.createExecution(delivery, {
+    let job: RunningJob<Body> | undefined;
+    const find = (): RunningJob<Body> | undefined =>
+      (job ??= this.#jobs.findLast((each) => each.record === record));
+    return this.#runs.createExecution(record, {
       place: () => find()?.place ?? 'slot',
       isInHandler: () => this.#context.current === find()?.call,
       moveTo: (place) => this.#move(find(), place),
@@ -439,7 +437,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     });
   }
 
-  #endExecution(job: Job<Body> | undefined, ending: Ending): void {
+  #endExecution(job: RunningJob<Body> | undefined, ending: Ending): void {
     if (job === undefined) return;
     if (ending.kind === 'returned') this.#settleAfterOutput(job, ending.value);
     else if (ending.kind === 'threw') this.#settle(job, undefined, ending);
@@ -448,8 +446,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     else this.#settle(job, undefined, { error: new Snooze(ending.delayMs) });
   }
 
-  #ended(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
-    const execution = Delivery.executionOf(job.delivery);
+  #ended(job: RunningJob<Body>, value: unknown, failure?: { readonly error: unknown }): void {
+    const execution = job.record.execution;
     if (execution === undefined) this.#settleAfterOutput(job, value, failure);
     else if (failure !== undefined) execution.end({ kind: 'threw', error: failure.error });
     else {
@@ -459,8 +457,12 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   /** Keeps the job's lease and slot while a backlog of output is stored, so that handlers cannot outrun the cluster. */
-  #settleAfterOutput(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
-    const output = Delivery.outputOf(job.delivery);
+  #settleAfterOutput(
+    job: RunningJob<Body>,
+    value: unknown,
+    failure?: { readonly error: unknown },
+  ): void {
+    const output = job.record.output;
     const stored = output?.isBacklogged === true ? output.flush() : undefined;
     if (stored === undefined) return this.#settle(job, value, failure);
     clearTimeout(job.timer);
@@ -468,25 +470,25 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     return void stored.catch(() => undefined).then(() => this.#settle(job, value, failure));
   }
 
-  #settle(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
+  #settle(job: RunningJob<Body>, value: unknown, failure?: { readonly error: unknown }): void {
     // The outcome of a handler that timed out or was stopped is ignored, because its message is already settled.
     if (job.index < 0) return;
-    const { delivery } = job;
+    const { record } = job;
     // An interrupted handler may return without having done its work, so its message must not be acked.
-    if (Delivery.wasInterrupted(delivery) && this.#prefetcher.leases.release(delivery)) {
+    if (record.wasInterrupted && this.#prefetcher.leases.release(record)) {
       const hasOwnError = failure !== undefined && !isSnooze(failure.error);
-      this.#options.onError(hasOwnError ? failure.error : delivery.signal.reason, delivery);
-    } else if (failure === undefined) this.#returned(value, delivery);
-    else this.#failed(failure.error, delivery);
+      this.#options.onError(hasOwnError ? failure.error : record.job.signal.reason, record.job);
+    } else if (failure === undefined) this.#returned(value, record);
+    else this.#failed(failure.error, record);
     this.#free(job);
   }
 
-  #timeOut(job: Job<Body>): void {
+  #timeOut(job: RunningJob<Body>): void {
     const text = `The handler did not finish within the job timeout of ${this.#options.jobTimeoutMs} ms.`;
     const error = new DOMException(text, 'TimeoutError');
-    Delivery.abort(job.delivery, error);
-    this.#failed(error, job.delivery);
-    Delivery.executionOf(job.delivery)?.close(error);
+    job.record.abort(error);
+    this.#failed(error, job.record);
+    job.record.execution?.close(error);
     this.#free(job);
   }
 
@@ -495,7 +497,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const nowMs = performance.now();
     const timed = this.#jobs.filter(({ place }) => place === 'slot');
     const hung = timed.filter(({ startedMs }) => nowMs - startedMs >= hangMs);
-    const held = hung.filter(({ delivery }) => Delivery.leaseOf(delivery) !== undefined).length;
+    const held = hung.filter(({ record }) => record.lease !== undefined).length;
     const stuck = hung.length >= this.#concurrency ? buffered : 0;
     return {
       isSending: isSettling,
@@ -517,15 +519,15 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   /** Removes a job that has finished. */
-  #free(job: Job<Body>): void {
+  #free(job: RunningJob<Body>): void {
     if (job.index < 0) return;
-    Delivery.executionOf(job.delivery)?.close();
+    job.record.execution?.close();
     this.#markFinished(job.call);
     this.#move(job, 'away');
   }
 
   /** Moves a job into or out of its concurrency slot. The job timeout starts again with each stay in a slot. */
-  #move(job: Job<Body> | undefined, place: Place): void {
+  #move(job: RunningJob<Body> | undefined, place: Place): void {
     if (job === undefined || job.place === place) return;
     this.#running += Number(place === 'slot') - Number(job.place === 'slot');
     this.#idleCount += Number(place === 'idle') - Number(job.place === 'idle');
@@ -542,7 +544,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#work();
   }
 
-  #unlist(job: Job<Body>): void {
+  #unlist(job: RunningJob<Body>): void {
     const last = this.#jobs.pop();
     if (last !== undefined && last !== job) {
       this.#jobs[job.index] = last;
@@ -557,30 +559,30 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     if (call.isStopping) this.#stopping--;
   }
 
-  #returned(value: unknown, delivery: Delivery<Body>): void {
+  #returned(value: unknown, record: JobRecord<Body>): void {
     const error = findReturnedError(value);
-    if (error !== undefined) this.#failed(error, delivery);
-    else this.#prefetcher.leases.complete(delivery, value);
+    if (error !== undefined) this.#failed(error, record);
+    else this.#prefetcher.leases.complete(record, value);
   }
 
-  #failed(error: unknown, delivery: Delivery<Body>): void {
+  #failed(error: unknown, record: JobRecord<Body>): void {
     const { leases } = this.#prefetcher;
     // If the handler has settled the delivery itself, its error may still be the reason.
-    if (this.#options.onFailed !== undefined && !this.#errors.has(delivery) && !isSnooze(error))
-      this.#errors.set(delivery, error);
-    leases.conclude({ ...settlementOf(error, delivery.token), delivery }, delivery);
-    if (!isExpected(error) && !leases.wasReported(error)) this.#options.onError(error, delivery);
+    if (this.#options.onFailed !== undefined && !this.#errors.has(record) && !isSnooze(error))
+      this.#errors.set(record, error);
+    leases.conclude({ ...settlementOf(error, record.token), record }, record);
+    if (!isExpected(error) && !leases.wasReported(error)) this.#options.onError(error, record.job);
   }
 
   /** Calls `onFailed`. An attempt that failed without throwing, such as through `job.nack()`, gets an error with its reason. */
-  #reportFailure({ kind, item, delivery }: Failure): void {
+  #reportFailure({ kind, item, record }: Failure): void {
     const { onFailed } = this.#options;
-    if (onFailed === undefined || delivery === undefined) return;
+    if (onFailed === undefined || record === undefined) return;
     const { reason = `The handler called ${kind}().` } = item;
-    const error = this.#errors.has(delivery)
-      ? this.#errors.get(delivery)
+    const error = this.#errors.has(record)
+      ? this.#errors.get(record)
       : new (kind === 'reject' ? Reject : Error)(reason);
-    void this.#completions?.run(onFailed, Delivery.open(delivery), error);
+    void this.#completions?.run(onFailed, record.job, error);
   }
 }
 

@@ -1,5 +1,5 @@
 import { type Timer, clearInterval, performance, setInterval } from '../platform/timers.ts';
-import { Delivery } from './delivery.ts';
+import type { JobRecord } from './job-record.ts';
 import type { HandlerCall } from './handler-context.ts';
 
 /** How long suspects get the process to themselves. After that, jobs that can afford a failure run beside them. */
@@ -15,7 +15,7 @@ const REVIEW_MS = 10;
 const SETTLING_MS_MAX = 1000;
 
 interface RunningJob {
-  readonly delivery: Delivery;
+  readonly record: JobRecord;
   readonly call?: HandlerCall | undefined;
 }
 
@@ -27,12 +27,12 @@ export interface IsolationMember {
   isSettling(): boolean;
   isStopping(): boolean;
   /** Keeps a crash from counting against a job. Never rejects. */
-  spare(delivery: Delivery): Promise<void>;
+  spare(record: JobRecord): Promise<void>;
 }
 
 interface Turn {
   readonly member: IsolationMember;
-  readonly delivery: Delivery;
+  readonly record: JobRecord;
   readonly sinceMs: number;
   readonly onEnd: (mayStart: boolean) => void;
 }
@@ -51,7 +51,7 @@ interface Turn {
 export class Isolation {
   readonly members = new Set<IsolationMember>();
   readonly #waiting = new Set<Turn>();
-  readonly #spared = new WeakSet<Delivery>();
+  readonly #spared = new WeakSet<JobRecord>();
   /** Number of jobs that are being spared. No job starts until the cluster knows about them. */
   #sparing = 0;
   /** Set while a suspect or a job at risk is waiting or running. */
@@ -65,45 +65,43 @@ export class Isolation {
   #workedMs = 0;
 
   /** Returns whether a job must call `enqueue` before it starts. */
-  applies(delivery: Delivery): boolean {
-    if (this.#timer === undefined) return isSuspect(delivery) || isAtRisk(delivery);
-    return this.#isExposed || this.#isProtected(delivery);
+  applies(record: JobRecord): boolean {
+    if (this.#timer === undefined) return isSuspect(record) || isAtRisk(record);
+    return this.#isExposed || this.#isProtected(record);
   }
 
   /** Waits for a job's turn. If the job may start, `onEnd` must add it to the member's jobs before returning. */
-  enqueue(member: IsolationMember, delivery: Delivery, onEnd: Turn['onEnd']): void {
+  enqueue(member: IsolationMember, record: JobRecord, onEnd: Turn['onEnd']): void {
     const sinceMs = performance.now();
-    this.#waiting.add({ member, delivery, sinceMs, onEnd });
-    if (this.#suspectedMs === undefined && isSuspect(delivery)) {
+    this.#waiting.add({ member, record, sinceMs, onEnd });
+    if (this.#suspectedMs === undefined && isSuspect(record)) {
       this.#isExclusive = true;
       this.#suspectedMs = this.#workedMs = sinceMs;
     }
     this.#timer ??= setInterval(() => this.#review(), REVIEW_MS);
   }
 
-  #isProtected(delivery: Delivery): boolean {
-    return this.#isExclusive || Delivery.diesOfCrash(delivery) || isSuspect(delivery);
+  #isProtected(record: JobRecord): boolean {
+    return this.#isExclusive || record.diesOfCrash || isSuspect(record);
   }
 
   #review(): void {
     const now = performance.now();
     this.#isExclusive = now - (this.#suspectedMs ?? -Infinity) < EXCLUSIVE_MS;
     for (const turn of this.#waiting)
-      if (!isLeased(turn.delivery) || turn.member.isStopping()) this.#end(turn, false);
+      if (!isLeased(turn.record) || turn.member.isStopping()) this.#end(turn, false);
     const running = [...this.members]
-      .flatMap((member) =>
-        member.listJobs().map(({ delivery, call }) => ({ member, delivery, call })),
-      )
-      .filter(({ delivery }) => isLeased(delivery));
-    const present = [...running, ...this.#waiting].map(({ delivery }) => delivery);
+      .flatMap((member) => member.listJobs().map(({ record, call }) => ({ member, record, call })))
+      .filter(({ record }) => isLeased(record));
+    const present = [...running, ...this.#waiting].map(({ record }) => record);
     const starting = this.#select(running, now);
     const jobs = [...running, ...starting];
-    const hasRisk = jobs.some(({ delivery }) => isAtRisk(delivery));
+    const hasRisk = jobs.some(({ record }) => isAtRisk(record));
     if (hasRisk && jobs.length > 1) for (const job of jobs) this.#spare(job);
     this.#isExposed =
-      hasRisk && (this.#sparing > 0 || jobs.some(({ delivery }) => this.#canSpare(delivery)));
+      hasRisk && (this.#sparing > 0 || jobs.some(({ record }) => this.#canSpare(record)));
     if (this.#sparing === 0) for (const turn of starting) this.#end(turn, true);
-    if (jobs.some((job) => this.#isProtected(job.delivery) && isWorking(job))) this.#workedMs = now;
+    if (jobs.some((job) => this.#isProtected(job.record) && isWorking(job))) this.#workedMs = now;
     if (present.some(isSuspect)) return;
     this.#suspectedMs = undefined;
     this.#isExclusive = false;
@@ -115,17 +113,17 @@ export class Isolation {
   /** Returns the waiting jobs that may start beside the running ones. */
   #select(running: readonly RunningJob[], now: number): Turn[] {
     const members = [...this.members];
-    const guarded = running.filter(({ delivery }) => this.#isProtected(delivery));
+    const guarded = running.filter(({ record }) => this.#isProtected(record));
     const byRole: Record<Role, RunningJob[]> = { suspect: [], 'at-risk': [], once: [], other: [] };
-    for (const job of guarded) byRole[roleOf(job.delivery)].push(job);
+    for (const job of guarded) byRole[roleOf(job.record)].push(job);
     const awaitsAcks =
       now - this.#workedMs < SETTLING_MS_MAX && members.some((member) => member.isSettling());
     const awaited = new Set(members.filter((member) => guarded.some((job) => awaits(job, member))));
     const ahead = new Set<Role>();
     return [...this.#waiting].filter((turn) => {
-      const { member, delivery, sinceMs } = turn;
-      if (!this.#isProtected(delivery)) return true;
-      const role = roleOf(delivery);
+      const { member, record, sinceMs } = turn;
+      if (!this.#isProtected(record)) return true;
+      const role = roleOf(record);
       // A waiting handler must not block a job that it, or another waiting handler, may need.
       const isAwaited = awaited.has(member);
       const isBlocked =
@@ -139,16 +137,16 @@ export class Isolation {
     });
   }
 
-  #canSpare(delivery: Delivery): boolean {
-    const isInDanger = Delivery.diesOfCrash(delivery) && !isSuspect(delivery);
-    return isInDanger && hasFailed(delivery) && !this.#spared.has(delivery);
+  #canSpare(record: JobRecord): boolean {
+    const isInDanger = record.diesOfCrash && !isSuspect(record);
+    return isInDanger && hasFailed(record) && !this.#spared.has(record);
   }
 
-  #spare({ member, delivery }: Pick<Turn, 'member' | 'delivery'>): void {
-    if (!this.#canSpare(delivery)) return;
-    this.#spared.add(delivery);
+  #spare({ member, record }: Pick<Turn, 'member' | 'record'>): void {
+    if (!this.#canSpare(record)) return;
+    this.#spared.add(record);
     this.#sparing++;
-    void member.spare(delivery).then(() => this.#sparing--);
+    void member.spare(record).then(() => this.#sparing--);
   }
 
   #end(turn: Turn, mayStart: boolean): void {
@@ -168,28 +166,27 @@ const RIVALS: Record<Role, readonly Role[]> = {
   other: ['suspect'],
 };
 
-function roleOf(delivery: Delivery): Role {
-  if (isSuspect(delivery)) return 'suspect';
-  if (isAtRisk(delivery)) return 'at-risk';
-  return Delivery.diesOfCrash(delivery) && !hasFailed(delivery) ? 'once' : 'other';
+function roleOf(record: JobRecord): Role {
+  if (isSuspect(record)) return 'suspect';
+  if (isAtRisk(record)) return 'at-risk';
+  return record.diesOfCrash && !hasFailed(record) ? 'once' : 'other';
 }
 
 /** Returns whether anything has counted toward the limit that a crash of the job counts toward. */
-const hasFailed = (delivery: Delivery): boolean =>
-  (Delivery.crashLimitOf(delivery) === undefined ? delivery.failures : delivery.crashes) > 0;
+const hasFailed = (record: JobRecord): boolean =>
+  (record.crashLimit === undefined ? record.job.failures : record.job.crashes) > 0;
 
-function isSuspect(delivery: Delivery): boolean {
-  if (Delivery.expiredLeasesOf(delivery) < 2) return false;
+function isSuspect(record: JobRecord): boolean {
+  if (record.expiredLeases < 2) return false;
   // If every start of a job is announced and none has failed, the job was only prefetched when its leases expired.
-  const isAnnounced =
-    Delivery.crashLimitOf(delivery) !== undefined || Delivery.diesOfCrash(delivery);
-  return !isAnnounced || hasFailed(delivery);
+  const isAnnounced = record.crashLimit !== undefined || record.diesOfCrash;
+  return !isAnnounced || hasFailed(record);
 }
 
-const isAtRisk = (delivery: Delivery): boolean =>
-  Delivery.expiredLeasesOf(delivery) === 1 && Delivery.diesOfCrash(delivery) && hasFailed(delivery);
+const isAtRisk = (record: JobRecord): boolean =>
+  record.expiredLeases === 1 && record.diesOfCrash && hasFailed(record);
 
-const isLeased = (delivery: Delivery): boolean => Delivery.leaseOf(delivery) !== undefined;
+const isLeased = (record: JobRecord): boolean => record.lease !== undefined;
 
 const isWorking = ({ call }: RunningJob): boolean => call?.awaited === undefined;
 

@@ -2,7 +2,7 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { RrmqError } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
-import type { Delivery } from './delivery.ts';
+import type { JobRecord } from './job-record.ts';
 import type { LeaseExtender } from './lease-extender.ts';
 
 /** The pause between checks, and the age at which a job is first checked. Twice this time is well under a second. */
@@ -46,21 +46,21 @@ export class LeaseChecker {
     } catch (error) {
       const known = error instanceof RrmqError ? error : undefined;
       if (known?.code === 'unknown-topic')
-        for (const delivery of running) extender.lose(delivery, 'cancelled');
+        for (const record of running) extender.lose(record, 'cancelled');
       else if (known?.retryable !== true) pauseMs = REFUSED_PAUSE_MS;
     }
     this.start(pauseMs);
   }
 
-  async #check(deliveries: readonly Delivery[]): Promise<void> {
+  async #check(records: readonly JobRecord[]): Promise<void> {
     const { api, topic, extender, onTopicLease } = this.#options;
-    const tokens = deliveries.map(({ token }) => token);
+    const tokens = records.map(({ token }) => token);
     const { body } = await api.pending.runUncounted({ signal: this.#stopping.signal }, (scope) =>
       api.call({ name: 'checkLeases', params: { topic }, body: { tokens } }, scope),
     );
     onTopicLease(body.leaseMs);
     const ended = new Set(body.ended);
     // A new leader's state can be out of date, so only a failed extension stops a handler.
-    extender.extendNow(deliveries.filter(({ token }) => ended.has(token)));
+    extender.extendNow(records.filter(({ token }) => ended.has(token)));
   }
 }

@@ -10,7 +10,8 @@ import {
   setTimeout,
 } from '../platform/timers.ts';
 import { UNOBSERVED } from './blocked-acks.ts';
-import { Delivery, type Lease } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
+import type { JobRecord, Lease } from './job-record.ts';
 import type { SharedLeaseTable } from './lease-thread.ts';
 import type { SettleWaiter } from './settle-batch.ts';
 import { settleError } from '../handlers/settle-errors.ts';
@@ -50,13 +51,13 @@ export interface LeaseExtenderOptions {
   /** How long to keep extending the lease of a message that is being handled. */
   readonly extendForMs: number;
   /** Called when a job has run for most of `extendForMs`. */
-  readonly onNearLimit: (delivery: Delivery) => void;
+  readonly onNearLimit: (job: Delivery) => void;
   readonly settler: Settler;
   /** Extends the leases of prefetched messages. */
   readonly prefetchSettler: Settler;
   readonly leaseTable: SharedLeaseTable;
   /** Called when the lease of a message that is being handled is lost. */
-  readonly onLost: (error: RrmqError, delivery: Delivery) => void;
+  readonly onLost: (error: RrmqError, record: JobRecord) => void;
 }
 
 /**
@@ -66,7 +67,7 @@ export interface LeaseExtenderOptions {
 export class LeaseExtender {
   readonly #options: LeaseExtenderOptions;
   readonly #leases = new Set<Lease>();
-  readonly #spared = new WeakSet<Delivery>();
+  readonly #spared = new WeakSet<JobRecord>();
   #timer: Timer | undefined;
   #leaseMs = 0;
   #isStopped = false;
@@ -98,7 +99,7 @@ export class LeaseExtender {
   }
 
   /** Returns the deliveries that are being handled and whose lease has not been confirmed for `ageMs`. */
-  listHandled(ageMs: number): Delivery[] {
+  listHandled(ageMs: number): JobRecord[] {
     const now = performance.now();
     return [...this.#leases]
       .filter(({ confirmedMs }) => now - confirmedMs >= ageMs)
@@ -107,25 +108,25 @@ export class LeaseExtender {
   }
 
   /** Extends leases ahead of their schedule, and reports the ones that are lost. */
-  extendNow(deliveries: readonly Delivery[]): void {
+  extendNow(records: readonly JobRecord[]): void {
     const { settler, prefetchSettler } = this.#options;
-    for (const delivery of deliveries) {
-      const lease = Delivery.leaseOf(delivery);
+    for (const record of records) {
+      const { lease } = record;
       if (lease === undefined || this.#isStopped) continue;
-      this.#extendAll([delivery], lease.sinceMs, isHandled(delivery) ? settler : prefetchSettler);
+      this.#extendAll([record], lease.sinceMs, isHandled(record) ? settler : prefetchSettler);
     }
   }
 
   /** Stops extending a lease that has ended, and reports the loss if the delivery is being handled. */
-  lose(delivery: Delivery, code: string): void {
+  lose(record: JobRecord, code: string): void {
     const { extendForMs, onLost } = this.#options;
-    const heldMs = performance.now() - (Delivery.leaseOf(delivery)?.sinceMs ?? Infinity);
-    if (!this.drop(delivery) || !isHandled(delivery)) return;
+    const heldMs = performance.now() - (record.lease?.sinceMs ?? Infinity);
+    if (!this.drop(record) || !isHandled(record)) return;
     const error = settleError(code);
     const text = `${error.reason} The job ran for longer than extendForMs (${extendForMs} ms), so the consumer stopped extending its lease. Increase extendForMs, or set jobTimeoutMs instead, to allow longer jobs.`;
     onLost(
       code === 'lease-lost' && heldMs > extendForMs ? amended(error, text, {}) : error,
-      delivery,
+      record,
     );
   }
 
@@ -143,97 +144,95 @@ export class LeaseExtender {
   }
 
   /** Adds a delivery to `lease`, so that the delivery's lease is extended automatically. */
-  keep(delivery: Delivery, lease: Lease): void {
+  keep(record: JobRecord, lease: Lease): void {
     if (lease.held === 0) this.#leases.add(lease);
-    Delivery.setLease(delivery, lease, lease.deliveries.length);
-    lease.deliveries.push(delivery);
+    record.lease = lease;
+    record.leaseIndex = lease.records.push(record) - 1;
     lease.held += 1;
   }
 
   /** Marks a delivery as being handled. */
-  begin(delivery: Delivery): void {
-    const index = this.#options.leaseTable.add(delivery.token, Delivery.runOf(delivery));
-    Delivery.setTableIndex(delivery, index);
+  begin(record: JobRecord): void {
+    record.tableIndex = this.#options.leaseTable.add(record.token, record.at);
     // A resumed job has a new lease.
-    if (this.#spared.has(delivery)) void this.spare(delivery);
+    if (this.#spared.has(record)) void this.spare(record);
   }
 
   /** Marks a lease as prefetched for as long as it lasts, so that its expiry is not counted. Resolves after one attempt. */
-  spare(delivery: Delivery): Promise<void> {
-    this.#spared.add(delivery);
-    if (Delivery.leaseOf(delivery) !== undefined)
-      this.#options.leaseTable.spare(Delivery.tableIndexOf(delivery) ?? -1);
-    return this.verify(delivery);
+  spare(record: JobRecord): Promise<void> {
+    this.#spared.add(record);
+    if (record.lease !== undefined) this.#options.leaseTable.spare(record.tableIndex ?? -1);
+    return this.verify(record);
   }
 
   /**
    * Marks a delivery as being handled and notifies the cluster by extending the delivery's lease. Returns `false` if
    * the lease is lost or could not be extended.
    */
-  async announce(delivery: Delivery): Promise<boolean> {
-    this.begin(delivery);
-    const failed = await this.#extendAndWait([delivery], this.#options.settler);
-    if (failed.length > 0) this.drop(delivery);
-    return Delivery.leaseOf(delivery) !== undefined;
+  async announce(record: JobRecord): Promise<boolean> {
+    this.begin(record);
+    const failed = await this.#extendAndWait([record], this.#options.settler);
+    if (failed.length > 0) this.drop(record);
+    return record.lease !== undefined;
   }
 
   /**
    * Checks that prefetched messages are still leased by extending their leases, and drops the ones that are not.
    * Resolves to the deliveries whose request failed.
    */
-  confirm(deliveries: readonly Delivery[]): Promise<Delivery[]> {
-    return this.#extendAndWait(deliveries, this.#options.prefetchSettler);
+  confirm(records: readonly JobRecord[]): Promise<JobRecord[]> {
+    return this.#extendAndWait(records, this.#options.prefetchSettler);
   }
 
   /** Extends a lease that may have run out, and reports the loss if it has. Resolves after one attempt. */
-  async verify(delivery: Delivery): Promise<void> {
-    const lease = Delivery.leaseOf(delivery);
+  async verify(record: JobRecord): Promise<void> {
+    const { lease } = record;
     if (lease === undefined) return;
     if (performance.now() - lease.sinceMs > this.#options.extendForMs)
-      return this.lose(delivery, 'lease-lost');
+      return this.lose(record, 'lease-lost');
     const result = await new Promise<Settlement | undefined>((resolve) =>
-      this.#extendAll([delivery], lease.sinceMs, this.#options.settler, (_, each) => resolve(each)),
+      this.#extendAll([record], lease.sinceMs, this.#options.settler, (_, each) => resolve(each)),
     );
     return result === undefined
       ? delay(VERIFY_PAUSE_MS)
-      : this.#onPeriodicExtension(delivery, result);
+      : this.#onPeriodicExtension(record, result);
   }
 
   /** Counts `extendForMs` from now. */
-  restart(delivery: Delivery): void {
-    const lease = Delivery.leaseOf(delivery);
-    if (lease !== undefined && this.#leave(delivery))
-      this.keep(delivery, newLease(performance.now(), lease.endsMs));
+  restart(record: JobRecord): void {
+    const { lease } = record;
+    if (lease !== undefined && this.#leave(record))
+      this.keep(record, newLease(performance.now(), lease.endsMs));
   }
 
   /** Extends every lease now, because the clock of an embedded queue is about to jump. */
   async renew(): Promise<void> {
     const { settler, prefetchSettler } = this.#options;
-    const extend = (delivery: Delivery): Promise<void> =>
-      (isHandled(delivery) && !this.#spared.has(delivery) ? settler : prefetchSettler).settle({
+    const extend = (record: JobRecord): Promise<void> =>
+      (isHandled(record) && !this.#spared.has(record) ? settler : prefetchSettler).settle({
         kind: 'extend',
-        item: { token: delivery.token, leaseMs: this.#leaseMs },
+        item: { token: record.token, leaseMs: this.#leaseMs },
       });
     // The next periodic check reports a lost lease.
     await Promise.allSettled([...this.#leases].flatMap(holdersOf).map(extend));
   }
 
   /** Records that the application has extended a lease itself. */
-  extended(delivery: Delivery, endsMs: number): void {
-    const sinceMs = Delivery.leaseOf(delivery)?.sinceMs;
-    if (sinceMs === undefined || !this.#leave(delivery)) return;
-    this.keep(delivery, newLease(sinceMs, endsMs));
-    if (!this.#spared.has(delivery)) return;
+  extended(record: JobRecord, endsMs: number): void {
+    const sinceMs = record.lease?.sinceMs;
+    if (sinceMs === undefined || !this.#leave(record)) return;
+    this.keep(record, newLease(sinceMs, endsMs));
+    if (!this.#spared.has(record)) return;
     // That extension has marked the lease as started.
     const leaseMs = Math.max(Math.floor(endsMs - performance.now()), LEASE_MS_MIN);
-    const item = { token: delivery.token, leaseMs };
+    const item = { token: record.token, leaseMs };
     this.#options.prefetchSettler.add({ kind: 'extend', item }, UNOBSERVED);
   }
 
   /** Stops extending a delivery's lease. Returns whether the lease was still held. */
-  drop(delivery: Delivery): boolean {
-    if (!this.#leave(delivery)) return false;
-    const index = Delivery.tableIndexOf(delivery);
+  drop(record: JobRecord): boolean {
+    if (!this.#leave(record)) return false;
+    const index = record.tableIndex;
     if (index !== undefined) this.#options.leaseTable.remove(index);
     return true;
   }
@@ -271,7 +270,7 @@ export class LeaseExtender {
       const waiting = held.filter((each) => !isHandled(each));
       this.#extendAll(waiting, now, prefetchSettler);
       const overdue = now - lease.sinceMs > extendForMs * WARNING_SHARE && held.find(isHandled);
-      if (overdue) this.#options.onNearLimit(overdue);
+      if (overdue) this.#options.onNearLimit(overdue.job);
       if (now - lease.sinceMs <= extendForMs) {
         this.#extendAll(held.filter(isHandled), lease.sinceMs, settler);
       }
@@ -289,70 +288,70 @@ export class LeaseExtender {
     // Timers can fire up to a millisecond early.
     if (this.#endOf(lease) > now + 2) return;
     const isAbandoned = now - lease.sinceMs > this.#options.extendForMs;
-    for (const delivery of holdersOf(lease).filter(isHandled)) {
-      if (isAbandoned && !this.#isStopped) this.lose(delivery, 'lease-lost');
-      else Delivery.abort(delivery, settleError('lease-lost'));
+    for (const record of holdersOf(lease).filter(isHandled)) {
+      if (isAbandoned && !this.#isStopped) this.lose(record, 'lease-lost');
+      else record.abort(settleError('lease-lost'));
       // A running consumer keeps the delivery, because the cluster prolongs leases while it has no leader.
-      if (this.#isStopped) this.drop(delivery);
+      if (this.#isStopped) this.drop(record);
     }
   }
 
   /** Extends leases, and resolves to the deliveries whose request failed. Deliveries whose lease is lost are dropped. */
-  #extendAndWait(deliveries: readonly Delivery[], settler: Settler): Promise<Delivery[]> {
+  #extendAndWait(records: readonly JobRecord[], settler: Settler): Promise<JobRecord[]> {
     return new Promise((resolve) => {
-      const failed: Delivery[] = [];
-      let left = deliveries.length;
-      this.#extendAll(deliveries, performance.now(), settler, (delivery, result) => {
-        if (result === undefined) failed.push(delivery);
-        else if (!result.ok) this.drop(delivery);
+      const failed: JobRecord[] = [];
+      let left = records.length;
+      this.#extendAll(records, performance.now(), settler, (record, result) => {
+        if (result === undefined) failed.push(record);
+        else if (!result.ok) this.drop(record);
         if (--left === 0) resolve(failed);
       });
     });
   }
 
   #extendAll(
-    deliveries: readonly Delivery[],
+    records: readonly JobRecord[],
     sinceMs: number,
     settler: Settler,
     done: OnExtension = this.#onPeriodicExtension,
   ): void {
     const endsMs = performance.now() + this.#leaseMs;
     let extended: Lease | undefined;
-    for (const delivery of deliveries) {
-      const item = { token: delivery.token, leaseMs: this.#leaseMs };
-      const isSpared = this.#spared.has(delivery);
+    for (const record of records) {
+      const item = { token: record.token, leaseMs: this.#leaseMs };
+      const isSpared = this.#spared.has(record);
       const waiter: SettleWaiter = {
         settled: (settlement) => {
           // The job has been suspended and resumed since, so this result concerns an earlier lease.
-          if (item.token !== delivery.token) return done(delivery, undefined);
-          if (settlement.ok && this.#leave(delivery)) {
-            this.keep(delivery, (extended ??= newLease(sinceMs, endsMs)));
+          if (item.token !== record.token) return done(record, undefined);
+          if (settlement.ok && this.#leave(record)) {
+            this.keep(record, (extended ??= newLease(sinceMs, endsMs)));
             // The duration changed while this request was in flight, so the next periodic check could be too late.
             const isTooShort = item.leaseMs < this.#leaseMs;
-            if (isTooShort || isSpared !== this.#spared.has(delivery)) this.extendNow([delivery]);
+            if (isTooShort || isSpared !== this.#spared.has(record)) this.extendNow([record]);
           }
-          return done(delivery, settlement);
+          return done(record, settlement);
         },
-        failed: () => done(delivery, undefined),
+        failed: () => done(record, undefined),
       };
       (isSpared ? this.#options.prefetchSettler : settler).add({ kind: 'extend', item }, waiter);
     }
   }
 
   /** Reports a lost lease. If the request failed, the next periodic check tries again. */
-  readonly #onPeriodicExtension: OnExtension = (delivery, result) => {
-    if (result?.ok === false) this.lose(delivery, result.code);
+  readonly #onPeriodicExtension: OnExtension = (record, result) => {
+    if (result?.ok === false) this.lose(record, result.code);
   };
 
-  #leave(delivery: Delivery): boolean {
-    const lease = Delivery.leaseOf(delivery);
+  #leave(record: JobRecord): boolean {
+    const { lease } = record;
     if (lease === undefined) return false;
-    lease.deliveries[Delivery.leaseIndexOf(delivery)] = undefined;
-    Delivery.setLease(delivery, undefined);
+    lease.records[record.leaseIndex] = undefined;
+    record.lease = undefined;
     lease.held -= 1;
     if (lease.held === 0) this.#leases.delete(lease);
     // Let the response be garbage collected, so that a few slow messages do not keep the whole response in memory.
-    else if (lease.held < RECALL_MIN && lease.held * 2 < lease.deliveries.length) {
+    else if (lease.held < RECALL_MIN && lease.held * 2 < lease.records.length) {
       lease.recall = undefined;
     }
     return true;
@@ -360,18 +359,18 @@ export class LeaseExtender {
 }
 
 /** Receives the result of an extension. The result is `undefined` if the request failed. */
-type OnExtension = (delivery: Delivery, result: Settlement | undefined) => void;
+type OnExtension = (record: JobRecord, result: Settlement | undefined) => void;
 
-const isHandled = (delivery: Delivery): boolean => Delivery.tableIndexOf(delivery) !== undefined;
+const isHandled = (record: JobRecord): boolean => record.tableIndex !== undefined;
 
-const holdersOf = ({ deliveries }: Lease): Delivery[] =>
-  deliveries.filter((delivery) => delivery !== undefined);
+const holdersOf = ({ records }: Lease): JobRecord[] =>
+  records.filter((record) => record !== undefined);
 
 const newLease = (sinceMs: number, endsMs: number): Lease => ({
   sinceMs,
   endsMs,
   confirmedMs: performance.now(),
-  deliveries: [],
+  records: [],
   held: 0,
   recall: undefined,
 });

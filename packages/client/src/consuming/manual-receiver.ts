@@ -2,7 +2,8 @@ import { RECEIVE_WAIT_MS_DEFAULT, RECEIVE_WAIT_MS_MAX } from '@rrmq/contract';
 import { ACCEPT_BYTES, POLL_MS_MAX } from '../transport/api-caller.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
 import type { ReplyBody } from '../transport/reply.ts';
-import { Delivery } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
+import { JobRecord } from './job-record.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { ManualSettler } from './manual-settling.ts';
 import { sendReceive } from './receiver.ts';
@@ -101,6 +102,6 @@ export class ManualReceiver<Body> {
       maxCrashes,
       retains,
     };
-    return messages.map((message) => Delivery.open(new Delivery<Body>(message, origin)));
+    return messages.map((message) => new JobRecord<Body>(message, origin).job);
   }
 }

@@ -6,7 +6,7 @@ import { encodeProgress, encodeResult } from '../messages/json-value.ts';
 import type { Settlement } from '../messages/message-codec.ts';
 import type { CallOptions } from '../common/options.ts';
 import { type AckPayload, FollowUps } from '../publishing/follow-ups.ts';
-import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
+import type { DeliverySettler, JobRecord, SettleItem } from './job-record.ts';
 import { warnOfLostValue } from './error-reporting.ts';
 import type { AckOptions, JobParts, NackOptions, ReleaseOptions } from '../handlers/job.ts';
 import { ProgressReporter } from './progress-reporter.ts';
@@ -42,30 +42,31 @@ export class ManualSettler implements DeliverySettler {
     this.#settler = new Settler({ ...parts, isPrefetch });
   }
 
-  settle(item: SettleItem, delivery: Delivery): Promise<void> {
+  settle(item: SettleItem, record: JobRecord): Promise<void> {
     const failed = (error: unknown): void => {
       const keepsLease =
         error instanceof RangeError ||
         hasCode(error, 'member-outdated') ||
         (error instanceof RrmqError && isBlockedCode(error.code));
-      if (keepsLease && item.kind !== 'extend') Delivery.reopen(delivery);
+      // The settlement had no effect, so the application can continue with the delivery.
+      if (keepsLease && item.kind !== 'extend') record.isSettled = false;
     };
-    return this.#settler.settle(item, Delivery.prepare(delivery, item), {
+    return this.#settler.settle(item, record.prepare(item), {
       errorOf: settleError,
       failed,
     });
   }
 
-  progressOf(delivery: Delivery): ProgressReporter {
+  progressOf(record: JobRecord): ProgressReporter {
     return new ProgressReporter({
       pending: this.parts.api.pending,
-      send: (read) => this.#settler.report(delivery.token, read),
-      onError: (error) => this.onValueError(error, delivery),
+      send: (read) => this.#settler.report(record.token, read),
+      onError: (error) => this.onValueError(error, record),
     });
   }
 
-  onValueError(error: unknown, delivery: Delivery): void {
-    warnOfLostValue(this.parts.topic, error, delivery);
+  onValueError(error: unknown, record: JobRecord): void {
+    warnOfLostValue(this.parts.topic, error, record.job);
   }
 }
 

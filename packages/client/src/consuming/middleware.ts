@@ -1,6 +1,7 @@
 /** Calls a handler inside its middleware, and keeps a mistake in a middleware from acking the job. */
 import { invalidCall } from '../common/error.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
+import { FollowUps } from '../publishing/follow-ups.ts';
 import { Delivery } from './delivery.ts';
 import type { Handler } from './handler-consumer.ts';
 
@@ -32,13 +33,14 @@ async function callMiddleware<Body>(
   let outcome: Promise<unknown> | undefined;
   let [hasEnded, hasReturned] = [false, false];
   const runRest = async (): Promise<unknown> => {
-    const restoreFollowUps = Delivery.saveFollowUps(job);
+    const record = Delivery.recordOf(job);
+    const stagedBefore = record.staged && new FollowUps(record.parts.publishing, record.staged);
     try {
       // A late call must not start the handler of a job that is already settled.
       return hasReturned ? undefined : unwrap(await rest(job));
     } catch (error) {
       // Failed work publishes nothing, even if the middleware goes on to ack the job.
-      restoreFollowUps();
+      record.staged = stagedBefore;
       throw error;
     } finally {
       hasEnded = true;

@@ -1,7 +1,7 @@
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { Fifo } from '../common/fifo.ts';
 import { performance } from '../platform/timers.ts';
-import { Delivery } from './delivery.ts';
+import type { JobRecord } from './job-record.ts';
 import type { LeaseExtender } from './lease-extender.ts';
 import { WAITING_MS_MAX } from './prefetch-size.ts';
 
@@ -18,7 +18,7 @@ interface PrefetchBufferOptions {
   readonly extender: LeaseExtender;
   /** Returns the number of messages that the consumer can start immediately. */
   readonly freeSlots: () => number;
-  readonly release: (delivery: Delivery) => void;
+  readonly release: (record: JobRecord) => void;
   /** Called when a confirmation has completed, so that `take` may return a message again. */
   readonly onConfirmed: () => void;
 }
@@ -29,7 +29,7 @@ interface PrefetchBufferOptions {
  */
 export class PrefetchBuffer<Body> {
   readonly #options: PrefetchBufferOptions;
-  readonly #waiting = new Fifo<Delivery<Body>>();
+  readonly #waiting = new Fifo<JobRecord<Body>>();
   #freshMs = FRESH_MS_MIN;
   #isConfirming = false;
   /** Number of messages that have left the front of the buffer since the last confirmation. */
@@ -45,16 +45,16 @@ export class PrefetchBuffer<Body> {
     return this.#waiting.size;
   }
 
-  push(delivery: Delivery<Body>): void {
-    this.#waiting.push(delivery);
+  push(record: JobRecord<Body>): void {
+    this.#waiting.push(record);
   }
 
   /** Returns the next message that may start. Returns `undefined` if the buffer is empty or awaits a confirmation. */
-  take(nowMs: number): Delivery<Body> | undefined {
+  take(nowMs: number): JobRecord<Body> | undefined {
     while (!this.#isConfirming) {
-      const delivery = this.#waiting.first();
-      if (delivery === undefined) return undefined;
-      const lease = Delivery.leaseOf(delivery);
+      const record = this.#waiting.first();
+      if (record === undefined) return undefined;
+      const { lease } = record;
       if (lease !== undefined && nowMs - lease.confirmedMs > this.#freshMs) {
         void this.#confirm();
         return undefined;
@@ -62,27 +62,27 @@ export class PrefetchBuffer<Body> {
       this.#waiting.shift();
       this.#shifted++;
       if (lease === undefined) continue;
-      const { expiresAt } = delivery;
+      const { expiresAt } = record;
       const hasExpired =
         expiresAt !== undefined && Date.parse(expiresAt) <= nowMs + this.clockOffsetMs;
-      if (!hasExpired) return delivery;
+      if (!hasExpired) return record;
       // The cluster applies the topic's `onExpiry` setting to the released message.
-      this.#options.release(delivery);
+      this.#options.release(record);
     }
     return undefined;
   }
 
   /** Releases the last `count` messages. */
   releaseLast(count: number): void {
-    for (const delivery of this.#waiting.cut(count)) this.#options.release(delivery);
+    for (const record of this.#waiting.cut(count)) this.#options.release(record);
   }
 
   /** Asks the cluster whether the messages that are likely to start soon are still leased to this consumer. */
   async #confirm(): Promise<void> {
     const { extender, freeSlots, release, onConfirmed } = this.#options;
     const count = Math.min(Math.max(1, freeSlots(), 2 * this.#shifted), MESSAGES_PER_CALL_MAX);
-    const next: Delivery<Body>[] = [];
-    for (const delivery of this.#waiting) if (next.push(delivery) === count) break;
+    const next: JobRecord<Body>[] = [];
+    for (const record of this.#waiting) if (next.push(record) === count) break;
     this.#shifted = 0;
     this.#isConfirming = true;
     const sentMs = performance.now();

@@ -7,7 +7,7 @@ import { decodeReceived } from '../messages/message-codec.ts';
 import { delay } from '../platform/delay.ts';
 import { type Timer, performance, setImmediate, setTimeout } from '../platform/timers.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from './consumer-leases.ts';
-import { Delivery, type Lease, type Origin } from './delivery.ts';
+import { JobRecord, type Lease, type Origin } from './job-record.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow } from './receive-window.ts';
@@ -100,7 +100,7 @@ export class Prefetcher<Body> {
     this.#buffer = new PrefetchBuffer({
       extender: this.leases.extender,
       freeSlots: options.freeSlots,
-      release: (delivery) => void this.leases.release(delivery),
+      release: (record) => void this.leases.release(record),
       onConfirmed: options.onChange,
     });
     this.#window = new ReceiveWindow(options.concurrency);
@@ -142,18 +142,18 @@ export class Prefetcher<Body> {
    * Returns the next buffered message. Returns `undefined` if there is none, or if `untilMs` has passed and the caller
    * should yield to the event loop. `onChange` is called when a message may be available.
    */
-  take(untilMs = Infinity): Delivery<Body> | undefined {
+  take(untilMs = Infinity): JobRecord<Body> | undefined {
     if (this.#isStopped || this.#isPaused) return undefined;
     this.nowMs = performance.now();
     if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
-    const delivery = this.#buffer.take(this.nowMs);
+    const record = this.#buffer.take(this.nowMs);
     this.#scheduleRefill();
-    if (delivery === undefined) {
+    if (record === undefined) {
       if (this.#buffer.size === 0) this.#prefetch.starve();
       return undefined;
     }
     this.#prefetch.took();
-    return Delivery.open(delivery);
+    return record.leaveBuffer();
   }
 
   /**
@@ -161,20 +161,17 @@ export class Prefetcher<Body> {
    * counted, or if starting frees the job's `dedupId`, the method first notifies the cluster.
    * In that case, the method returns a promise that resolves to whether the handler may run.
    */
-  begin(delivery: Delivery): Promise<boolean> | undefined {
-    const { deliveries, failures } = delivery;
-    const isLastAttempt = Delivery.isLastAttempt(delivery);
+  begin(record: JobRecord): Promise<boolean> | undefined {
+    const { deliveries, failures, dedupUntil } = record.job;
+    const isLastAttempt = record.isLastAttempt();
     // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
     const supportsPrefetch = isLastAttempt !== undefined;
     const unexplained = deliveries - 1 - failures;
     const countsCrash =
-      unexplained >= UNEXPLAINED_MAX ||
-      isLastAttempt ||
-      Delivery.crashLimitOf(delivery) !== undefined;
-    if (supportsPrefetch && (countsCrash || delivery.dedupUntil === 'started'))
-      return this.announce(delivery);
-    this.leases.extender.begin(delivery);
-    Delivery.start(delivery, this.nowMs);
+      unexplained >= UNEXPLAINED_MAX || isLastAttempt || record.crashLimit !== undefined;
+    if (supportsPrefetch && (countsCrash || dedupUntil === 'started')) return this.announce(record);
+    this.leases.extender.begin(record);
+    record.start(this.nowMs);
     return undefined;
   }
 
@@ -238,12 +235,12 @@ export class Prefetcher<Body> {
   }
 
   /** Tells the cluster that a delivery is starting, and resolves to whether its handler may run. */
-  async announce(delivery: Delivery): Promise<boolean> {
-    if (!(await this.leases.extender.announce(delivery))) return false;
-    Delivery.start(delivery, performance.now());
+  async announce(record: JobRecord): Promise<boolean> {
+    if (!(await this.leases.extender.announce(record))) return false;
+    record.start(performance.now());
     const isOpen = !this.#isStopped || (this.#isLimited && !this.#aborting.signal.aborted);
     if (isOpen && !this.#isPaused) return true;
-    this.leases.release(delivery);
+    this.leases.release(record);
     return false;
   }
 
@@ -431,10 +428,10 @@ export class Prefetcher<Body> {
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
     // bodies.
     for (const message of messages) {
-      const delivery = new Delivery<Body>(message, origin);
-      extender.keep(delivery, lease);
-      this.#buffer.push(delivery);
-      if (leaseMs !== extender.leaseMs) extender.extendNow([delivery]);
+      const record = new JobRecord<Body>(message, origin);
+      extender.keep(record, lease);
+      this.#buffer.push(record);
+      if (leaseMs !== extender.leaseMs) extender.extendNow([record]);
     }
   }
 
@@ -458,6 +455,6 @@ function recallFrom(reply: ReplyBody, settled: number, origin: Origin): Lease['r
     const again = messages === undefined ? decodeReceived(reply, settled)?.messages : undefined;
     messages ??= new Map(again?.map((each) => [each.token, each]));
     const message = messages.get(token);
-    return message && Delivery.open(new Delivery(message, origin));
+    return message && new JobRecord(message, origin);
   };
 }

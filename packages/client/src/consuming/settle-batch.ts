@@ -1,6 +1,6 @@
 import { MESSAGES_PER_CALL_MAX, tokenOfPart } from '@rrmq/contract';
 import type { Settlement } from '../messages/message-codec.ts';
-import type { SettleItem } from './delivery.ts';
+import type { SettleItem } from './job-record.ts';
 
 /**
  * Maximum size of the reasons, results and follow-up messages in a request with several settlements. Even with 1,000

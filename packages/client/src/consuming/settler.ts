@@ -5,7 +5,7 @@ import { RrmqError, type RrmqErrorCode, hasCode } from '../common/error.ts';
 import { type Settlement, decodeSettled } from '../messages/message-codec.ts';
 import { wholeNumber } from '../common/options.ts';
 import { setImmediate } from '../platform/timers.ts';
-import type { SettleItem } from './delivery.ts';
+import type { SettleItem } from './job-record.ts';
 import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
 import { asOutage, isBlockedCode, isBodyRefusal, settleError } from '../handlers/settle-errors.ts';
 import { describeRiskyFeature } from '../handlers/settlements.ts';

@@ -68,9 +68,8 @@ async function handleInSpan<Body>(
   // A handler that hangs past its timeout would otherwise never end its span.
   signal.addEventListener('abort', () => span.fail(signal.reason), { once: true });
   // The handler of a suspended job never returns.
-  Delivery.onRunEnd(delivery, (ending) =>
-    ending?.kind === 'threw' && !isSnooze(ending.error) ? span.fail(ending.error) : span.end(),
-  );
+  Delivery.recordOf(delivery).onRunEnd = (ending) =>
+    ending?.kind === 'threw' && !isSnooze(ending.error) ? span.fail(ending.error) : span.end();
   try {
     const result = await span.run(() => handler(delivery));
     const returned = findReturnedError(result);

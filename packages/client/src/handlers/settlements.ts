@@ -1,4 +1,4 @@
-/** The settlements that a client can queue. `Owner` is always `Delivery`, whose file imports this one. */
+/** The settlements that a client can queue. `Owner` is always `JobRecord`, whose file imports this one. */
 import { roundDelay } from '../common/options.ts';
 import type { RunPosition } from '../messages/detached-bodies.ts';
 import type { AckPayload } from '../publishing/follow-ups.ts';
@@ -21,7 +21,7 @@ interface Ack<Owner> {
   /** How long the delivery was handled. Set only if the topic has retention. */
   readonly runMs: number | undefined;
   readonly payload: AckPayload | undefined;
-  /** Recreates the delivery if the ack fails. An ack can store this function instead of `delivery` to save memory. */
+  /** Recreates the record if the ack fails. An ack can store this function instead of `record` to save memory. */
   readonly recall: ((token: string) => Owner | undefined) | undefined;
 }
 
@@ -37,8 +37,8 @@ export type SettlementOf<Owner> = (
       readonly item: { readonly token: string; readonly leaseMs?: number };
     }
 ) & {
-  /** The delivery, for reporting a failed settlement. */
-  readonly delivery?: Owner | undefined;
+  /** The record of the delivery, for reporting a failed settlement. */
+  readonly record?: Owner | undefined;
 };
 
 /** The lease shared by deliveries that were received or extended together. Times are from `performance.now()`. */
@@ -51,7 +51,7 @@ export interface LeaseOf<Owner> {
    * The deliveries that share this lease. A delivery's index never changes. When a delivery is settled, its slot is
    * cleared so that the message body can be garbage collected.
    */
-  readonly deliveries: (Owner | undefined)[];
+  readonly records: (Owner | undefined)[];
   /** Number of deliveries still on this lease. */
   held: number;
   /**
