@@ -69,7 +69,7 @@ export class DurableRuns {
     for (const oldest of this.#idle) {
       if (this.#idle.size <= IDLE_RUNS_MAX) return;
       this.#idle.delete(oldest);
-      oldest.execution.suspendSoon();
+      oldest.execution.evict();
     }
   }
 

@@ -9,7 +9,7 @@ import type { Policy } from './step-policy.ts';
 export type Ending =
   | { readonly kind: 'returned'; readonly value: unknown }
   | { readonly kind: 'threw'; readonly error: unknown }
-  /** Another run continues the job, and no failure is counted. */
+  /** The job is released, so that another run continues it and no failure is counted. */
   | { readonly kind: 'handed-back'; readonly delayMs: number }
   /** The lease has run out, or the job was canceled. */
   | { readonly kind: 'lost' };
@@ -19,15 +19,16 @@ export type Interruption =
   | Exclude<Ending, { kind: 'returned' }>
   | { readonly kind: 'outdated'; readonly error: RrmqError };
 
+/** The consumer's options for durable steps. */
 export interface DurableOptions {
   readonly policy: Policy | undefined;
   readonly idleMs: number;
   readonly drainMs: number;
-  /** Whether the worker's clock predicts the end of a backoff. It does not if a test moves the queue's clock. */
+  /** Whether a suspended run resumes its job before a short backoff ends. It cannot if a test moves the queue's clock. */
   readonly returnsForRetries: boolean;
 }
 
-/** What an execution needs from its consumer. */
+/** What a run needs from its consumer, which owns the job's lease and concurrency slot. */
 export interface ExecutionHost {
   readonly parts: JobParts;
   readonly options: DurableOptions;
@@ -51,12 +52,12 @@ export interface ExecutionHost {
   /** Asks the cluster whether the lease is held. Never rejects. */
   confirmLease(): Promise<void>;
   onLeaseLost(error: RrmqError): void;
-  /** Returns whether the job has a concurrency slot. If it has none, it gets the next one, and its execution is woken. */
+  /** Returns whether the job has a concurrency slot. If it has none, it joins the queue, and the run is woken with a slot. */
   takeSlot(): boolean;
   leaveSlot(): void;
-  /** With `willReturn`, the run still counts toward the limit on idle handlers. */
+  /** Gives up the lease. A run that plans to resume its job (`willReturn`) still counts toward the limit on idle runs. */
   onSuspended(willReturn: boolean): void;
-  /** Takes a suspended job back with the token that `request` returns, and resolves to whether there was one. */
+  /** Adopts the lease whose token `request` returns. Resolves to `false` if the cluster has granted no lease. */
   resume(request: (leaseMs: number) => Promise<string | undefined>): Promise<boolean>;
   flushProgress(): Promise<void> | undefined;
   /** Passes an error to the consumer's `onError`. */

@@ -1,45 +1,52 @@
+/**
+ * The step engine, which runs handlers that use `job.step`, `job.call`, `job.waitForSignal` or `job.sleep`. Start with
+ * this file. docs/internals/architecture.md describes the other ones. The engine's comments use these terms:
+ *
+ * - A *run* is one invocation of the handler. A job has several runs if it is suspended, retried or redelivered.
+ * - A *call* is one use of those methods in a run. A *step* is what the cluster records for it, under the call's name.
+ * - A *step function* is the function that is passed to `job.step`. It can make *nested* calls.
+ * - A *wait* is a call that only the cluster can finish: a child, a signal, a sleep or the backoff before a retry.
+ * - The *journal* is the worker's copy of the job's steps. A run is *replaying* while it repeats the calls of earlier runs.
+ * - A step's *order* is its position among the job's results, in the sequence in which the cluster recorded them.
+ */
 import { JOB_STEPS_MAX } from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
 import { Reject } from '../handlers/handler-errors.ts';
 import { isLeaseCode } from '../handlers/settle-errors.ts';
 import type { Emitter } from '../output/output-writer.ts';
-import {
-  type Timer,
-  clearTimeout,
-  performance,
-  setImmediate,
-  setTimeout,
-} from '../platform/timers.ts';
+import { performance } from '../platform/timers.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
 import type { DurableOptions, Ending, ExecutionHost, Interruption } from './execution-host.ts';
 import type { Operation } from './operations.ts';
+import type { Draining, Ended, Idle, RunState, Suspending, Suspension } from './run-state.ts';
 import { SignalQueues } from './signal-queues.ts';
 import { type StepCall, childOf, isNested, refuse } from './step-call.ts';
-import { type Release, StepCalls, type Survey } from './step-calls.ts';
+import { type Disposal, StepCalls, type Survey } from './step-calls.ts';
 import { StepFailures } from './step-failures.ts';
-import type { StepJournal } from './step-journal.ts';
+import type { RecordedStep, StepJournal } from './step-journal.ts';
 import { BLOCKED_DELAY_MS, StepRecorder } from './step-recorder.ts';
 import { DURABLE_STEPS } from './step-requests.ts';
+import { TurnScheduler } from './turn-scheduler.ts';
 
 /** The idle period on a topic with delivery limits, where an idle job's lease keeps other jobs waiting. */
 const LIMITED_IDLE_MS = 50;
 
-/** The longest idle period that a job gets because its handler has needed that long. */
+/** The limit for `StepJournal.idleMsMin`, which lengthens the idle period of a handler that is slow between its calls. */
 const IDLE_MS_MAX = 600_000;
 
 /**
- * A run takes its job back shortly before a backoff of at most this length ends. A new run would wait forever for a
- * limiter that the suspended run holds around the step.
+ * The longest backoff after which a suspended run resumes its job to retry the step itself. The application may have
+ * wrapped the step in a limiter, and a new run would wait forever for the permit that the suspended run holds.
  */
 const RETURN_MS_MAX = 60_000;
 
 /**
- * How long before the end of a backoff a run takes its job back, so that no other run receives the job. This is the
- * longest stall that the run survives.
+ * How long before the end of that backoff the run resumes its job. If the worker stalls for longer, the cluster delivers
+ * the job to a new run.
  */
 const RETURN_LEAD_MS = 1000;
 
-/** The same time on a topic with delivery limits, where the early lease keeps other jobs waiting. */
+/** Replaces `RETURN_LEAD_MS` on a topic with delivery limits, where the early lease keeps other jobs waiting. */
 const LIMITED_RETURN_LEAD_MS = 200;
 
 /** How long a run waits for a slot before it leaves its job to other workers. */
@@ -48,77 +55,42 @@ const SLOT_WAIT_MS = 5000;
 /** How long a job is postponed if the cluster version is too low for one of its steps. */
 const OUTDATED_DELAY_MS = 5000;
 
-/** While functions are running, their own requests report changes. A poll starts after this long without one. */
+/** How long after its last response a run with running step functions starts to poll. Each response includes any changes. */
 const QUIET_MS = 100;
 
-const KEEP_PENDING: Release = { errorOf: () => undefined };
+const KEEP_PENDING: Disposal = { errorOf: () => undefined };
 
 /**
- * The states of a run.
- *
- * ```
- * active ⇄ idle → suspending → suspended → resuming → idle
- *    ↑      ↓
- *    queued          (any state) → draining → ended
- * ```
- *
- * - `active`: The run has a lease and a concurrency slot.
- * - `idle`: A wait is open and no function is running, so the run has given up its slot.
- * - `queued`: The run has work again, and waits for a slot.
- * - `suspended`: The run has no lease. The SDK cannot know what a handler awaits, so the handler may still continue.
- * - `draining`: The outcome is decided. Running functions finish and are recorded.
- */
-type RunState =
-  | 'active'
-  | 'idle'
-  | 'queued'
-  | 'suspending'
-  | 'suspended'
-  | 'resuming'
-  | 'draining'
-  | 'ended';
-
-/**
- * Drives one run of a handler that has durable steps. All decisions are made in `#turn`, which runs after the handler's
- * microtasks and passes it at most one result, so that every run sees the same sequence.
+ * Drives one run of a handler. Events such as a call, a response or a timer only note what happened and schedule a turn.
+ * `#turn` then makes all decisions. It passes at most one result to the handler, whose promise callbacks all run before
+ * the next turn, so every run of a job sees its results in the same sequence.
  */
 export class Execution {
   readonly #host: ExecutionHost;
   readonly #recorder: StepRecorder;
   readonly #failures: StepFailures;
   readonly #calls: StepCalls;
+  readonly #turns = new TurnScheduler(
+    () => this.#turn(),
+    () => (this.#freshResult = undefined),
+  );
+  #state: RunState = { kind: 'active' };
+
+  // The remaining fields apply in every state.
+  /** Opened by the first turn. */
   #journal: StepJournal | undefined;
   #signals: SignalQueues | undefined;
-  #state: RunState = 'active';
-  /** The time at which the current state began. In `idle`, a new call restarts it. */
-  #sinceMs = 0;
-  #ending: Ending | undefined;
-  #release = KEEP_PENDING;
-  /** Number of calls that may still be rejected. The limit stops a loop that catches every error. */
-  #refusalsLeft = JOB_STEPS_MAX;
-  #isSending = false;
-  #isPolling = false;
-  #isScheduled = false;
-  /** Whether the code is reacting to a result. */
-  #isPrompt = false;
-  /** Whether an earlier run has caught the latest result. That run stored the output of its reaction before it said so. */
-  #wasCaught = false;
-  #respondedMs = 0;
-  /** The time at which the code last made a call or received a result, before any suspension. */
+  /** The result that the latest turn passed to the handler. It is set only while the resulting promise callbacks run. */
+  #freshResult: RecordedStep | undefined;
+  /** The time at which the handler last made a call or received a result while the run had a lease. */
   #activityMs = 0;
-  /** The end of the backoff for which a suspended run will take its job back. */
-  #returnMs = Infinity;
-  /**
-   * The latest result that the run knew when it decided to suspend its job. A poll can bring a later one before the
-   * request is sent, and the cluster must then refuse the suspension, because the handler has not received that result.
-   */
-  #suspendAt = 0;
-  #timer: Timer | undefined;
-  #timerMs = Infinity;
-  /** Reports the latest progress, if it could not be reported yet. */
+  /** Sends the latest progress report, if `holdProgress` has postponed it. */
   #heldProgress: (() => void) | undefined;
-  /** The callers that need the lease of a suspended job. */
-  readonly #reclaiming: (() => void)[] = [];
+  /** Whether a request other than a poll is in flight. */
+  #isSending = false;
+  /** The time at which the latest of those requests ended. */
+  #respondedMs = 0;
+  #isPolling = false;
 
   constructor(host: ExecutionHost) {
     this.#host = host;
@@ -138,11 +110,9 @@ export class Execution {
     return this.#host.options;
   }
 
-  /** Whether the lease has ended, or may be ending, because of a suspension. */
+  /** Whether the job is suspended, or is being suspended or resumed, so that the run cannot rely on its lease. */
   get isAway(): boolean {
-    return (
-      this.#state === 'suspending' || this.#state === 'suspended' || this.#state === 'resuming'
-    );
+    return this.#suspension !== undefined;
   }
 
   get isInStepFunction(): boolean {
@@ -153,13 +123,14 @@ export class Execution {
     return (this.#signals ??= new SignalQueues(this, this.#host.parts));
   }
 
-  /** The source of a value that the calling code emits, or `undefined` if that code belongs to an abandoned attempt. */
+  /** The source to which `job.emit` attributes a value, or `undefined` if the caller belongs to a failed attempt of a step. */
   get emitter(): Emitter | undefined {
     const { state, owner } = this.#calls.outputScope;
     if (state !== 'live') return undefined;
     if (owner !== undefined) return { step: owner.name };
-    const repeatsReaction = this.#isPrompt && this.#wasCaught;
-    return { isReplaying: this.#isReplaying || this.#calls.precedesInterrupted || repeatsReaction };
+    // An earlier run that caught this failure stored the output of its `catch` block before it recorded the catch.
+    const repeatsCatch = this.#freshResult?.phase === 'caught';
+    return { isReplaying: this.#mayRepeatOutput || repeatsCatch };
   }
 
   /** The job's current failure count. */
@@ -172,21 +143,22 @@ export class Execution {
     return this.#failures.isLatestFatal;
   }
 
-  /** Returns the promise for a durable call. It stays pending if another run continues the job. */
+  /** Returns the promise for a call. It stays pending if another run continues the job. */
   add(name: string, operation: Operation): Promise<unknown> {
-    if (this.#state === 'ended') {
-      const error = this.#refusalsLeft-- > 0 ? this.#release.errorOf(operation.kind) : undefined;
+    const state = this.#state;
+    if (state.kind === 'ended') {
+      const error = state.rejectionsLeft-- > 0 ? state.disposal.errorOf(operation.kind) : undefined;
       return error === undefined ? new Promise(() => undefined) : refuse(error);
     }
     this.#host.output?.noteCall();
-    const promise = this.#calls.add(name, operation, this.#isPrompt);
+    const promise = this.#calls.add(name, operation, this.#freshResult !== undefined);
     if (!this.isAway) this.#activityMs = performance.now();
-    if (this.#state === 'idle') this.#sinceMs = this.#activityMs;
+    if (state.kind === 'idle') [state.sinceMs, state.isEvicted] = [this.#activityMs, false];
     this.wake();
     return promise;
   }
 
-  /** Keeps a progress report for later if an earlier run has made it, or if the job is suspended. Returns whether it did. */
+  /** Postpones a progress report while the run is replaying or away, and returns whether it did. Only the latest is kept. */
   holdProgress(report: () => void): boolean {
     const isHeld = this.isAway || (this.#isReplaying && !this.isInStepFunction);
     this.#heldProgress = isHeld ? report : undefined;
@@ -194,46 +166,55 @@ export class Execution {
     return isHeld;
   }
 
-  /** Returns a promise if the job must be taken back before the handler can settle it. The promise never rejects. */
+  /** Returns a promise if the job must be resumed before the handler can settle it. The promise never rejects. */
   reclaim(): Promise<void> | undefined {
-    if (!this.isAway) return undefined;
+    const suspension = this.#suspension;
+    if (suspension === undefined) return undefined;
     this.wake();
-    return new Promise((resolve) => void this.#reclaiming.push(resolve));
+    return new Promise((resolve) => void suspension.waiters.push(resolve));
   }
 
   /** Ends the run because the handler has returned or thrown, unless the run is already ending. */
   end(ending: Extract<Ending, { kind: 'returned' | 'threw' }>): void {
     if (this.#ending !== undefined) return;
-    if (this.#isReplaying || this.#calls.precedesInterrupted) this.#host.output?.endEarly();
+    if (this.#mayRepeatOutput) this.#host.output?.endEarly();
     if (ending.kind === 'returned') return this.#decide(ending);
     this.#failures.release(this.#calls.root, ending.error);
     return this.#decide({ kind: 'threw', error: this.#failures.toJobError(ending.error) });
   }
 
-  /** Stops all activity, because the consumer has settled the job. With `error`, the pending calls reject. */
+  /** Ends the run at once, because the consumer has settled the job. With `error`, the pending calls reject. */
   close(error?: unknown): void {
-    if (this.#state === 'ended') return;
+    if (this.#state.kind === 'ended') return;
     this.#host.onClosed();
-    this.#conclude({ errorOf: () => error });
+    this.#dispose(this.#enterEnded(), { errorOf: () => error });
   }
 
-  /** Ends the idle period early. */
-  suspendSoon(): void {
-    if (this.#state === 'idle') this.#sinceMs = -Infinity;
-    this.#returnMs = Infinity;
+  /** Makes room for other idle runs. The run skips the rest of its idle period, and does not resume its job for a retry. */
+  evict(): void {
+    const state = this.#state;
+    if (state.kind === 'idle') state.isEvicted = true;
+    else if ('suspension' in state) state.suspension.retryMs = undefined;
     this.wake();
   }
 
   /** Schedules a turn. */
   wake(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      this.#turn();
-    });
-    // Only the microtasks of the turn run between these two callbacks.
-    setImmediate(() => (this.#isPrompt = false));
+    this.#turns.wake();
+  }
+
+  get #suspension(): Suspension | undefined {
+    return 'suspension' in this.#state ? this.#state.suspension : undefined;
+  }
+
+  /** The run's outcome, once it is decided. */
+  get #ending(): Ending | undefined {
+    return 'ending' in this.#state ? this.#state.ending : this.#suspension?.ending;
+  }
+
+  /** Whether an earlier run got further than this one, and may have stored the output that the handler emits now. */
+  get #mayRepeatOutput(): boolean {
+    return this.#isReplaying || this.#calls.precedesInterrupted;
   }
 
   get #isReplaying(): boolean {
@@ -245,34 +226,65 @@ export class Execution {
     return this.#host.isLimited() ? LIMITED_RETURN_LEAD_MS : RETURN_LEAD_MS;
   }
 
-  #enter(state: RunState): void {
-    [this.#state, this.#sinceMs] = [state, performance.now()];
+  /** Changes the state. Output and settlements need a lease, so they wait for as long as the run is away. */
+  #enter<State extends RunState>(state: State): State {
+    const left = this.#suspension;
+    this.#state = state;
     if (this.isAway) this.#host.output?.pause();
-    else if (state !== 'ended') this.#host.output?.resume();
-    if (!this.isAway) for (const resolve of this.#reclaiming.splice(0)) resolve();
+    else {
+      if (state.kind !== 'ended') this.#host.output?.resume();
+      for (const resolve of left?.waiters ?? []) resolve();
+    }
+    return state;
+  }
+
+  #enterIdle(): Idle {
+    return this.#enter({ kind: 'idle', sinceMs: performance.now(), isEvicted: false });
+  }
+
+  #enterDraining(ending: Ending): void {
+    this.#enter({ kind: 'draining', ending, sinceMs: performance.now() });
+  }
+
+  #enterEnded(): Ended {
+    const ending = this.#ending;
+    return this.#enter({
+      kind: 'ended',
+      ending,
+      disposal: KEEP_PENDING,
+      rejectionsLeft: JOB_STEPS_MAX,
+    });
+  }
+
+  /** Continues with a lease, because the job was resumed or was not suspended after all. */
+  #leaveSuspension({ ending }: Suspension): void {
+    if (ending === undefined) this.#enterIdle();
+    else this.#enterDraining(ending);
   }
 
   #turn(): void {
-    switch (this.#state) {
+    const state = this.#state;
+    switch (state.kind) {
       case 'active':
       case 'idle':
       case 'queued':
-        return this.#ending === undefined ? this.#advance() : this.#decide(this.#ending);
-      case 'suspended':
-        return this.#needsJob() ? this.#resume() : undefined;
-      case 'draining':
-        return this.#ending && this.#drain(this.#ending);
+        return this.#advance();
       case 'suspending':
         // After an outage, only a repeated request shows whether the job is suspended.
-        return this.#journal && this.#suspend(this.#journal);
+        return this.#suspend(state);
+      case 'suspended':
+        return this.#needsLease(state.suspension) ? this.#resume(state.suspension) : undefined;
+      case 'draining':
+        return this.#drain(state);
       case 'resuming':
       case 'ended':
         return undefined;
       default:
-        return this.#state satisfies never;
+        return state satisfies never;
     }
   }
 
+  /** Takes a turn while the run has a lease and its outcome is open. */
   #advance(): void {
     const [journal, calls] = [this.#journal, this.#calls];
     if (journal === undefined) return this.#openJournal();
@@ -288,11 +300,12 @@ export class Execution {
     if (hasWork) return undefined;
     if (survey.waiting.length > 0) this.#poll(journal, survey);
     if (survey.running.length === 0) return this.#rest(journal, survey);
+    // A stopping consumer waits for running step functions, unless they are all blocked by nested calls.
     const isStuck = this.#host.isStopping() && calls.listFinishing(survey).length === 0;
     return isStuck ? this.#handBack(0) : undefined;
   }
 
-  /** Starts functions or passes on one result. Returns whether there is any such work, even if it has to wait. */
+  /** Starts step functions, or passes one result to the handler. Returns whether there is such work, even if it must wait. */
   #serve(journal: StepJournal, { startable, waiting, held, next, isBusy }: Survey): boolean {
     if (startable.length > 0) {
       if (!this.#mayStart(startable)) return true;
@@ -303,19 +316,22 @@ export class Execution {
     if (isBusy) return true;
     if (next === undefined && held.length === 0) return false;
     if (!this.#takeSlot()) return true;
-    const released = next ?? this.#calls.releaseHeld(journal, held);
-    if (typeof released === 'number') this.#wakeAt(released);
-    else {
-      this.#wasCaught = journal.steps.get(released.key)?.phase === 'caught';
-      this.#calls.deliver(journal, released);
-      [this.#isPrompt, this.#activityMs] = [true, performance.now()];
-      this.wake();
+    const ready = next ?? this.#calls.releaseHeld(journal, held);
+    if (typeof ready === 'number') {
+      this.#wakeAt(ready);
+      if (this.#host.isStopping()) this.#handBack(0);
+      return true;
     }
-    if (typeof released === 'number' && this.#host.isStopping()) this.#handBack(0);
+    this.#calls.deliver(journal, ready);
+    [this.#freshResult, this.#activityMs] = [journal.steps.get(ready.key), performance.now()];
+    this.wake();
     return true;
   }
 
-  /** Returns whether functions can start, because their results can be recorded. Otherwise, it works toward that. */
+  /**
+   * Returns whether step functions may start, which requires that their results can be recorded. If not, this confirms the
+   * lease, queues for a slot or ends the run. A stopping consumer starts only the nested calls of running step functions.
+   */
   #mayStart(calls: readonly StepCall[]): boolean {
     const host = this.#host;
     const lease = host.checkLease();
@@ -329,14 +345,16 @@ export class Execution {
     return false;
   }
 
+  /** Returns whether the run may work. An idle run must get a slot first, but a draining run needs none. */
   #takeSlot(): boolean {
-    if (this.#state !== 'idle' && this.#state !== 'queued') return true;
+    let state = this.#state;
+    if (state.kind !== 'idle' && state.kind !== 'queued') return true;
     if (this.#host.takeSlot()) {
-      this.#enter('active');
+      this.#enter({ kind: 'active' });
       return true;
     }
-    if (this.#state === 'idle') this.#enter('queued');
-    if (this.#host.isStopping() || this.#hasLasted(SLOT_WAIT_MS)) this.#handBack(0);
+    if (state.kind === 'idle') state = this.#enter({ kind: 'queued', sinceMs: performance.now() });
+    if (this.#host.isStopping() || this.#isDue(state.sinceMs + SLOT_WAIT_MS)) this.#handBack(0);
     return false;
   }
 
@@ -345,52 +363,55 @@ export class Execution {
     if (this.#isSending) return;
     const unsent = this.#recorder.unsentTopics;
     if (waiting.length + unsent.size === 0) {
-      // The handler is doing ordinary work, which needs a slot like any other handler.
+      // The handler is working outside a step, which needs a slot like any other handler.
       this.#takeSlot();
       return;
     }
-    // The handler may be working outside a step. Another run repeats that work, but a suspension would lose it.
+    // The handler may also be working outside a step. A released job repeats that work at once, but a suspended one would not.
     if (this.#host.isStopping()) return this.#handBack(0);
-    if (this.#state !== 'idle') {
-      this.#enter('idle');
+    let idle = this.#state;
+    if (idle.kind !== 'idle') {
+      idle = this.#enterIdle();
       this.#host.leaveSlot();
     }
-    if (!this.#hasLasted(Math.max(this.#idleMsFor(waiting), journal.idleMsMin))) return;
-    const retryMs = this.#sinceMs === -Infinity ? Infinity : this.#findRetry(waiting);
-    if (retryMs - performance.now() <= this.#returnLeadMs)
+    const idleMs = Math.max(this.#idleMsFor(waiting), journal.idleMsMin);
+    if (!idle.isEvicted && !this.#isDue(idle.sinceMs + idleMs)) return;
+    const retryMs = idle.isEvicted ? undefined : this.#findRetry(waiting);
+    // The run would have to resume the job right away, so it keeps its lease.
+    if (retryMs !== undefined && retryMs - performance.now() <= this.#returnLeadMs)
       return this.#wakeAt(retryMs + this.#returnLeadMs);
-    this.#returnMs = retryMs;
-    // Only a child that finishes can wake a suspended job to publish the children that did not fit.
+    // If a full or paused topic has refused children, only another child in that topic can wake a suspended job to send them.
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
     if (unsent.size > 0) return this.#handBack(BLOCKED_DELAY_MS);
     this.#calls.recordSkipped();
     const reported = this.#host.flushProgress();
     if (reported !== undefined) this.#request(() => reported);
     else if (this.#recorder.hasWork) this.#send(journal);
-    else this.#suspend(journal);
+    else {
+      const suspension = { journal, retryMs, ending: undefined, waiters: [] };
+      this.#suspend({ kind: 'suspending', suspension, lastOrder: journal.lastOrder });
+    }
   }
 
-  /** Returns the end of the next short backoff. Shortly after that time, the run has learned that the step is due. */
-  #findRetry(waiting: readonly StepCall[]): number {
-    const leftMs = waiting
-      .map(({ retryMs }) => retryMs - performance.now())
-      .filter((ms) => ms > -this.#returnLeadMs && ms <= RETURN_MS_MAX);
-    return this.#host.options.returnsForRetries
-      ? performance.now() + Math.min(...leftMs)
-      : Infinity;
+  /** Returns the end of the next short backoff. One that has just ended counts too, because the journal learns of it late. */
+  #findRetry(waiting: readonly StepCall[]): number | undefined {
+    const now = performance.now();
+    const times = waiting
+      .flatMap(({ retryMs }) => retryMs ?? [])
+      .filter((ms) => ms - now > -this.#returnLeadMs && ms - now <= RETURN_MS_MAX);
+    const plansRetry = this.#host.options.returnsForRetries && times.length > 0;
+    return plansRetry ? Math.min(...times) : undefined;
   }
 
-  /** Returns whether a suspended run must take its job back now. If it must do so later, it schedules a turn. */
-  #needsJob(): boolean {
-    if (this.#calls.hasUnmatched || this.#reclaiming.length > 0 || this.#ending) return true;
-    clearTimeout(this.#timer);
-    this.#timerMs = Infinity;
-    if (this.#host.isStopping()) return false;
-    const dueMs = this.#returnMs - this.#returnLeadMs;
-    if (performance.now() < dueMs) this.#wakeAt(dueMs);
-    return performance.now() >= dueMs;
+  /** Returns whether a suspended run must resume its job now. If it must do so later, this schedules a turn. */
+  #needsLease({ waiters, ending, retryMs }: Suspension): boolean {
+    if (this.#calls.hasUnmatched || waiters.length > 0 || ending !== undefined) return true;
+    this.#turns.clearAlarm();
+    if (this.#host.isStopping() || retryMs === undefined) return false;
+    return this.#isDue(retryMs - this.#returnLeadMs);
   }
 
+  /** Returns the idle period. It is 0 if a child cannot start until this job has given up its lease. */
   #idleMsFor(waiting: readonly StepCall[]): number {
     const { job, parts, options } = this.#host;
     const isLimited = this.#host.isLimited();
@@ -403,38 +424,38 @@ export class Execution {
     return isLimited ? Math.min(options.idleMs, LIMITED_IDLE_MS) : options.idleMs;
   }
 
-  #suspend(journal: StepJournal): void {
-    if (this.#state !== 'suspending') this.#suspendAt = journal.lastOrder;
-    this.#enter('suspending');
+  #suspend(state: Suspending): void {
+    const { suspension, lastOrder } = this.#enter(state);
+    const { journal } = suspension;
     this.#request(async () => {
-      const isSuspended = await this.#recorder.flush(journal, this.#suspendAt);
-      if (this.#state !== 'suspending') return;
-      this.#enter(isSuspended ? 'suspended' : 'idle');
-      if (!isSuspended) return;
+      const isSuspended = await this.#recorder.flush(journal, lastOrder);
+      if (this.#state !== state) return;
+      if (!isSuspended) return this.#leaveSuspension(suspension);
+      this.#enter({ kind: 'suspended', suspension });
       this.#host.journals.keep(journal);
-      this.#host.onSuspended(this.#returnMs < Infinity);
+      this.#host.onSuspended(suspension.retryMs !== undefined);
     });
   }
 
-  /** Takes the job back, because the handler has continued after its suspension. */
-  #resume(): void {
-    const [host, journal] = [this.#host, this.#journal];
-    if (journal === undefined || this.#isSending) return;
-    const hasContinued = this.#calls.hasUnmatched || this.#ending !== undefined;
+  /** Asks for a new lease on the suspended job. The cluster refuses if the job has been delivered again. */
+  #resume(suspension: Suspension): void {
+    if (this.#isSending) return;
+    const [host, { journal, ending }] = [this.#host, suspension];
+    const hasContinued = this.#calls.hasUnmatched || ending !== undefined;
     const neededMs = hasContinued ? performance.now() - this.#activityMs : 0;
-    this.#enter('resuming');
+    const state = this.#enter({ kind: 'resuming', suspension });
     this.#request(async () => {
       const isResumed = await host.resume((leaseMs) => journal.resume(host.job, leaseMs));
-      if (this.#state !== 'resuming') return;
-      if (isResumed) return this.#enter('idle');
-      // The next run repeats the same work, and must not be suspended during it again.
+      if (this.#state !== state) return;
+      if (isResumed) return this.#leaveSuspension(suspension);
+      // The next run repeats the handler's slow work, and must not be suspended in the middle of it again.
       journal.idleMsMin = Math.min(Math.max(2 * neededMs, journal.idleMsMin), IDLE_MS_MAX);
       return this.#finish({ kind: 'handed-back', delayMs: 0 });
     });
   }
 
-  /** Records the remaining work and then ends the run. A job that has completed does not wait for step functions. */
-  #drain(ending: Ending): void {
+  /** Records the remaining work and then ends the run. If the handler has returned, running step functions are not awaited. */
+  #drain({ ending, sinceMs }: Draining): void {
     const [journal, calls] = [this.#journal, this.#calls];
     const hasReturned = ending.kind === 'returned';
     if (journal === undefined)
@@ -451,18 +472,24 @@ export class Execution {
     if (hasReturned && this.#recorder.unsentTopics.size > 0)
       return this.#handBack(BLOCKED_DELAY_MS);
     const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
-    // A stopping consumer has its own timeout.
-    const limitMs = ending.kind === 'handed-back' ? Infinity : this.#host.options.drainMs;
-    return isWorking && !this.#hasLasted(limitMs) ? undefined : this.#finish(ending);
+    if (!isWorking) return this.#finish(ending);
+    // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has its own timeout.
+    const isOver =
+      ending.kind !== 'handed-back' && this.#isDue(sinceMs + this.#host.options.drainMs);
+    return isOver ? this.#finish(ending) : undefined;
   }
 
+  /** Ends the run and releases the job without counting a failure, so that another run continues it. */
   #handBack(delayMs: number): void {
     this.#interrupt({ kind: 'handed-back', delayMs });
   }
 
-  /** Ends the run without involving the handler, even if it has returned. */
+  /**
+   * Ends the run without involving the handler. This replaces the outcome of a handler that has returned. Any other
+   * outcome stays, except that a lost lease replaces `handed-back`.
+   */
   #interrupt(interruption: Interruption): void {
-    if (this.#state === 'ended') return undefined;
+    if (this.#state.kind === 'ended') return undefined;
     const overrides = this.#ending === undefined || this.#ending.kind === 'returned';
     if (!overrides && !(interruption.kind === 'lost' && this.#ending?.kind === 'handed-back'))
       return this.wake();
@@ -471,29 +498,34 @@ export class Execution {
     return this.#handBack(OUTDATED_DELAY_MS);
   }
 
+  /** Sets the run's outcome. A run that is away starts draining only when it has a lease again. */
   #decide(ending: Ending): void {
-    this.#ending = ending;
+    const state = this.#state;
     this.#calls.seal();
-    if (!this.isAway && this.#state !== 'ended') this.#enter('draining');
+    if ('suspension' in state) state.suspension.ending = ending;
+    else if (state.kind === 'ended') state.ending = ending;
+    else this.#enterDraining(ending);
     this.wake();
   }
 
+  /** Ends the run, and lets the consumer settle the job. */
   #finish(ending: Ending): void {
     const host = this.#host;
     if (ending.kind === 'returned') {
       this.#heldProgress?.();
       host.journals.forget(host.job.id);
     } else if (this.#journal !== undefined) host.journals.keep(this.#journal);
-    this.#enter('ended');
+    const ended = this.#enterEnded();
+    // This can abort `job.signal`, whose reason the pending calls then reject with.
     host.onEnd(ending);
-    this.#conclude(chooseRelease(ending, host));
+    this.#dispose(ended, chooseDisposal(ending, host));
   }
 
-  #conclude(release: Release): void {
-    this.#enter('ended');
-    this.#release = release;
-    clearTimeout(this.#timer);
-    this.#calls.end(release);
+  /** Settles the pending calls of an ended run, and applies the same rule to its later calls. */
+  #dispose(ended: Ended, disposal: Disposal): void {
+    ended.disposal = disposal;
+    this.#turns.clearAlarm();
+    this.#calls.end(disposal);
   }
 
   #openJournal(): void {
@@ -504,16 +536,17 @@ export class Execution {
     });
   }
 
+  /** Sends the queued updates, or schedules a turn for the children that a topic has refused. */
   #send(journal: StepJournal): void {
     const recorder = this.#recorder;
     if (recorder.hasWork) this.#request(() => recorder.flush(journal));
     else this.#wakeAt(recorder.retryMs);
   }
 
+  /** Asks the cluster whether a wait has ended. */
   #poll(journal: StepJournal, { running }: Survey): void {
     if (this.#isPolling || this.#isSending) return;
-    const dueMs = running.length === 0 ? 0 : this.#respondedMs + QUIET_MS;
-    if (performance.now() < dueMs) return this.#wakeAt(dueMs);
+    if (running.length > 0 && !this.#isDue(this.#respondedMs + QUIET_MS)) return;
     this.#isPolling = true;
     void journal
       .poll()
@@ -524,7 +557,7 @@ export class Execution {
       });
   }
 
-  /** Sends one request at a time. The turn after its response decides what to send next. */
+  /** Sends a request, unless another is in flight. The turn after its response decides what to send next. */
   #request(request: () => Promise<unknown>): void {
     if (this.#isSending) return;
     this.#isSending = true;
@@ -536,19 +569,22 @@ export class Execution {
       });
   }
 
-  /** Handles an error without involving the handler, whose `catch` block would take a branch that is not recorded. */
+  /** Handles a failed request without involving the handler, whose `catch` block would take a branch that is not recorded. */
   async #onRequestError(cause: unknown): Promise<void> {
     const host = this.#host;
     const error = await explainOutdated(host.parts.api, DURABLE_STEPS, cause);
     const { code = '', retryable = false } = error instanceof RrmqError ? error : {};
     const isOutage = retryable && code !== 'member-outdated';
-    // Each request has retried for the client's whole timeout. A later turn repeats it, to keep the finished work.
+    // The request has already been retried until the client's timeout. The next turn still repeats it, so that no result is lost.
     const repeats = isOutage && !host.isStopping() && (this.isAway || host.checkLease() !== 'lost');
-    if (this.#state === 'ended') return undefined;
-    if (this.#state === 'resuming')
-      return repeats ? this.#enter('suspended') : this.#finish({ kind: 'handed-back', delayMs: 0 });
+    const state = this.#state;
+    if (state.kind === 'ended') return undefined;
+    if (state.kind === 'resuming')
+      return repeats
+        ? void this.#enter({ ...state, kind: 'suspended' })
+        : this.#finish({ kind: 'handed-back', delayMs: 0 });
     if (repeats) return undefined;
-    if (this.#state === 'suspending') this.#enter('idle');
+    if (state.kind === 'suspending') this.#leaveSuspension(state.suspension);
     const isGone = isLeaseCode(code) || code === 'unknown-message';
     // A request is atomic, so the results that were refused together with a child are sent again without it.
     this.#recorder.discard(!isOutage && !isGone);
@@ -564,32 +600,24 @@ export class Execution {
     return this.#interrupt({ kind: 'threw', error: isFinal ? new Reject(error.reason) : error });
   }
 
-  /** Returns whether the current state has lasted for `ms`. If not, it schedules a turn for that time. */
-  #hasLasted(ms: number): boolean {
-    const isOver = performance.now() >= this.#sinceMs + ms;
-    if (!isOver) this.#wakeAt(this.#sinceMs + ms);
-    return isOver;
+  /** Returns whether the time `atMs` has come. If not, this schedules a turn for that time. */
+  #isDue(atMs: number): boolean {
+    const isDue = performance.now() >= atMs;
+    if (!isDue) this.#wakeAt(atMs);
+    return isDue;
   }
 
-  #wakeAt(ms: number): void {
-    if (ms >= this.#timerMs || this.#state === 'ended') return;
-    clearTimeout(this.#timer);
-    this.#timerMs = ms;
-    this.#timer = setTimeout(
-      () => {
-        this.#timerMs = Infinity;
-        this.wake();
-      },
-      Math.ceil(ms - performance.now()),
-    );
+  #wakeAt(atMs: number): void {
+    if (this.#state.kind !== 'ended') this.#turns.wakeAt(atMs);
   }
 }
 
-function chooseRelease({ kind }: Ending, { job }: ExecutionHost): Release {
+/** Decides what happens to the pending and later calls of a run that has ended. */
+function chooseDisposal({ kind }: Ending, { job }: ExecutionHost): Disposal {
   if (kind === 'handed-back') return KEEP_PENDING;
   if (kind !== 'returned')
     return { errorOf: (): unknown => job.signal.reason, keepsOutcomes: kind === 'threw' };
-  // The losers of a race keep waiting, as they would without RRMQ, but their functions must not keep a limiter busy.
+  // A wait that lost a race stays pending, like any promise. A step that has not started rejects, to free its limiter.
   const text = 'The handler has returned, so it cannot run further steps.';
   return {
     errorOf: (callKind) => (callKind === 'run' ? invalidCall('aborted', text) : undefined),

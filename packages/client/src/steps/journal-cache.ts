@@ -16,13 +16,13 @@ const OVERSIZED_CHARS_MAX = JOB_RESULTS_BYTES_MAX + CHARS_MAX;
 /** The assumed size of an empty journal. It limits the cache to 16,000 jobs. */
 const JOURNAL_CHARS = 2000;
 
-/** Keeps the steps of the jobs that have left a consumer, so that a job that returns fetches only what has changed. */
+/** Keeps the journals of a consumer's unfinished jobs between runs, so that the next run fetches only what has changed. */
 export class JournalCache {
   readonly #parts: JobParts;
   readonly #entries = new Map<string, { readonly journal: StepJournal; readonly chars: number }>();
   #chars = 0;
   #oversized: StepJournal | undefined;
-  /** The cluster version that the latest job has seen. */
+  /** The cluster version when a journal was last opened. */
   version = 0;
 
   constructor(parts: JobParts) {
@@ -44,7 +44,7 @@ export class JournalCache {
     const Journal = has(version, 'stepProtocol') ? StepJournal : LegacyJournal;
     const journal = kept?.isLegacy === false ? kept : new Journal(this.#parts, job.id);
     journal.idleMsMin = kept?.idleMsMin ?? 0;
-    // A new job can only have signals, which the first response reveals.
+    // A job's first delivery needs no read. It can only have signals, which the response to its first update includes.
     if (hasSteps || job.deliveries > 1 || job.originalId !== job.id) await journal.load();
     this.forget(job.id);
     return journal;

@@ -1,4 +1,4 @@
-/** The durable operations. Each one says what to record and how to read the recorded step. */
+/** Validates the arguments of each kind of call. The resulting operation says what to record and how to read the result. */
 import { DELAY_MS_MAX } from '@rrmq/contract';
 import type { JobParts } from '../handlers/job.ts';
 import { invalidCall } from '../common/error.ts';

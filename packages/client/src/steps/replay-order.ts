@@ -1,13 +1,13 @@
 import { performance } from '../platform/timers.ts';
 import type { RecordedStep } from './step-journal.ts';
 
-/** How long a result waits for a missing call, in addition to the time that the earlier run needed for that call. */
+/** How long a result is held back for a missing call, in addition to twice the time that the earlier run took to make it. */
 const PATIENCE_MS = 3000;
 
-/** Each missing call halves the patience, down to this time, so that a deploy that removes many steps costs little. */
+/** Each skip halves `PATIENCE_MS`, down to this time, so that a deploy that removes many steps costs little. */
 const PATIENCE_MS_MIN = 10;
 
-/** The most that the earlier run's timing adds to the patience. */
+/** The most that the earlier run's timing adds to `PATIENCE_MS`. */
 const GAP_MS_MAX = 60_000;
 
 /** A result that is held back. `isOld` says whether its call was recorded before this run. */
@@ -17,27 +17,31 @@ export interface HeldResult {
   readonly isOld: boolean;
 }
 
-/** Returns the position at which a recorded step was called. An older cluster knows only the order of results. */
+/** Returns the order of the last result that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
 export const afterOf = ({ after, order = Infinity }: RecordedStep): number => after ?? order - 1;
 
-/** An older cluster shows that a signal arrived before its wait only by giving it no duration. */
+/** Returns whether a step is a signal that arrived before its wait. An older cluster shows that only as a duration of zero. */
 const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): boolean =>
   phase === 'kept' || (kind === 'signal' && after === undefined && startedAt === finishedAt);
 
 /**
- * Makes a resumed handler, or one run of a step function, see the past of the earlier run. A result is held back until
- * the code has made every call that the earlier run made before it received that result. Ordinary work between two
- * calls therefore cannot change the winner of a race.
+ * Makes a handler, or one attempt of a step function, receive its results in the same sequence as the earlier run. A
+ * result is held back until this run has repeated every call that the earlier run made before it received that result.
+ * `Promise.race` therefore keeps its winner, even if the work between two calls now takes a different time.
+ *
+ * A call that has not been repeated yet is *missing*. The handler may be slow, or a deploy may have removed the call. The
+ * SDK cannot tell which, so it skips a missing call after a timeout.
  */
 export class ReplayOrder {
-  /** The order of the latest result that was received in the recorded order. It is recorded with each new call. */
+  /** The order of the latest result that was received in sequence. Each new call records it as `after`. */
   position = 0;
-  /** The recorded steps whose calls were given up on. */
+  /** The steps of the missing calls that were skipped. */
   readonly skipped: RecordedStep[] = [];
   readonly #called: ReadonlyMap<string, unknown>;
-  /** The recorded steps that the code is expected to call, with the earliest one last. */
+  /** The recorded steps that this run is expected to call, with the earliest one last. */
   #expected: RecordedStep[] = [];
   #patienceMs = PATIENCE_MS;
+  /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
   #heldSinceMs: number | undefined;
   /** When the result at `position` finished, on the cluster's clock. */
   #finishedAt: string | undefined;
@@ -47,7 +51,7 @@ export class ReplayOrder {
     this.#called = called;
   }
 
-  /** Expects the calls that the handler of `topic` has recorded, or that it has recorded within one of its steps. */
+  /** Expects the recorded calls of the handler of `topic`, or with `within`, those of the step function with that name. */
   expect(steps: Iterable<RecordedStep>, topic: string, within: string | undefined): void {
     this.#expected = [...steps]
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
@@ -55,16 +59,17 @@ export class ReplayOrder {
       .toSorted((a, b) => afterOf(b) - afterOf(a));
   }
 
-  /** Whether the code has yet to make a call that the earlier run made. */
+  /** Whether any call is missing. */
   get isBehind(): boolean {
     return this.#firstMissing() !== undefined;
   }
 
+  /** Returns whether a step's result must be held back. */
   holds({ order = 0, optional }: RecordedStep): boolean {
     return optional !== true && this.#isEarly(order);
   }
 
-  /** Notes that the code has received a result. */
+  /** Notes that the application has received a result. */
   receive({ order = 0, finishedAt }: RecordedStep): void {
     this.#heldSinceMs = undefined;
     if (order <= this.position || this.#isEarly(order)) return;
@@ -85,7 +90,7 @@ export class ReplayOrder {
     return this.#heldSinceMs + this.#patienceMs + gapMs;
   }
 
-  /** Gives up on the calls that the earlier run made no later than the call of `result`, because the code has changed. */
+  /** Skips the missing calls that the earlier run made no later than the call of `result`. */
   skipFor(result: HeldResult): void {
     this.position = Math.max(this.position, result.after);
     this.skipped.push(...this.#expected.filter((step) => this.#isDue(step)));
@@ -94,11 +99,13 @@ export class ReplayOrder {
     this.#heldSinceMs = undefined;
   }
 
+  /** Returns whether the earlier run made a missing call before it received the result with this order. */
   #isEarly(order: number): boolean {
     const missing = this.#firstMissing();
     return missing !== undefined && afterOf(missing) < order;
   }
 
+  /** Returns whether a call is missing although this run has received all the results that preceded it. */
   #isDue(step: RecordedStep): boolean {
     return afterOf(step) <= this.position && !this.#called.has(step.key);
   }

@@ -17,7 +17,7 @@ export class SignalQueues {
   readonly #run: Run;
   readonly #parts: JobParts;
   readonly #waitCounts = new Map<string, number>();
-  /** The queues with an open wait. */
+  /** The queues with a pending wait. */
   readonly #awaited = new Set<string>();
 
   constructor(run: Run, parts: JobParts) {
@@ -67,7 +67,7 @@ export class SignalQueues {
     return received;
   }
 
-  /** A resumed handler skips recorded step functions, so it could not count their waits. */
+  /** Throws in a step function. Later runs skip a recorded step function, so they would number the waits differently. */
   #requireHandler(): void {
     if (!this.#run.isInStepFunction) return;
     const text = 'job.signals() cannot be used in a step function. Move the loop out of the step.';

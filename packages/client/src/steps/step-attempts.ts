@@ -15,7 +15,7 @@ export type CallUpdate = Omit<QueuedUpdate, 'name' | 'kind' | 'onRecorded'>;
 
 /**
  * The step function that the current code belongs to. Every promise and timer that the function creates keeps this
- * object alive, so it lets go of the scope when the function ends.
+ * object alive, so `scope` is cleared or replaced when the function ends.
  */
 interface FunctionContext {
   readonly runId: symbol;
@@ -38,7 +38,7 @@ export class StepAttempts {
     this.#failures = failures;
   }
 
-  /** The scope of the calling code, if it is in a step function. Code that outlives a successful function is not. */
+  /** The scope of the calling code, if it is in a step function. Code that outlives a successful one counts as the handler's. */
   get scope(): Scope | undefined {
     const store = context.getStore();
     return store?.runId === this.#runId ? store.scope : undefined;
@@ -51,7 +51,7 @@ export class StepAttempts {
     step: RecordedStep | undefined,
   ): Promise<CallUpdate | Interruption> {
     const { job, parts, journals, output } = this.#host;
-    // A redrive gives the job a new ID, and the step all of its attempts again.
+    // A redrive gives the job a new ID, so the step's earlier failures no longer count.
     const attempt = (step?.failedIn?.id === job.id ? (step.failures ?? 0) : 0) + 1;
     const scope = (call.inner = createScope(call));
     const store: FunctionContext = { runId: this.#runId, scope };
@@ -98,13 +98,13 @@ export class StepAttempts {
     }
   }
 
-  /** Returns the members that say what follows a failed attempt. */
+  /** Applies the step's retry policy to a failed attempt. Returns the JSON members that record a retry or a final failure. */
   #plan(call: StepCall, { policy }: RunOperation, attempt: number, thrown: unknown): string {
     if (policy === undefined) return '';
-    // The handler may never see this error.
+    // The handler does not see the error of an attempt that is retried, so `onError` gets it.
     if (!isExpected(thrown)) this.#host.report(thrown);
     const retryInMs = planRetry(policy, attempt, thrown);
-    call.retryMs = performance.now() + (retryInMs ?? Infinity);
+    call.retryMs = retryInMs === undefined ? undefined : performance.now() + retryInMs;
     return retryInMs === undefined ? ',"exhausted":true' : `,"retryInMs":${retryInMs}`;
   }
 }

@@ -5,16 +5,16 @@ import type { FunctionOutcome } from './step-function.ts';
 import type { StepName } from './step-journal.ts';
 
 /**
- * The life of a durable call in one run.
+ * The states of a call. A call whose step is already recorded usually goes straight from `called` to `recorded`.
  *
  * - `called`: The call has not been compared with the journal yet.
- * - `startable`: The function may run as soon as the worker is sure that it can record the result.
- * - `running`: The function is running.
+ * - `startable`: The step function may run as soon as the worker is sure that it can record the result.
+ * - `running`: The step function is running.
  * - `encoding`: The message of a child, or the update for a signal or a sleep, is being built.
  * - `recording`: An update is on its way to the cluster.
  * - `recorded`: The journal says whether the step is unfinished, has a result, or is due for another attempt.
  * - `validating`: A schema is checking the result.
- * - `stopped`: The call has ended the run, so it will get no result.
+ * - `stopped`: The run is ending, so the call will not be started or recorded.
  * - `settled`: The promise is settled.
  */
 type CallState =
@@ -28,16 +28,16 @@ type CallState =
   | 'stopped'
   | 'settled';
 
-/** The code that makes durable calls: the handler, or one attempt of a step function. */
+/** A piece of application code that makes calls: the handler, or one attempt of a step function. */
 export interface Scope {
-  /** The step whose function this is. */
+  /** The call whose step function this is, or `undefined` for the handler. */
   readonly owner: StepCall | undefined;
-  /** Created by the first call. */
+  /** Decides when the scope may receive each result. A step function gets one with its first nested call. */
   order: ReplayOrder | undefined;
   readonly calls: StepCall[];
   /** Number of calls that were made before the current turn and are not settled. */
   openCount: number;
-  /** `replaced` means that the attempt has failed and another one has started. */
+  /** `finished` means that the step function has ended, and `replaced` that it failed and its next attempt has started. */
   state: 'live' | 'finished' | 'replaced';
 }
 
@@ -49,38 +49,42 @@ export const createScope = (owner?: StepCall): Scope => ({
   state: 'live',
 });
 
+/** One call of `job.step`, `job.call`, `job.waitForSignal` or `job.sleep` in one run. */
 export interface StepCall extends StepName {
   readonly key: string;
   readonly operation: Operation;
   readonly scope: Scope;
   readonly order: ReplayOrder;
-  /** The position of `order` when the call was made. */
+  /** The order of the latest result that the scope had received when it made the call. */
   readonly after: number;
-  /** Whether the call was made after a failure in the job's current attempt. */
+  /** Whether the call follows a step failure in the job's current attempt. Such a step does not reset the failure count. */
   readonly isCleanup: boolean;
-  /** Whether ordinary work preceded the call while other calls were open, so that it may reveal the winner of a race. */
+  /**
+   * Whether the call followed work outside a step, such as a timer, while other calls were pending. That work may have won
+   * a race against those calls. This call is then the only evidence, so it is recorded before any step function starts.
+   */
   readonly mayDecideRace: boolean;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Runs the function or encodes the update, in the async context of the caller. */
+  /** Runs the step function or encodes the update, in the async context of the caller. */
   start: () => void;
   state: CallState;
   /** Whether the step was recorded before the call was made. */
   isOld: boolean;
-  /** The scope of the function's latest attempt. */
+  /** The scope of the step function's latest attempt. */
   inner: Scope | undefined;
-  /** The outcome of the function's latest attempt in this run. */
+  /** The outcome of the step function's latest attempt in this run. */
   outcome: FunctionOutcome | undefined;
-  /** When the backoff after that attempt ends. */
-  retryMs: number;
+  /** The end of the backoff after that attempt, if it failed and will be retried. */
+  retryMs: number | undefined;
 }
 
-/** Returns the members that tell a later run where a call belongs. */
+/** Returns the JSON members that tell a later run when the call was made, and in which step function. */
 export function encodePlace({ after, scope: { owner } }: StepCall): string {
   return `,"after":${after}${owner === undefined ? '' : `,"within":${JSON.stringify(owner.name)}`}`;
 }
 
-/** Returns a rejected promise for a call that can have no effect. Nothing may be left to handle the rejection. */
+/** Returns a rejected promise for a call that can have no effect. The rejection does not end the process if it is unhandled. */
 export function refuse(reason: unknown): Promise<never> {
   if (typeof reason === 'object' && reason !== null) excuseRejection(reason);
   const refused = Promise.reject(reason);
@@ -100,5 +104,6 @@ export const childOf = ({
 export const isNested = ({ scope }: StepCall): boolean =>
   scope.owner !== undefined && scope.state === 'live';
 
+/** Returns whether recording the call resets the job's failure count (`progress`) or not (`cleanup`). */
 export const advanceOf = ({ isCleanup }: StepCall): 'cleanup' | 'progress' =>
   isCleanup ? 'cleanup' : 'progress';

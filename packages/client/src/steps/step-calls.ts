@@ -29,50 +29,54 @@ interface Run {
   readonly host: ExecutionHost;
   readonly recorder: StepRecorder;
   readonly failures: StepFailures;
+  /** Schedules a turn. */
   onChange(): void;
-  /** Called when the code makes a call that an earlier run has recorded. */
+  /** Called for each call that an earlier run has recorded. */
   onReplay(): void;
   interrupt(interruption: Interruption): void;
 }
 
-/** The open calls of a run, grouped by what they need. */
+/** The pending calls of a run, grouped by what they need. */
 export interface Survey {
   readonly startable: StepCall[];
   readonly running: StepCall[];
   /** The calls that wait for the cluster: unfinished children, signals and sleeps, and backoffs. */
   readonly waiting: StepCall[];
-  /** The calls whose results wait for an earlier call. */
+  /** The calls whose results `ReplayOrder` holds back, because the handler has yet to repeat an earlier call. */
   readonly held: StepCall[];
-  /** The call with the earliest result that the code may receive. */
+  /** The call with the earliest result that the handler may receive. */
   next: StepCall | undefined;
   /** Whether a child is being encoded or a result is being validated. */
   isBusy: boolean;
 }
 
 /** What happens to the calls of a run that has ended. */
-export interface Release {
+export interface Disposal {
   /** Returns the error for a call of this kind. Without an error, the call stays pending. */
   readonly errorOf: (kind: StepCall['kind']) => unknown;
-  /** Whether a function that has succeeded passes on its result instead. */
+  /** Whether a call whose step function has succeeded resolves to its result instead of rejecting. */
   readonly keepsOutcomes?: boolean;
-  /** Whether a function that is still running passes on its outcome when it finishes. */
+  /** Whether a call whose step function is still running stays pending, and gets that function's outcome later. */
   readonly awaitsFunctions?: boolean;
 }
 
-/** The durable calls of one run of a handler. `Execution` decides when each of them takes its next step. */
+/** Tracks the calls of one run, and moves each through its states. `Execution` decides when that happens. */
 export class StepCalls {
   readonly #run: Run;
   readonly #attempts: StepAttempts;
+  /** The scope of the handler itself. */
   readonly root = createScope();
   readonly #byKey = new Map<string, StepCall>();
+  /** The calls that have not been compared with the journal yet. */
   readonly #called: StepCall[] = [];
+  /** The calls that have been compared with the journal and are not settled. */
   readonly #open = new Set<StepCall>();
   /** The keys of new steps, which may not be in the journal yet. */
   readonly #added = new Set<string>();
   #journal: StepJournal | undefined;
   /** The `lastOrder` of the journal when the run began. */
   #oldOrder = 0;
-  /** The keys of the functions that an earlier run has left running. Output records them without a place in the order. */
+  /** The keys of the step functions that an earlier run started but did not finish. `ReplayOrder` may not know them. */
   #interrupted: string[] = [];
   /** `sealed` means that the run's outcome is decided, so the handler's further calls have no effect. */
   #state: 'open' | 'sealed' | 'ended' = 'open';
@@ -98,7 +102,7 @@ export class StepCalls {
 
   /**
    * The scope to which the output of the calling code belongs. A callback of a shared connection has no async context of
-   * this job, and neither has any code in the web build. Its output belongs to the running function, if there is only one.
+   * this job, and neither has any code in the web build. Its output belongs to the running step function, if there is only one.
    */
   get outputScope(): Scope {
     const { scope } = this;
@@ -109,7 +113,7 @@ export class StepCalls {
     return (other === undefined ? only?.inner : undefined) ?? scope;
   }
 
-  /** Whether the handler has yet to pass through steps that existed when the run began. */
+  /** Whether the handler has yet to repeat a call of an earlier run, or to receive a result that predates this run. */
   get isReplaying(): boolean {
     if (this.root.order?.isBehind === true) return true;
     if (this.#oldOrder === 0) return false;
@@ -119,11 +123,12 @@ export class StepCalls {
     return this.#called.some(isOld);
   }
 
-  /** Whether the handler has yet to reach a function that an earlier run has left running. */
+  /** Whether the handler has yet to reach a step function that an earlier run started but did not finish. */
   get precedesInterrupted(): boolean {
     return this.#interrupted.some((key) => !this.#byKey.has(key));
   }
 
+  /** Notes what earlier runs have recorded. */
   begin(journal: StepJournal): void {
     this.#interrupted = [...journal.steps.values()]
       .filter((step) => step.phase === 'running' && step.key === stepKey(step))
@@ -132,7 +137,7 @@ export class StepCalls {
     this.root.order?.expect(journal.steps.values(), this.#run.host.parts.topic, undefined);
   }
 
-  /** Adds a call. `isPrompt` says whether only microtasks have run since the code received a result. */
+  /** Adds a call. `isPrompt` means that it directly follows a result, with no timer or I/O in between. */
   add(name: string, operation: Operation, isPrompt: boolean): Promise<unknown> {
     const { scope } = this;
     const { kind } = operation;
@@ -157,7 +162,7 @@ export class StepCalls {
         isOld: false,
         inner: undefined,
         outcome: undefined,
-        retryMs: Infinity,
+        retryMs: undefined,
       };
       this.#prepareStart(call);
       this.#byKey.set(key, call);
@@ -169,7 +174,7 @@ export class StepCalls {
     return promise;
   }
 
-  /** Compares the new calls with the journal. With `isNestedOnly`, the handler's own calls are left alone. */
+  /** Compares the new calls with the journal. With `isNestedOnly`, only the calls of running step functions proceed. */
   match(journal: StepJournal, isNestedOnly: boolean): void {
     for (const call of this.#called.splice(0)) {
       if (call.state === 'settled') continue;
@@ -185,6 +190,7 @@ export class StepCalls {
     }
   }
 
+  /** Groups the pending calls, and makes those whose backoff has ended startable. */
   survey(journal: StepJournal, isNestedOnly: boolean): Survey {
     const survey: Survey = {
       startable: [],
@@ -210,7 +216,10 @@ export class StepCalls {
     return survey;
   }
 
-  /** Stops waiting for missing calls if their time is up, and returns the call that can then get its result. */
+  /**
+   * Returns the call with the earliest held result, once that result has waited long enough for the calls that the handler
+   * has not repeated. Those calls are then skipped. Until then, this returns the time at which the waiting ends.
+   */
   releaseHeld(journal: StepJournal, held: readonly StepCall[]): StepCall | number {
     let first: (HeldResult & { readonly call: StepCall }) | undefined;
     const results = held.flatMap((call) => {
@@ -230,7 +239,8 @@ export class StepCalls {
     const deadlineMs = call.order.deadlineOf(results);
     if (performance.now() < deadlineMs) return deadlineMs;
     call.order.skipFor(first);
-    // A deploy has added this step in the middle of the past. Later runs need not wait for it to be in order.
+    // The result is newer than calls that the handler has yet to repeat, so a deploy has probably inserted this step
+    // before them. Marking it as optional lets later runs receive it without waiting for those calls.
     if (call.order.holds(step)) this.#run.recorder.markOptional(call);
     return call;
   }
@@ -246,7 +256,7 @@ export class StepCalls {
     call.start();
   }
 
-  /** Passes a recorded result to the code. */
+  /** Settles a call's promise with its recorded result or error. */
   deliver(journal: StepJournal, call: StepCall): void {
     const step = journal.steps.get(call.key);
     if (step === undefined) return;
@@ -266,7 +276,7 @@ export class StepCalls {
     return call.resolve(value);
   }
 
-  /** Returns the running functions that can finish without a result from the cluster. */
+  /** Returns the running step functions that can finish, because none of their nested calls is waiting or stopped. */
   listFinishing({ running, waiting }: Survey): StepCall[] {
     const stuck = new Set<StepCall>();
     for (const call of [...waiting, ...[...this.#open].filter(({ state }) => state === 'stopped')])
@@ -275,12 +285,13 @@ export class StepCalls {
     return running.filter((call) => !stuck.has(call));
   }
 
+  /** Makes the handler's further calls have no effect. Running step functions can still make nested calls. */
   seal(): void {
     this.#state = 'sealed';
   }
 
   /** Settles the calls of a run that has ended, so that the limiters and locks around them are released. */
-  end({ errorOf, keepsOutcomes, awaitsFunctions }: Release): void {
+  end({ errorOf, keepsOutcomes, awaitsFunctions }: Disposal): void {
     this.#state = 'ended';
     for (const call of [...this.#open, ...this.#called.splice(0)]) {
       if (call.state === 'settled' || (call.state === 'running' && awaitsFunctions)) continue;
@@ -288,20 +299,21 @@ export class StepCalls {
       const { kind } = call.outcome ?? {};
       this.#close(call);
       if (error === undefined) continue;
-      // A function that has succeeded must not look as if it had failed.
+      // A step function that has succeeded must not look as if it had failed.
       if (keepsOutcomes && (kind === 'succeeded' || kind === 'unrecordable'))
         this.#settleLate(call);
       else refuse(error).catch(call.reject);
     }
   }
 
-  /** Passes on the outcome of a function, although the run has ended. */
+  /** Settles a call with the outcome of its step function, which was not recorded because the run has ended. */
   #settleLate({ outcome, resolve, reject }: StepCall): void {
     if (outcome?.kind === 'succeeded') resolve(parseResult(outcome.json));
     else if (outcome?.kind === 'unrecordable') resolve(outcome.value);
     else refuse(outcome?.thrown).catch(reject);
   }
 
+  /** Returns the key for a new call, and throws if its name is invalid or in use. */
   #claim(name: string, kind: StepCall['kind']): string {
     if (!isShortText(name, STEP_NAME_BYTES_MAX))
       throw invalidCall(
@@ -322,7 +334,7 @@ export class StepCalls {
     return order;
   }
 
-  /** Chains the work to a promise, which gives it the caller's async context, such as the active span. */
+  /** Sets `call.start`. The work is chained to a promise now, so that it gets the caller's async context, such as its span. */
   #prepareStart(call: StepCall): void {
     void new Promise<void>((start) => {
       call.start = start;
@@ -356,13 +368,14 @@ export class StepCalls {
     return { kind: 'threw', error: new Reject(text) };
   }
 
+  /** Decides whether a call uses its recorded step, runs its step function, or records a new wait. */
   #matchOne(journal: StepJournal, call: StepCall): void {
     const { host, failures } = this.#run;
     const { owner, calls } = call.scope;
-    // A redrive from a step forgets the steps that were recorded after it, which must include its nested steps.
-    // A nested function therefore waits for this record, because its first output would also record it.
+    // A redrive from a step forgets all later steps, which must include its nested steps. The enclosing step is therefore
+    // recorded first. Nested step functions wait for that, because their first output would record them earlier.
     if (owner !== undefined && calls[0] === call) this.#recordStart(journal, owner);
-    // The branch that a `catch` block takes must be final before that branch has any effect.
+    // This call may come from a `catch` block. The failure must be recorded as caught before the call has any effect.
     failures.markCaught(call.scope);
     const step = journal.steps.get(call.key);
     call.isOld = step !== undefined && (step.phase !== 'kept' || journal.isLegacy);
@@ -378,6 +391,7 @@ export class StepCalls {
     if (call.mayDecideRace) this.#recordStart(journal, call);
   }
 
+  /** Records that a step function has been called, unless the cluster knows that. No step function starts until then. */
   #recordStart(journal: StepJournal, call: StepCall): void {
     const step = journal.steps.get(call.key);
     const needsPlace = step === undefined || (step.phase === 'running' && step.after === undefined);
@@ -392,6 +406,7 @@ export class StepCalls {
     });
   }
 
+  /** Builds and queues the update for a new child, signal or sleep. */
   async #encode(call: StepCall, operation: WaitOperation): Promise<void> {
     try {
       const members = await operation.encode();
@@ -405,6 +420,7 @@ export class StepCalls {
     this.#run.onChange();
   }
 
+  /** Runs one attempt of a step function, and queues its outcome. */
   async #perform(call: StepCall, operation: RunOperation): Promise<void> {
     if (call.inner !== undefined) this.#replace(call.inner);
     const next = await this.#attempts.run(call, operation, this.#journal?.steps.get(call.key));
@@ -427,6 +443,7 @@ export class StepCalls {
     }
   }
 
+  /** Settles a call once its schema has checked the result. An invalid signal is discarded, and the call keeps waiting. */
   async #validate(
     journal: StepJournal,
     call: StepCall,
@@ -461,6 +478,7 @@ export class StepCalls {
     this.#run.recorder.add({ name: call.name, kind: call.kind, onRecorded, ...update });
   }
 
+  /** Notes that the application is about to receive a call's result. */
   #receive(call: StepCall, step: RecordedStep): void {
     this.#close(call);
     call.order.receive(step);

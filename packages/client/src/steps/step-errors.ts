@@ -21,7 +21,7 @@ const BYTES_MAX = { name: 200, message: 2500, stack: 2500, data: 2900 };
 /** The limits for each of the at most five causes, which are part of `data`. */
 const CAUSE_BYTES_MAX = { name: 50, message: 150, data: 130 };
 
-/** The member of `data` that holds what is not a property of the error. */
+/** The key in `data` for the error's `Origin`. All other keys are properties of the error. */
 const ORIGIN = '$origin';
 
 const CLASSES = {

@@ -8,7 +8,7 @@ import type { StepRecorder } from './step-recorder.ts';
 /** How many wrapping errors are searched for a step's error. A getter could produce causes without end. */
 const CAUSES_MAX = 100;
 
-/** A step failure that the code has received. */
+/** A step failure that the handler or a step function has received. */
 interface Failure {
   readonly call: StepCall;
   readonly error: StepError;
@@ -17,14 +17,19 @@ interface Failure {
   readonly order: number;
   /** Number of calls that the scope had made when it received the failure. */
   readonly callsBefore: number;
+  /** Whether the failure is recorded as caught, or such an update is queued. */
   isCaught: boolean;
 }
 
-/** Decides which step failures are final. A failure is caught once the code makes another call after receiving it. */
+/**
+ * Decides whether a failed step runs again. If its error escapes from the handler, it can. If the handler catches the error,
+ * every later run must get the same error, so that it takes the same branch. The SDK cannot see a `catch` block, so a
+ * failure counts as caught once the scope that received it makes another call.
+ */
 export class StepFailures {
   readonly #job: LeasedJob;
   readonly #recorder: StepRecorder;
-  /** The failures by the error that the code received. */
+  /** The failures by the error object that the application received. */
   readonly #received = new Map<unknown, Failure>();
   /** The failures after which their scope has made no call. */
   readonly #undecided = new Set<Failure>();
@@ -59,7 +64,7 @@ export class StepFailures {
     return restored;
   }
 
-  /** Makes the failures that a scope has received final, because it has continued. */
+  /** Records the failures that a scope has received as caught, because it has made another call or has returned. */
   markCaught(scope: Scope): void {
     for (const failure of this.#undecided) {
       if (failure.call.scope !== scope) continue;
@@ -69,8 +74,9 @@ export class StepFailures {
   }
 
   /**
-   * Keeps a crash or a suspension from changing the failures that the code has survived so far. The marks are
-   * withdrawn if the code throws before its next call. A step with a policy stays failed without a mark.
+   * Provisionally records the failures that have not escaped so far as caught, so that a run after a crash or a suspension
+   * gets the same errors. `release` undoes this if the scope throws before its next call. A step with a retry policy needs
+   * no such record, because its failure is already final.
    */
   markSurvived(): void {
     for (const failure of this.#undecided)
@@ -83,10 +89,10 @@ export class StepFailures {
     const repeated = causes.filter(({ remedy }) => remedy !== 'redrive');
     const undecided = [...this.#undecided].filter(({ call }) => call.scope === scope);
     for (const failure of [...repeated, ...undecided]) this.#mark(failure, false);
-    // The next attempt may not take the branch that these failures caused.
+    // If these steps succeed in the next attempt, it will not repeat the calls that followed their failures.
     const branch = Math.min(...repeated.map(({ callsBefore }) => callsBefore));
     for (const call of scope.calls.slice(branch)) this.#recorder.markOptional(call);
-    // `Promise.all` reports only its first failure, but the job has died of the other children too.
+    // `Promise.all` reports only its first failure, but a redrive must also repeat the other children that failed.
     const first = causes.find(({ remedy }) => remedy === 'redrive-child');
     const siblings = new Set(scope.calls.slice(0, first?.callsBefore ?? 0));
     for (const failure of this.#received.values()) {
@@ -100,7 +106,7 @@ export class StepFailures {
     const direct = this.#received.get(error);
     const original = thrownBy(direct) ?? error;
     const fatal = this.#listCauses(error).find(({ remedy }) => remedy !== 'retry');
-    // The handler's own `RetryLater` or `Snooze` is a decision, but a step's `RetryLater` is only its last error.
+    // A `RetryLater` or `Snooze` that the handler throws itself is obeyed. One from a step that has no attempts left is not.
     const isDecision = direct === undefined ? isExpected(error) : classNameOf(error) === 'Reject';
     if (fatal === undefined || isDecision) return original;
     const { call, remedy, isCaught } = fatal;

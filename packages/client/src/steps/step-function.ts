@@ -26,7 +26,7 @@ interface Attempt {
   readonly clusterVersion: number;
 }
 
-/** Never rejects. */
+/** Calls a step function and returns its outcome. Never rejects. */
 export async function runFunction(
   operation: RunOperation,
   attempt: Attempt,
@@ -54,7 +54,7 @@ export async function runFunction(
   }
 }
 
-/** An invalid result rejects the job, because a retry would only repeat the function's side effects. */
+/** Encodes a result. An invalid one makes the job a dead letter, because a retry would only repeat the side effects. */
 function encodeOutcome({ name, clusterVersion }: Attempt, value: unknown): FunctionOutcome {
   try {
     const json = value === undefined ? undefined : encodeResult(value);

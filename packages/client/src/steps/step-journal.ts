@@ -7,7 +7,7 @@ import type { JobStep } from './step-types.ts';
 
 export type StepName = Pick<JobStep, 'name' | 'kind'>;
 
-/** Signals have names of their own. */
+/** Returns the key that identifies a step within its job. A signal can have the same name as another kind of step. */
 export const stepKey = ({ kind, name }: StepName): string =>
   `${kind === 'signal' ? 'signal' : 'step'} ${JSON.stringify(name)}`;
 
@@ -32,7 +32,7 @@ export interface StepUpdate extends StepName {
   readonly members: string;
   /** The members that need the `stepProtocol` feature. */
   readonly extras?: string;
-  /** The outcome of a function, which the node's response does not repeat. */
+  /** The outcome of a step function, which the node's response does not repeat. */
   readonly outcome?: Partial<Pick<RecordedStep, 'json' | 'error'>>;
 }
 
@@ -41,7 +41,7 @@ export interface RecordRequest {
   readonly updates: readonly StepUpdate[];
   readonly optional: readonly StepName[];
   readonly resetsFailures: boolean;
-  /** Suspends the job, unless a step has finished after this position. */
+  /** Suspends the job, unless it has a result with a later order than this. */
   readonly suspendAt: number | undefined;
 }
 
@@ -53,14 +53,15 @@ export class StepJournal {
   protected readonly parts: JobParts;
   readonly id: string;
   readonly steps = new Map<string, RecordedStep>();
-  /** Every step that finished at or before this position is known, with its result. */
+  /** The order up to which this copy has every result. */
   lastOrder = 0;
-  /** The shortest idle period for this job. It is set after a handler has continued too late to resume its job. */
+  /** The shortest idle period for this job. It is set if a suspended handler continued, but could not resume the job. */
   idleMsMin = 0;
   /** Whether the cluster lacks the `stepProtocol` feature. */
   readonly isLegacy: boolean = false;
+  /** The cluster's counter of changes to the job's steps, as of this copy. */
   #revision = 0;
-  /** The cluster history that `#revision` belongs to. */
+  /** Identifies the cluster history that `#revision` belongs to. Restoring a backup starts a new history. */
   #history: string | undefined;
 
   constructor(parts: JobParts, id: string) {
@@ -110,7 +111,7 @@ export class StepJournal {
     return suspended;
   }
 
-  /** Takes the job back after its suspension. Returns the new lease token, or `undefined` if that is not possible. */
+  /** Resumes the suspended job. Returns the new lease token, or `undefined` if that is not possible. */
   async resume({ token }: LeasedJob, leaseMs: number): Promise<string | undefined> {
     const { api, topic } = this.parts;
     const request = { name: 'resumeJob', params: { topic }, body: { token, leaseMs } } as const;
@@ -161,7 +162,7 @@ export class StepJournal {
   ): Promise<void> {
     if (changes?.steps === undefined || changes.history !== (this.#history ?? changes.history))
       return this.load();
-    // A poll and a recording can overtake each other.
+    // The responses to a poll and to an update can arrive in either order.
     if (changes.revision > this.#revision) this.#apply(changes, changes.steps, updates);
     return undefined;
   }

@@ -14,20 +14,20 @@ export const BLOCKED_DELAY_MS = 2000;
 export interface QueuedUpdate extends StepUpdate {
   /** The topic of the child that the update publishes. */
   readonly childTopic?: string | undefined;
-  /** Set if the update takes the job further. `progress` resets the job's failure count, but `cleanup` does not. */
+  /** Set for a new wait or a successful step function. `progress` resets the job's failure count, but `cleanup` does not. */
   readonly advance?: 'progress' | 'cleanup';
-  /** Whether the update fixes a branch that the handler has taken, so that no function may start before it is recorded. */
+  /** Whether no step function may start until the update is recorded, because it shows which branch the handler took. */
   readonly isBarrier?: boolean;
   readonly onRecorded?: () => void;
 }
 
-/** How a topic that has refused children is offered more. */
+/** Limits the requests to a topic that has refused children: how many children each may have, and when it may be sent. */
 interface Admission {
   readonly countMax: number;
   readonly notBeforeMs: number;
 }
 
-/** Queues the updates of one run, and sends them in order. Children that do not fit into their topic wait aside. */
+/** Queues a run's changes to its steps, and sends them in order. Other updates overtake children that a topic has refused. */
 export class StepRecorder {
   readonly #host: ExecutionHost;
   #updates: QueuedUpdate[] = [];
@@ -55,7 +55,7 @@ export class StepRecorder {
     return new Set(this.#updates.flatMap(({ childTopic }) => childTopic ?? []));
   }
 
-  /** The time at which refused children can be sent again. */
+  /** The time at which refused children can be sent again, or `Infinity` if none are waiting for that. */
   get retryMs(): number {
     const times = [...this.#admissions.values()].map(({ notBeforeMs }) => notBeforeMs);
     return Math.min(...times.filter((ms) => ms > performance.now()));
@@ -65,12 +65,12 @@ export class StepRecorder {
     this.#updates.push(update);
   }
 
-  /** Records that a resumed handler may never ask for this step. */
+  /** Marks a step as optional, which means that later runs do not wait for the handler to call it. */
   markOptional(step: StepName): void {
     this.#optional.push(step);
   }
 
-  /** Offers refused children again, because a finished child may have made room. */
+  /** Lets refused children be sent again now, because a finished child may have made room. */
   unblock(topic: string): void {
     const admission = this.#admissions.get(topic);
     if (admission !== undefined) this.#admissions.set(topic, { ...admission, notBeforeMs: 0 });
@@ -83,13 +83,14 @@ export class StepRecorder {
     this.#optional.length = 0;
   }
 
-  /** Sends the oldest updates, or a suspension at the given order. Returns whether the job is suspended. */
+  /** Sends the oldest updates. With `suspendAt`, it asks for a suspension instead. Returns whether the job is suspended. */
   async flush(journal: StepJournal, suspendAt?: number): Promise<boolean> {
     const updates = suspendAt === undefined ? this.#nextBatch() : [];
-    // A step must be recorded before it can be marked.
+    // A step must be recorded before it can be marked as optional.
     const isLast = this.#updates.filter((each) => this.#isSendable(each)).length === updates.length;
     const optional = isLast ? this.#optional.slice(0, RECORDED_STEPS_MAX) : [];
-    // The updates are chosen first, because a function that finishes during this wait may have later output.
+    // A step's output must be stored before its result. The updates were chosen before this wait, because a step function
+    // that finishes during it may have emitted more output.
     const stored = this.#host.output?.flush();
     if (stored !== undefined) await stored;
     const { failures } = this;

@@ -1,0 +1,48 @@
+import {
+  type Timer,
+  clearTimeout,
+  performance,
+  setImmediate,
+  setTimeout,
+} from '../platform/timers.ts';
+
+/** Schedules the turns of a run. A turn is one call of `onTurn`, which starts only when no promise callback is pending. */
+export class TurnScheduler {
+  readonly #onTurn: () => void;
+  readonly #afterTurn: () => void;
+  #isScheduled = false;
+  #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
+
+  /** `afterTurn` is called when the promise callbacks that a turn has caused have run, and before any timer or I/O. */
+  constructor(onTurn: () => void, afterTurn: () => void) {
+    this.#onTurn = onTurn;
+    this.#afterTurn = afterTurn;
+  }
+
+  /** Schedules a turn, unless one is already scheduled. */
+  wake(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      this.#onTurn();
+    });
+    setImmediate(this.#afterTurn);
+  }
+
+  /** Sets the alarm, which schedules a turn at `atMs`. An earlier alarm stays, because its turn sets the later one again. */
+  wakeAt(atMs: number): void {
+    if (atMs >= (this.#alarm?.atMs ?? Infinity)) return;
+    this.clearAlarm();
+    const ring = (): void => {
+      this.#alarm = undefined;
+      this.wake();
+    };
+    this.#alarm = { atMs, timer: setTimeout(ring, Math.ceil(atMs - performance.now())) };
+  }
+
+  clearAlarm(): void {
+    clearTimeout(this.#alarm?.timer);
+    this.#alarm = undefined;
+  }
+}
