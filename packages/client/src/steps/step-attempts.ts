@@ -67,7 +67,7 @@ export class StepAttempts {
     const outcome = (call.outcome = await context.run(store, runFunction, operation, about));
     store.scope = outcome.kind === 'succeeded' ? undefined : ABANDONED;
     if (scope.state === 'live') scope.state = 'finished';
-    // A function that was told to stop may have returned or thrown without doing its work.
+    // If `job.signal` was aborted, the step function may have returned or thrown without doing its work.
     if (this.#host.wasInterrupted()) return { kind: 'lost' };
     const timing = `,"runMs":${Math.floor(performance.now() - startedMs)}`;
     switch (outcome.kind) {
