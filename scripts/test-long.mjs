@@ -66,11 +66,13 @@ const TESTS = {
     start: (args) => node('apps/simulator/dist/main.js', 'mutants', ...args),
   },
   handlers: {
-    description: '20,000 generated durable handlers',
+    description: '20,000 generated durable handlers in the worker simulator, from a new seed',
     start: () =>
       jest('packages/client/test/e2e/generated-handlers.test.ts', {
+        RRMQ_HANDLER_SEED: String(Math.floor(Date.now() / 1000)),
+        RRMQ_HANDLER_COUNT: '20000',
         RRMQ_HANDLER_SWEPT: '50',
-        RRMQ_HANDLER_SAMPLED: '20000',
+        RRMQ_HANDLER_SHRUNK: '5',
       }),
   },
   requests: {

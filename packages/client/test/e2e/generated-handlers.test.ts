@@ -1,134 +1,84 @@
 /**
- * Checks the contract of durable steps with random handlers. Whatever interrupts a handler on the SDK, it must do what
- * it does in memory without interruption. `pnpm test:long handlers` runs the long campaign.
+ * Checks the contract of durable steps with random handlers, which run on real workers in the worker simulator.
+ * `pnpm test:long handlers` runs the long campaign.
  */
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { connect } from '@rrmq/client';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import type { Case, Environment } from '../support/generated-handlers/batch.ts';
-import {
-  BATCH_MAX,
-  describeFailure,
-  runCases,
-  shrink,
-  summarizeFailure,
-  sweep,
-} from '../support/generated-handlers/campaign.ts';
-import { generateProgram } from '../support/generated-handlers/generator.ts';
-import { type Script, scriptOf } from '../support/generated-handlers/oracle.ts';
-import { PLANS, type Plan, describePlan } from '../support/generated-handlers/plan.ts';
-import { Random } from '../support/generated-handlers/random.ts';
-import { PATIENT_CLIENT } from '../support/generated-handlers/worker.ts';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { fileURLToPath } from 'node:url';
+import { beforeAll, describe, expect, it } from '@jest/globals';
+import { build } from 'esbuild';
+import type { Campaign, Summary } from '../support/generated-handlers/campaign.ts';
+import { KNOWN_FAULTS, describeFault } from '../support/generated-handlers/known-faults.ts';
 
 const setting = (name: string, fallback: number): number =>
   Number(process.env[`RRMQ_HANDLER_${name}`] ?? fallback);
 
-/** The seed of the first program. The others follow it. */
-const SEED = setting('SEED', 436);
-/** How many programs are interrupted at every point. */
-const SWEPT = setting('SWEPT', 3);
-/** How many further programs each run with one plan and one random point. */
-const SAMPLED = setting('SAMPLED', 0);
-/** No further sampled programs start after this time. */
-const MINUTES = setting('MINUTES', 60);
-/** 0 leaves out retry policies, `idleMs`, output and signal queues, so that the test runs on release 6a8e3122. */
-const HAS_POLICIES = setting('POLICIES', 1) === 1;
-/** How many failing programs of each plan are simplified and shown in full. */
-const SHRUNK = setting('SHRUNK', 1);
+const CAMPAIGN: Campaign = {
+  seed: setting('SEED', 1),
+  handlers: setting('COUNT', 300),
+  swept: setting('SWEPT', 1),
+  searched: setting('SEARCHED', 400),
+  shrunk: setting('SHRUNK', 1),
+  isStrict: setting('STRICT', 0) === 1,
+};
 
-// Release 6a8e3122 always suspends a waiting job.
-const plans = PLANS.filter(({ before }) => HAS_POLICIES || before !== 'keeps');
-/** Unless the number of programs is given, only these plans run, which keeps `npm test` short. */
-const QUICK_PLANS = [
-  'alternates',
-  'keeps, crash-before, keeps',
-  'suspends, crash-during, keeps',
-  'keeps, stop, keeps',
-];
-const isQuick = process.env['RRMQ_HANDLER_SWEPT'] === undefined;
-const sweptPlans = plans.filter((plan) => !isQuick || QUICK_PLANS.includes(describePlan(plan)));
+/** A last resort, which allows a busy machine a second for each handler. */
+const TIMEOUT_MS = 600_000 + 1000 * (CAMPAIGN.handlers + 100 * CAMPAIGN.swept);
 
-const totals = { jobs: 0, handlerRuns: 0, repeatedFunctions: 0 };
-let environment: Environment;
+let program = '';
 
 beforeAll(async () => {
-  const queue = await startEmbedded({ frozenAt: new Date('2030-01-01') });
-  const client = connect(queue.url, PATIENT_CLIENT);
-  const patienceMs = setting('PATIENCE_MS', 10_000);
-  environment = { queue, client, hasPolicies: HAS_POLICIES, patienceMs };
+  const { outputFiles } = await build({
+    entryPoints: [fileURLToPath(new URL('../support/generated-handlers/main.ts', import.meta.url))],
+    bundle: true,
+    write: false,
+    platform: 'node',
+    target: 'node20',
+    conditions: ['@rrmq/source'],
+    external: ['lmdb'],
+    logLevel: 'error',
+  });
+  program = outputFiles[0]?.text ?? '';
 });
-afterAll(async () => {
-  await environment.client.close();
-  await environment.queue.close();
-});
 
-const scriptFor = (seed: number): Promise<Script> => scriptOf(generateProgram(seed, HAS_POLICIES));
-
-const scriptsFrom = (seed: number, length: number): Promise<Script[]> =>
-  Promise.all(Array.from({ length }, (_, index) => scriptFor(seed + index)));
-
-/** Runs the cases, and describes each program that failed. */
-async function findFailures(plan: Plan, cases: readonly Case[]): Promise<string> {
-  const trials = await runCases(environment, plan, cases);
-  for (const { runs, repeats } of trials) {
-    totals.jobs++;
-    totals.handlerRuns += runs;
-    totals.repeatedFunctions += repeats;
-  }
-  const failed = trials.filter(({ failure }) => failure !== undefined);
-  const reports: string[] = [];
-  for (const trial of new Map(failed.map((each) => [each.script, each])).values()) {
-    const summary = summarizeFailure(plan, trial);
-    const smallest = reports.length < SHRUNK ? await shrink(environment, plan, trial) : undefined;
-    reports.push(smallest ? `${summary}\n\n${describeFailure(plan, smallest)}` : summary);
-  }
-  return reports.join('\n\n');
-}
-
-describe(`${SWEPT} generated handlers from seed ${SEED}`, () => {
-  it.each(sweptPlans.map((plan) => [describePlan(plan), plan] as const))(
-    'match the oracle at every point: %s',
-    async (_, plan) => {
-      const cases = (await scriptsFrom(SEED, SWEPT)).flatMap((script) => sweep(script, plan));
-      expect(await findFailures(plan, cases)).toBe('');
+/** Runs a campaign in its own process, because the simulator replaces the global timers. */
+async function run(campaign: Campaign): Promise<Summary> {
+  const child = spawn(
+    process.execPath,
+    ['--max-semi-space-size=64', '-', JSON.stringify(campaign)],
+    {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      timeout: TIMEOUT_MS,
     },
   );
-});
+  child.stdin.end(program);
+  const [output] = await Promise.all([text(child.stdout), once(child, 'exit')]);
+  expect(child.exitCode).toBe(0);
+  return JSON.parse(output) as Summary;
+}
 
-(SAMPLED > 0 ? describe : describe.skip)(
-  `${SAMPLED} generated handlers from seed ${SEED + SWEPT}`,
-  () => {
-    it(
-      'match the oracle with one plan and one point each',
-      async () => {
-        const endMs = performance.now() + MINUTES * 60_000;
-        const disruptive = plans.filter((plan) => describePlan(plan) !== 'keeps');
-        // A script that has no point for one plan is left for the next plan.
-        let left: Script[] = [];
-        let seed = SEED + SWEPT;
-        const reports: string[] = [];
-        for (let round = 0; seed < SEED + SWEPT + SAMPLED || left.length > 0; round++) {
-          const plan = disruptive[round % disruptive.length];
-          if (plan === undefined || performance.now() > endMs) break;
-          const count = Math.min(BATCH_MAX - left.length, SEED + SWEPT + SAMPLED - seed);
-          const scripts = [...left, ...(await scriptsFrom(seed, count))];
-          seed += count;
-          left = [];
-          const cases = scripts.flatMap((script) => {
-            const all = sweep(script, plan);
-            if (all.length > 0) return new Random('point', script.program.seed).pick(all);
-            left.push(script);
-            return [];
-          });
-          const report = await findFailures(plan, cases);
-          if (report !== '') reports.push(report);
-          const programs = seed - SEED - left.length;
-          const progress = { programs, ...totals, failedBatches: reports.length };
-          process.stderr.write(`${report}${report && '\n'}${JSON.stringify(progress)}\n`);
-        }
-        expect(reports.join('\n\n')).toBe('');
-      },
-      (MINUTES + 15) * 60_000,
-    );
-  },
-);
+describe(`${CAMPAIGN.handlers} generated handlers from seed ${CAMPAIGN.seed}`, () => {
+  let summary: Summary;
+
+  beforeAll(async () => {
+    summary = await run(CAMPAIGN);
+  }, TIMEOUT_MS);
+
+  it('break no rule, apart from the known faults', () => {
+    expect(summary.failures.join('\n\n')).toBe('');
+    expect(summary.handlers).toBeGreaterThanOrEqual(CAMPAIGN.handlers);
+  });
+
+  it('do exactly the same when their seed is replayed alone in another process', async () => {
+    const index = summary.traces.length - 1;
+    const alone = { seed: CAMPAIGN.seed + index, handlers: 1, swept: 0, searched: 0, shrunk: 0 };
+    const { traces } = await run({ ...CAMPAIGN, ...alone });
+    expect(traces).toEqual([summary.traces[index]]);
+    expect(new Set(summary.traces).size).toBe(summary.traces.length);
+  });
+
+  it.each(KNOWN_FAULTS.map(describeFault))('still show that %s', (fault) => {
+    expect(Object.keys(summary.known)).toContain(fault);
+  });
+});

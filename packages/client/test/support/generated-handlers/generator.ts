@@ -1,5 +1,6 @@
 import {
   type Block,
+  type Change,
   type Durable,
   OUTER,
   type Program,
@@ -26,28 +27,39 @@ interface Place {
 
 const DEPTH_MAX = 3;
 
-/** Returns the program for a seed. Without `hasPolicies`, it uses only what release 6a8e3122 supports. */
-export function generateProgram(seed: number, hasPolicies: boolean): Program {
-  const body = new Generator(seed, hasPolicies).program();
+/** What a program may contain besides the usual statements. */
+export interface Features {
+  /** What a deploy does to the program's steps. */
+  readonly change: Change | undefined;
+  readonly sharedLimiter: Step['sharedLimiter'];
+  /** Whether errors often escape from the handler. */
+  readonly failsOften: boolean;
+  readonly racesOften: boolean;
+}
+
+export function generateProgram(seed: number, features: Features): Program {
+  const body = new Generator(seed, features).program();
   const random = new Random('output', seed);
   // Output delays the recording of steps, so some programs have none.
-  const emitChance = hasPolicies ? random.pick([0, 0.2, 0.5, 1, 1]) : 0;
+  const emitChance = random.pick([0, 0, 0, 0, 0.2, 0.5, 1]);
   // A resumed handler can recognize a changed value only by its position among the recorded steps.
   const isStamped = !isConcurrent(body) && random.chance(0.7);
-  return { seed, body, emitChance, isStamped };
+  const [holdsResource, listens] = [random.chance(0.15), random.chance(0.1)];
+  return { seed, body, emitChance, isStamped, holdsResource, listens };
 }
 
 class Generator {
   readonly #random: Random;
-  readonly #hasPolicies: boolean;
+  readonly #features: Features;
   /** How many more durable calls the program should get. */
   #budget: number;
   #names = 0;
 
-  constructor(seed: number, hasPolicies: boolean) {
+  constructor(seed: number, features: Features) {
     this.#random = new Random('program', seed);
-    this.#hasPolicies = hasPolicies;
-    this.#budget = this.#random.integer(3, 10);
+    this.#features = features;
+    // Most faults show in small programs, which take less time.
+    this.#budget = this.#random.pick([1, 2, 2, 2, 3, 3, 4, 5, 7, 10]);
   }
 
   program(): Block {
@@ -80,13 +92,17 @@ class Generator {
     const random = this.#random;
     if (place.hasLimiter && random.chance(0.6))
       return { kind: 'limited', body: this.#block(place, { hasLimiter: false }) };
+    const { change } = this.#features;
+    if (change !== undefined && random.chance(0.2)) return this.#change(change, place);
+    if (this.#features.racesOften && place.depth === 0 && random.chance(0.4))
+      return this.#parallel(place, 'race');
     if (random.chance(0.22)) return this.#ordinary(place);
     const mayNest = this.#budget > 0 && place.depth < DEPTH_MAX;
     if (!mayNest || random.chance(place.depth === 0 ? 0.25 : 0.65)) return this.#durable(place);
     const kind = random.pick([
       ...Array.from({ length: 6 }, () => 'parallel' as const),
       ...(['try', 'try', 'nested', 'nested', 'loop', 'helper', 'timeout'] as const),
-      ...(this.#hasPolicies && !place.isInStep ? (['queue', 'queue', 'queue'] as const) : []),
+      ...(!place.isInStep ? (['queue', 'queue', 'queue'] as const) : []),
     ]);
     if (kind === 'queue') return this.#queue(place);
     if (kind === 'try') return this.#try(place);
@@ -100,6 +116,28 @@ class Generator {
     return { kind, name, body, ifLate: this.#durable(place) };
   }
 
+  #change(change: Change, place: Place): Statement {
+    const step = (): Step => ({
+      kind: 'step',
+      name: this.#name('changed'),
+      maxFailures: undefined,
+      failures: 0,
+      pace: this.#random.pick(['slow', 'quick'] as const),
+      sharedLimiter: undefined,
+      body: [],
+    });
+    const [a, b] = [step(), step()];
+    const versions = {
+      adds: { before: [], after: [a] },
+      removes: { before: [a], after: [] },
+      renames: { before: [a], after: [b] },
+      reorders: { before: [a, b], after: [b, a] },
+    };
+    // Nothing could record the time of a branch that makes no call in one version.
+    const next = place.isContested ? this.#durable(place) : undefined;
+    return { kind: 'change', ...versions[change], next };
+  }
+
   #ordinary(place: Place): Statement {
     const kind = this.#random.chance(0.7) ? 'io' : 'progress';
     const name = this.#name(kind);
@@ -111,7 +149,7 @@ class Generator {
   }
 
   #fails({ isGuarded }: Place): boolean {
-    return this.#random.chance(isGuarded ? 0.4 : 0.04);
+    return this.#random.chance(isGuarded ? 0.4 : this.#features.failsOften ? 0.25 : 0.04);
   }
 
   #wait(place: Place): Durable {
@@ -140,9 +178,9 @@ class Generator {
     const random = this.#random;
     const fails = this.#fails(place);
     const pace = random.pick(['slow', 'slow', 'quick'] as const);
-    const step = { kind: 'step', name: this.#name('step'), pace, body: [] } as const;
-    if (!this.#hasPolicies || random.chance(0.55))
-      return { ...step, maxFailures: undefined, failures: fails ? 1 : 0 };
+    const sharedLimiter = random.chance(0.6) ? this.#features.sharedLimiter : undefined;
+    const step = { kind: 'step', name: this.#name('step'), pace, sharedLimiter, body: [] } as const;
+    if (random.chance(0.55)) return { ...step, maxFailures: undefined, failures: fails ? 1 : 0 };
     const maxFailures = random.integer(1, 3);
     const failures = fails ? maxFailures : random.integer(0, maxFailures - 1);
     const hangs = failures > 0 && maxFailures < 3 && random.chance(0.25);
@@ -150,10 +188,12 @@ class Generator {
   }
 
   #nested(place: Place): Step {
-    const step = { ...this.#step(place), name: this.#name(OUTER), pace: 'slow' } as const;
+    // The inner steps could wait forever for a shared limiter that this step holds.
+    const outer = { name: this.#name(OUTER), pace: 'slow', sharedLimiter: undefined } as const;
+    const step = { ...this.#step(place), ...outer };
     if ((step.maxFailures ?? 1) === 1)
       return { ...step, body: this.#block(place, { isInStep: true, hasLimiter: false }) };
-    // A retry makes the same calls again. They succeed in sequence, so that the oracle only has to remember them.
+    // A retry makes the same calls again. They succeed in sequence, so that every attempt gets the same results.
     const inner = { ...this.#step(place), failures: 0, pace: 'slow' } as const;
     const sleep = { kind: 'sleep', name: this.#name('sleep') } as const;
     return { ...step, body: this.#random.chance(0.5) ? [inner] : [inner, sleep] };
@@ -173,9 +213,10 @@ class Generator {
     };
   }
 
-  #parallel(place: Place): Statement {
+  #parallel(place: Place, given?: 'race'): Statement {
     const random = this.#random;
-    const combinator = random.pick(['all', 'all', 'allSettled', 'race', 'race', 'any'] as const);
+    const combinator =
+      given ?? random.pick(['all', 'all', 'allSettled', 'race', 'race', 'any'] as const);
     const name = this.#name(combinator);
     const limit = random.chance(0.2) ? random.integer(1, 2) : undefined;
     const hasWinner = combinator === 'race' || combinator === 'any';

@@ -1,4 +1,4 @@
-/** Executes a program as a handler. The oracle and the SDK run this same code, with different `job` objects. */
+/** Executes a program as a handler. */
 import { once } from 'node:events';
 import { RetryLater } from '@rrmq/client';
 import type { Arrival, Block, Durable, Program, Statement, Step } from './program.ts';
@@ -15,12 +15,6 @@ export interface Policy {
   readonly timeoutMs?: number;
 }
 
-export interface ChildBody {
-  readonly name: string;
-  readonly input: string;
-  readonly fails: boolean;
-}
-
 /** Where a statement runs. The SDK has to find this out by itself. */
 interface Origin {
   /** The innermost step, and its attempt. */
@@ -34,16 +28,18 @@ export interface Emission extends Origin {
   readonly text: string;
 }
 
+/** A durable call, and the step function that makes it. */
+export interface Call {
+  readonly name: string;
+  readonly within: string | undefined;
+}
+
 /** The durable calls, as a program makes them. */
 export interface Job {
-  step(
-    name: string,
-    work: (attempt?: Attempt) => Promise<string>,
-    policy?: Policy,
-  ): Promise<unknown>;
-  call(body: ChildBody): Promise<unknown>;
-  sleep(name: string): Promise<unknown>;
-  waitForSignal(name: string, arrival: Arrival): Promise<unknown>;
+  step(call: Call, work: (attempt?: Attempt) => Promise<string>, policy?: Policy): Promise<unknown>;
+  call(call: Call, fails: boolean): Promise<unknown>;
+  sleep(call: Call): Promise<unknown>;
+  waitForSignal(call: Call, arrival: Arrival): Promise<unknown>;
   progress(name: string): Promise<unknown>;
   /** Starts a loop over a queue. `arrivals` describes all waits on that queue, of which `done` have ended. */
   signals(queue: string, arrivals: readonly Arrival[], done: number): AsyncIterable<unknown>;
@@ -52,23 +48,25 @@ export interface Job {
 
 /** Everything else that a program touches. */
 export interface World {
+  /** Whether the run has the code that a deploy has changed. */
+  readonly isDeployed: boolean;
+  /** Returns whether the cause of all failures has been repaired. */
+  isRepaired(): boolean;
   /** Reports a value that the handler has received, or a decision that it has made. */
   observe(name: string, value: string): void;
-  /** Reports that an attempt of a step function has started. */
-  perform(name: string, input: string): void;
   /** Resolves when the work of a step function ends. */
   work(name: string, isQuick: boolean): Promise<void>;
   /** Resolves when ordinary I/O ends. */
   io(name: string): Promise<void>;
-  /** Starts an ordinary timer. */
-  timer(name: string): { readonly fired: Promise<void>; clear(): void };
-  /** Returns whether a `hung` step gets a timeout. */
-  mayHang(name: string): boolean;
+  /** Starts an ordinary timer. `ifLate` names the call that follows if the timer wins its race. */
+  timer(name: string, ifLate: string): Promise<void>;
+  /** Runs a task with a permit of the worker's shared limiter. */
+  share<Result>(task: () => Promise<Result>): Promise<Result>;
   /** Returns the duration of a backoff. */
   durationOf(name: string): number;
 }
 
-type Limiter = (task: () => Promise<string>) => Promise<string>;
+export type Limiter = <Result>(task: () => Promise<Result>) => Promise<Result>;
 
 interface Scope extends Origin {
   /** Makes the names in a loop unique. */
@@ -76,8 +74,8 @@ interface Scope extends Origin {
   readonly limiter: Limiter | undefined;
 }
 
-/** The timeout of a `hung` step. This is real time. */
-const HANG_MS = 2;
+/** The timeout of a `hung` step. */
+const HANG_MS = 200;
 
 /** The text of the values that are not unique. */
 export const COMMON_TEXT = '...';
@@ -87,7 +85,7 @@ const TOP: Scope = { suffix: '', limiter: undefined, step: undefined, attempt: 1
 const fork = (scope: Scope, name: string): Scope => ({ ...scope, branch: name + scope.suffix });
 
 export const waitName = (queue: string, done: number): string => `${queue}#${done + 1}`;
-export const attemptName = (step: string, attempt: number): string => `${step}#${attempt}`;
+const attemptName = (step: string, attempt: number): string => `${step}#${attempt}`;
 export const backoffName = (step: string, attempt: number): string => `${step}#${attempt}-backoff`;
 
 /** Describes what a handler may rely on in an error. */
@@ -106,7 +104,7 @@ export async function runProgram(program: Program, job: Job, world: World): Prom
 }
 
 /** Returns a function that works like `p-limit`. */
-function createLimiter(size: number): Limiter {
+export function createLimiter(size: number): Limiter {
   const waiting: (() => void)[] = [];
   let free = size;
   return async (task) => {
@@ -122,7 +120,7 @@ function createLimiter(size: number): Limiter {
   };
 }
 
-/** Each statement takes the value of the previous one as its input, so that a wrong value also changes later effects. */
+/** Each statement takes the value of the previous one as its input, so that a wrong value also changes the job's result. */
 class Interpreter {
   readonly #program: Program;
   readonly #job: Job;
@@ -159,6 +157,9 @@ class Interpreter {
         helper.catch(() => undefined);
         return `${await this.block(statement.body, input, scope)}+${await helper}`;
       }
+      case 'change':
+        await this.block(this.#world.isDeployed ? statement.after : statement.before, input, scope);
+        return statement.next === undefined ? input : this.#statement(statement.next, input, scope);
       case 'limited': {
         const task = (): Promise<string> => this.block(statement.body, input, scope);
         return scope.limiter === undefined ? task() : scope.limiter(task);
@@ -179,7 +180,7 @@ class Interpreter {
       default: {
         const name = statement.name + scope.suffix;
         this.#emit(`before ${name}`, scope);
-        return this.#observe(name, this.#durable(statement, input, scope), scope);
+        return this.#observe(name, this.#durable(statement, scope), scope);
       }
     }
   }
@@ -231,38 +232,45 @@ class Interpreter {
     }
   }
 
-  #durable(statement: Durable, input: string, scope: Scope): Promise<unknown> {
-    const name = statement.name + scope.suffix;
+  #durable(statement: Durable, scope: Scope): Promise<unknown> {
+    const call = { name: statement.name + scope.suffix, within: scope.step };
     switch (statement.kind) {
       case 'step':
-        return this.#step(statement, input, scope);
+        return statement.sharedLimiter === 'around'
+          ? this.#world.share(() => this.#step(statement, call, scope))
+          : this.#step(statement, call, scope);
       case 'child':
-        return this.#job.call({ name, input, fails: statement.fails });
+        return this.#job.call(call, statement.fails);
       case 'sleep':
-        return this.#job.sleep(name);
+        return this.#job.sleep(call);
       case 'signal':
-        return this.#job.waitForSignal(name, statement.arrival);
+        return this.#job.waitForSignal(call, statement.arrival);
     }
   }
 
-  #step(step: Step, input: string, scope: Scope): Promise<unknown> {
+  #step(step: Step, call: Call, scope: Scope): Promise<unknown> {
     const world = this.#world;
     const { maxFailures, failures } = step;
-    const name = step.name + scope.suffix;
-    const hangs = step.pace === 'hung' && world.mayHang(name);
+    const { name } = call;
+    const hangs = step.pace === 'hung';
     const work = async (context?: Attempt): Promise<string> => {
       const attempt = context?.attempt ?? 1;
-      const fails = attempt <= failures;
-      world.perform(attemptName(name, attempt), input);
+      const fails = attempt <= failures && !world.isRepaired();
       const inside = { ...scope, step: name, attempt };
       this.#emit('start', inside);
       if (hangs) {
-        if (fails && context !== undefined) await once(context.signal, 'abort');
+        if (fails && context?.signal.aborted === false) {
+          await once(context.signal, 'abort');
+          // The function outlives its attempt, whose output and result must then be ignored.
+          await world.work(attemptName(name, attempt), false);
+        }
         this.#emit('end', inside);
         return `${name}-result`;
       }
+      const task = (): Promise<void> =>
+        world.work(attemptName(name, attempt), step.pace === 'quick');
       const inner = await this.block(step.body, '', inside).finally(() =>
-        world.work(attemptName(name, attempt), step.pace === 'quick'),
+        step.sharedLimiter === 'inside' ? world.share(task) : task(),
       );
       this.#emit('end', inside);
       if (!fails) return `${name}-result${inner && `(${inner})`}`;
@@ -274,10 +282,10 @@ class Interpreter {
         code: name,
       });
     };
-    if (maxFailures === undefined) return this.#job.step(name, work);
+    if (maxFailures === undefined) return this.#job.step(call, work);
     const initialMs = world.durationOf(backoffName(name, 1));
     const backoff = { initialMs, maxMs: initialMs, jitter: 0 };
-    return this.#job.step(name, work, {
+    return this.#job.step(call, work, {
       maxFailures,
       backoff,
       ...(hangs && { timeoutMs: HANG_MS }),
@@ -317,12 +325,12 @@ class Interpreter {
     scope: Scope,
   ): Promise<string> {
     const name = statement.name + scope.suffix;
-    const timer = this.#world.timer(name);
+    const timer = this.#world.timer(name, statement.ifLate.name + scope.suffix);
     const race = Promise.race([
-      timer.fired.then(() => 'late'),
+      timer.then(() => 'late'),
       this.block(statement.body, input, fork(scope, statement.name)).then((value) => `[${value}]`),
     ]);
-    const value = await this.#observe(name, race, scope).finally(() => timer.clear());
+    const value = await this.#observe(name, race, scope);
     return value === 'late' ? this.#statement(statement.ifLate, value, scope) : value;
   }
 

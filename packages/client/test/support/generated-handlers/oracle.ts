@@ -1,284 +1,339 @@
 /**
- * Runs a program once, in memory and without interruption. The oracle has no journal, and knows nothing about order,
- * suspension or resuming. Time passes in ticks, and exactly one event happens in each tick after tick 0.
+ * Judges the history of one job by the contract: a durable handler does what the same code would do if nothing had
+ * interrupted it. The oracle sees only what an application and its operator see, and predicts no schedule, so an
+ * interruption can come at any time. It checks that one uninterrupted run could explain the history:
+ *
+ * - Each result is one that its function, child, signal or sleep has produced, and results arrive in a possible order.
+ * - When a run has an effect, everything that it has seen becomes a fact. No run may contradict a fact and then have an
+ *   effect. A stale run may therefore see anything, as long as it does nothing.
+ * - A function runs again only if something could have kept its outcome from being recorded.
  */
-import { setImmediate } from 'node:timers/promises';
-import {
-  type Attempt,
-  type ChildBody,
-  type Emission,
-  type Job,
-  type Policy,
-  type World,
-  attemptName,
-  backoffName,
-  describeError,
-  runProgram,
-  waitName,
-} from './interpreter.ts';
-import type { Arrival, Program } from './program.ts';
-import { Random } from './random.ts';
+import { type Call, type Emission, backoffName } from './interpreter.ts';
+import { isOuterStep } from './program.ts';
+import type { Fault } from './scenario.ts';
 
-/** Something that the handler waits for. */
-export interface Activity {
-  readonly kind: 'function' | 'work' | 'io' | 'timer' | 'child' | 'sleep' | 'signal' | 'backoff';
+export type ViolationKind =
+  | 'takes another branch'
+  | 'repeats work'
+  | 'gets a wrong result'
+  | 'gets results out of order'
+  | 'gets a result late'
+  | 'starts a step after its end'
+  | 'counts a failure'
+  | 'ends wrongly'
+  | 'stalls'
+  | 'keeps its worker in a busy loop'
+  | 'keeps its worker from stopping'
+  | 'has wrong output'
+  | 'leaks a resource'
+  | 'causes an unhandled rejection';
+
+/** A time during which a fault may delay the jobs. */
+export interface Disturbance {
+  readonly kind: Fault['kind'] | 'crowding';
+  /** The worker that was hit, unless the fault hit the cluster. */
+  readonly worker: object | undefined;
+  readonly fromMs: number;
+  untilMs: number;
+  /** Whether the affected runs may have lost their leases, or what they had not recorded yet. */
+  readonly isFatal: boolean;
+}
+
+interface Surroundings {
+  readonly disturbances: readonly Disturbance[];
+  readonly drainMs: number;
+  /** Returns whether a run may see results in another order, as long as it does not act on them. */
+  mayGiveUp(): boolean;
+  durationOf(name: string): number;
+  report(kind: ViolationKind, text: string): void;
+}
+
+/** One call of the handler. */
+export class Run {
+  readonly number: number;
+  readonly worker: object;
+  readonly signal: AbortSignal;
+  /** The values and decisions that the run has seen, in order. */
+  readonly seen: (readonly [name: string, value: string])[] = [];
+  /** How many of those are facts. */
+  committed = 0;
+  readonly pending = new Set<Activity>();
+  readonly emissions: Emission[] = [];
+  /** When the next run of the job started. */
+  replacedMs = Infinity;
+  endedMs = Infinity;
+  outcome: string | undefined;
+
+  constructor(number: number, worker: object, signal: AbortSignal) {
+    [this.number, this.worker, this.signal] = [number, worker, signal];
+  }
+}
+
+/** One call of a step function. */
+export interface Execution {
   readonly name: string;
-  readonly startTick: number;
-  /** `Infinity` if the handler ends first. */
-  endTick: number;
-  /** Set for a signal that does not arrive while the handler waits, and for a timer that does not fire. */
-  twist?: 'early' | 'too-late' | 'cleared';
-  /** The tick in which an early signal is sent. */
-  sendTick?: number;
-  /** The signal queue that the wait reads. */
-  queue?: string;
+  readonly run: Run;
+  readonly attempt: number;
+  readonly startedMs: number;
+  readonly emissions: Emission[];
+  endedMs: number;
+  outcome: string | undefined;
 }
 
-export interface Fact {
-  readonly value: string;
-  readonly tick: number;
+/** Everything that is known about one durable call, across all runs. */
+interface Activity extends Call {
+  readonly kind: 'plain' | 'policy' | 'child' | 'wait';
+  readonly calls: { readonly run: Run; readonly atMs: number }[];
+  executions: Execution[];
+  /** The results that the call may have, with the earliest time of each. */
+  readonly results: Map<string, number>;
+  /** How long after its start a sleep or a timeout ends. */
+  readonly durationMs: number;
+  /** When the outside world completed the wait. */
+  completedMs: number;
+  isReceived: boolean;
 }
 
-/** When everything happens, and what the handler does as a result. */
-export interface Script {
-  readonly program: Program;
-  readonly activities: readonly Activity[];
-  /** The steps that get a timeout. */
-  readonly hung: ReadonlySet<string>;
-  /** The tick in which each step without a policy fails. */
-  readonly plainFailures: ReadonlyMap<string, number>;
-  /** The values that the handler receives, and the decisions that it makes. */
-  readonly observations: ReadonlyMap<string, Fact>;
-  /** The input of each attempt of a step function, and of each child. */
-  readonly effects: ReadonlyMap<string, Fact>;
-  /** All emitted values, including those of failed attempts. */
-  readonly emissions: readonly (Emission & { readonly tick: number })[];
-  readonly outcome: string;
-  readonly lastTick: number;
-}
+/** How long an undisturbed worker and cluster may take to record something. */
+const RECORDING_MS = 300;
 
-interface Pending {
-  readonly activity: Activity | undefined;
-  readonly resolve: () => void;
-  /** Events happen in the order of these times. */
-  readonly time: number;
-}
+/** How long they may then take to pass a result to the handler. */
+const DELIVERY_MS = 2500;
 
-export const scriptOf = (program: Program): Promise<Script> => new Oracle(program).run();
+const isFailure = (value: string | undefined): boolean => value?.startsWith('threw') === true;
 
-class Oracle implements Job, World {
-  readonly #program: Program;
-  readonly #activities: Activity[] = [];
-  readonly #hung = new Set<string>();
-  readonly #plainFailures = new Map<string, number>();
-  readonly #observations = new Map<string, Fact>();
-  readonly #effects = new Map<string, Fact>();
-  readonly #emissions: Script['emissions'][number][] = [];
-  /** The calls by name, because a step function that is retried repeats its nested calls. */
-  readonly #calls = new Map<string, Promise<unknown>>();
-  /** The events of later ticks. */
-  #later: Pending[] = [];
-  /** The events that take no time, such as the end of a quick function. */
-  readonly #immediate: Pending[] = [];
-  /** Whether two immediate events have been pending together in this tick. */
-  #isCrowded = false;
-  #tick = 0;
-  #time = 0;
+export class Oracle {
+  readonly runs: Run[] = [];
+  readonly activities = new Map<string, Activity>();
+  /** Until when a result may have to wait for ordinary work, or for code that a deploy has changed. */
+  excusedUntilMs = 0;
+  /** Whether an error has escaped, so that a later attempt may take another branch. */
+  hasRetried = false;
+  readonly #world: Surroundings;
+  readonly #facts = new Map<string, string>();
 
-  constructor(program: Program) {
-    this.#program = program;
+  constructor(world: Surroundings) {
+    this.#world = world;
   }
 
-  async run(): Promise<Script> {
-    const program = this.#program;
-    let outcome: string | undefined;
-    runProgram(program, this, this).then(
-      (value) => (outcome = `returned ${value}`),
-      (error: unknown) => (outcome = `threw ${describeError(error)}`),
-    );
-    for (;;) {
-      await setImmediate();
-      const next =
-        this.#immediate.shift() ?? (outcome === undefined ? this.#nextTick() : undefined);
-      if (next === undefined) break;
-      if (next.activity !== undefined) next.activity.endTick = this.#tick;
-      next.resolve();
-    }
-    if (outcome === undefined) throw new Error(`Program ${program.seed} cannot finish.`);
-    return {
-      program,
-      activities: this.#activities,
-      hung: this.#hung,
-      plainFailures: this.#plainFailures,
-      observations: this.#observations,
-      effects: this.#effects,
-      emissions: this.#emissions,
-      outcome,
-      lastTick: this.#tick,
+  start(worker: object, signal: AbortSignal): Run {
+    const previous = this.runs.at(-1);
+    if (previous !== undefined) previous.replacedMs = performance.now();
+    const run = new Run(this.runs.length + 1, worker, signal);
+    this.runs.push(run);
+    return run;
+  }
+
+  /** Notes a durable call. A sleep, or a wait with a timeout, can give `undefined` after `durationMs`. */
+  call(run: Run, call: Call, kind: Activity['kind'], durationMs = Infinity): void {
+    const atMs = performance.now();
+    const activity: Activity = this.activities.get(call.name) ?? {
+      ...call,
+      kind,
+      calls: [],
+      executions: [],
+      results: new Map([['undefined', atMs + durationMs]]),
+      durationMs,
+      completedMs: Infinity,
+      isReceived: false,
     };
+    this.activities.set(call.name, activity);
+    activity.calls.push({ run, atMs });
+    run.pending.add(activity);
   }
 
-  step(
-    name: string,
-    work: (attempt?: Attempt) => Promise<string>,
-    policy?: Policy,
-  ): Promise<unknown> {
-    return this.#once(name, async () => {
-      for (let attempt = 1; ; attempt++) {
-        const activity = this.#begin('function', attemptName(name, attempt));
-        try {
-          const running = work(policy && { attempt, signal: new AbortController().signal });
-          return await (policy?.timeoutMs === undefined
-            ? running
-            : Promise.race([running, this.#timeOut()]));
-        } catch (error) {
-          if (policy === undefined) this.#plainFailures.set(name, this.#tick);
-          if (attempt >= (policy?.maxFailures ?? 1)) throw error;
-        } finally {
-          activity.endTick = this.#tick;
-        }
-        await this.#schedule(this.#begin('backoff', backoffName(name, attempt)));
-      }
-    });
+  /** Notes that a child has finished, or that a signal has been sent. Its wait must already have been called. */
+  complete(name: string, result: string): void {
+    const activity = this.#find(name);
+    activity.completedMs = Math.min(activity.completedMs, performance.now());
+    if (!activity.results.has(result)) activity.results.set(result, performance.now());
   }
 
-  async call({ name, input, fails }: ChildBody): Promise<unknown> {
-    this.perform(name, input);
-    await this.#schedule(this.#begin('child', name));
-    if (fails) throw Object.assign(new Error('The child failed.'), { name: 'JobFailed' });
-    return `${name}-result`;
+  receive(run: Run, name: string, value: string): void {
+    const [activity, nowMs] = [this.#find(name), performance.now()];
+    const earliestMs = activity.results.get(value) ?? Infinity;
+    run.pending.delete(activity);
+    if (earliestMs > nowMs)
+      this.#world.report('gets a wrong result', `Nothing has given ${name} the result "${value}".`);
+    if (activity.isReceived) return;
+    activity.isReceived = true;
+    for (const other of this.#world.mayGiveUp() ? [] : run.pending) {
+      const isRival = !other.isReceived && other.within === activity.within;
+      if (isRival && this.#findRecordedMs(other) < earliestMs)
+        this.#world.report('gets results out of order', `${name} overtook ${other.name}.`);
+    }
+    const recordedMs = this.#findRecordedMs(activity);
+    const isLate = nowMs - recordedMs > DELIVERY_MS && this.excusedUntilMs < recordedMs;
+    if (isLate && this.#wasCalm(recordedMs, nowMs))
+      this.#world.report('gets a result late', `${name} was ready at ${recordedMs} ms.`);
   }
 
-  sleep(name: string): Promise<unknown> {
-    return this.#once(name, () => this.#schedule(this.#begin('sleep', name)));
+  /** Notes that a run has had an effect, which makes facts of the first `count` things that it has seen. */
+  commit(run: Run, count = run.seen.length): void {
+    this.#verify(run, count);
+    for (const [name, value] of run.seen.slice(run.committed, count)) this.#facts.set(name, value);
+    run.committed = Math.max(run.committed, count);
   }
 
-  waitForSignal(name: string, arrival: Arrival): Promise<unknown> {
-    const activity = this.#begin('signal', name);
-    // Early signals are sent in the order of their waits, so they do not tie with each other.
-    const followsSignals = this.#immediate.every(
-      (each) => each.activity?.kind === 'signal' && each.activity.queue === undefined,
+  startFunction(run: Run, name: string, attempt: number): Execution {
+    const [activity, startedMs] = [this.#find(name), performance.now()];
+    const { executions } = activity;
+    if (run.signal.aborted)
+      this.#world.report('starts a step after its end', `Run ${run.number} started ${name}.`);
+    this.commit(run);
+    const earlier = executions.findLast((each) => each.attempt >= attempt);
+    if (earlier !== undefined && !this.#mayRepeat(activity, earlier, attempt))
+      this.#world.report('repeats work', `Attempt ${attempt} of ${name} ran again.`);
+    const failed = executions.find(
+      (each) => each.attempt === attempt - 1 && isFailure(each.outcome),
     );
-    return this.#receive(activity, arrival, followsSignals && !this.#isCrowded ? 0 : Infinity);
+    const backoffMs = this.#world.durationOf(backoffName(name, attempt - 1));
+    if (attempt > 1 && startedMs < (failed?.endedMs ?? Infinity) + backoffMs)
+      this.#world.report('repeats work', `Attempt ${attempt} of ${name} was not due.`);
+    const times = { startedMs, endedMs: Infinity };
+    const execution = { name, run, attempt, ...times, emissions: [], outcome: undefined };
+    executions.push(execution);
+    return execution;
   }
 
-  async *signals(
-    queue: string,
-    arrivals: readonly Arrival[],
-    done: number,
-  ): AsyncIterable<unknown> {
-    for (const [index, arrival] of arrivals.slice(done).entries()) {
-      const previous = this.#activities.findLast((each) => each.queue === queue);
-      const activity = Object.assign(this.#begin('signal', waitName(queue, done + index)), {
-        queue,
-      });
-      // A signal must follow the previous one, and a queue refuses signals between a timeout and the next wait.
-      const sendTickMin = previous === undefined ? 0 : (previous.sendTick ?? previous.endTick + 1);
-      const mayBeEarly = this.#hasNoTie() && previous?.twist !== 'too-late';
-      const payload = await this.#receive(activity, arrival, mayBeEarly ? sendTickMin : Infinity);
-      if (payload === undefined) return;
-      yield payload;
+  /** Notes the outcome of a function. The handler may see a failure only if it `isFinal`. */
+  endFunction(execution: Execution, outcome: string, isFinal: boolean): void {
+    if (execution.outcome !== undefined) return;
+    [execution.outcome, execution.endedMs] = [outcome, performance.now()];
+    const { results } = this.#find(execution.name);
+    if ((isFinal || !isFailure(outcome)) && !results.has(outcome))
+      results.set(outcome, execution.endedMs);
+    if (isFailure(outcome)) this.#release(execution.run, execution.name, outcome, 'plain');
+  }
+
+  end(run: Run, outcome: string): void {
+    [run.outcome, run.endedMs] = [outcome, performance.now()];
+    if (!isFailure(outcome) || run.replacedMs < Infinity) return;
+    this.#verify(run, run.seen.length);
+    this.#release(run, undefined, outcome, 'plain');
+  }
+
+  /** Gives new attempts to the failed steps and children, unless the handler has done something about their failure. */
+  redrive(): void {
+    const run = this.runs.findLast(({ outcome }) => isFailure(outcome));
+    if (run !== undefined) this.#release(run, undefined, run.outcome ?? '', 'child');
+    this.hasRetried = true;
+    for (const activity of this.activities.values()) {
+      const { name, kind, executions, results } = activity;
+      const hasSucceeded = [...results].some(([value, ms]) => !isFailure(value) && ms < Infinity);
+      if (kind === 'wait' || this.#facts.has(name)) continue;
+      // The count of attempts starts again.
+      activity.executions = executions
+        .filter(({ outcome }) => !isFailure(outcome))
+        .map((each) => ({ ...each, attempt: 1 }));
+      if (!hasSucceeded) [activity.isReceived, activity.completedMs] = [false, Infinity];
     }
   }
 
-  emit(emission: Emission): void {
-    this.#emissions.push({ ...emission, tick: this.#tick });
+  /** Checks the end of a job that has completed, and returns the run whose result it has. */
+  finish(result: unknown): Run | undefined {
+    const runs = this.runs.filter(({ outcome }) => outcome === `returned ${String(result)}`);
+    const run = runs.at(-1);
+    if (run === undefined)
+      this.#world.report('ends wrongly', `No run has returned "${String(result)}".`);
+    else this.commit(run);
+    return run;
   }
 
-  progress(): Promise<unknown> {
-    return this.#soon(undefined);
-  }
-
-  observe(name: string, value: string): void {
-    if (!this.#observations.has(name)) this.#observations.set(name, { value, tick: this.#tick });
-  }
-
-  perform(name: string, input: string): void {
-    this.#effects.set(name, { value: input, tick: this.#tick });
-  }
-
-  work(name: string, isQuick: boolean): Promise<void> {
-    const activity = this.#begin('work', name);
-    return isQuick && this.#hasNoTie() ? this.#soon(activity) : this.#schedule(activity);
-  }
-
-  io(name: string): Promise<void> {
-    return this.#schedule(this.#begin('io', name));
-  }
-
-  timer(name: string): { fired: Promise<void>; clear(): void } {
-    const activity = this.#begin('timer', name);
-    const clear = (): void => {
-      if (activity.endTick === Infinity)
-        Object.assign(activity, { endTick: this.#tick, twist: 'cleared' });
-      this.#later = this.#later.filter((each) => each.activity !== activity);
-    };
-    return { fired: this.#schedule(activity), clear };
-  }
-
-  mayHang(name: string): boolean {
-    if (this.#hasNoTie()) this.#hung.add(name);
-    return this.#hung.has(name);
-  }
-
-  durationOf(): number {
-    return 1;
-  }
-
-  /** Waits for a signal, which cannot be sent before `sendTickMin`. */
-  async #receive(activity: Activity, arrival: Arrival, sendTickMin: number): Promise<unknown> {
-    const isEarly = arrival === 'early' && sendTickMin <= this.#tick;
-    if (isEarly || arrival === 'too-late') activity.twist = isEarly ? 'early' : 'too-late';
-    if (isEarly)
-      activity.sendTick = new Random('early', this.#program.seed, this.#tick).integer(
-        sendTickMin,
-        this.#tick,
-      );
-    await (isEarly ? this.#soon(activity) : this.#schedule(activity));
-    return arrival === 'too-late' ? undefined : `${activity.name}-payload`;
-  }
-
-  #once(name: string, call: () => Promise<unknown>): Promise<unknown> {
-    const promise = this.#calls.get(name) ?? call();
-    this.#calls.set(name, promise);
-    return promise;
-  }
-
-  async #timeOut(): Promise<never> {
-    await this.#soon(undefined);
-    throw Object.assign(new Error('The step timed out.'), { name: 'TimeoutError' });
-  }
-
-  #begin(kind: Activity['kind'], name: string): Activity {
-    const activity = { kind, name, startTick: this.#tick, endTick: Infinity };
-    this.#activities.push(activity);
+  #find(name: string): Activity {
+    const activity = this.activities.get(name);
+    if (activity === undefined) throw new Error(`No run has called ${name}.`);
     return activity;
   }
 
-  /** Two events that both take no time could happen in either order, so the second one is given its own tick. */
-  #hasNoTie(): boolean {
-    return this.#immediate.length === 0 && !this.#isCrowded;
+  #verify(run: Run, count: number): void {
+    for (const [name, value] of run.seen.slice(run.committed, count)) {
+      const fact = this.#facts.get(name) ?? value;
+      if (fact === value) continue;
+      const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
+      this.#world.report('takes another branch', text);
+    }
   }
 
-  #soon(activity: Activity | undefined): Promise<void> {
-    this.#isCrowded ||= this.#immediate.length > 0;
-    return new Promise((resolve) => {
-      this.#immediate.push({ activity, resolve, time: this.#time });
+  /**
+   * Lets the calls that caused an escaping error run again. Their next results come at other times, so whatever the code
+   * has seen since the first of them is no longer a fact.
+   */
+  #release(run: Run, within: string | undefined, error: string, kind: Activity['kind']): void {
+    // Several children can cause one error, and the oracle does not know the parts of an `AggregateError`.
+    const isCause = (value: string): boolean =>
+      value === error || kind === 'child' || error === 'threw AggregateError';
+    const index = run.seen.findIndex(([name, value]) => {
+      const activity = this.activities.get(name);
+      const isCandidate = activity?.kind === kind && activity.within === within;
+      return isCandidate && isFailure(value) && isCause(value);
     });
+    if (index < 0) return;
+    const names = run.seen.slice(index).map(([name]) => name);
+    const facts = [...this.#facts.keys()];
+    const first = facts.indexOf(names[0] ?? '');
+    for (const name of [...names, ...(first < 0 ? [] : facts.slice(first))])
+      this.#facts.delete(name);
+    for (const each of this.runs) each.committed = each.seen.length;
+    this.hasRetried = true;
   }
 
-  #schedule(activity: Activity): Promise<void> {
-    const duration = 20 ** new Random('duration', this.#program.seed, activity.name).fraction();
-    return new Promise((resolve) => {
-      this.#later.push({ activity, resolve, time: this.#time + duration });
-    });
+  #mayRepeat({ name, kind, isReceived }: Activity, earlier: Execution, attempt: number): boolean {
+    const { run, startedMs, endedMs, outcome } = earlier;
+    // The failure of a step without a policy is final only when the handler has acted on it.
+    if (kind === 'plain' && isFailure(outcome)) return !this.#facts.has(name);
+    const isDelivered = isReceived && outcome !== undefined && !isFailure(outcome);
+    if (earlier.attempt > attempt || (isDelivered && this.#wasReceivedAfter(name, endedMs)))
+      return false;
+    if (this.#isRecordedSoon(run, endedMs)) return false;
+    const faults = this.#world.disturbances.filter(
+      (each) => each.untilMs >= startedMs && (each.worker ?? run.worker) === run.worker,
+    );
+    if (faults.some(({ isFatal }) => isFatal)) return true;
+    // A run that is ending waits for a function, unless the function itself has to wait or the cluster is unavailable.
+    const hasThrown = isFailure(run.outcome);
+    const isEnding = hasThrown || faults.some((each) => each.kind === 'stop');
+    const isHindered = faults.some((each) => each.kind !== 'stop' && each.kind !== 'crowding');
+    if (isEnding && (isOuterStep(name) || isHindered)) return true;
+    return hasThrown && endedMs + RECORDING_MS >= run.endedMs + this.#world.drainMs;
   }
 
-  #nextTick(): Pending | undefined {
-    this.#later.sort((a, b) => a.time - b.time);
-    this.#tick++;
-    this.#isCrowded = false;
-    this.#time = this.#later[0]?.time ?? this.#time;
-    return this.#later.shift();
+  #wasReceivedAfter(name: string, ms: number): boolean {
+    return this.runs.some(
+      (run) =>
+        run.replacedMs >= ms && run.seen.some((each) => each[0] === name && !isFailure(each[1])),
+    );
+  }
+
+  /** Returns a time by which the cluster has certainly had the result of a call, or `Infinity`. */
+  #findRecordedMs({ kind, calls, executions, results, durationMs, completedMs }: Activity): number {
+    if (kind === 'plain' || kind === 'policy') {
+      const last = executions.at(-1);
+      const isResult = last !== undefined && results.has(last.outcome ?? '');
+      // The next run can repeat a failed function.
+      const isCertain = isResult && !isFailure(last.outcome);
+      return isCertain && this.#isRecordedSoon(last.run, last.endedMs)
+        ? last.endedMs + RECORDING_MS
+        : Infinity;
+    }
+    const call = calls.find(({ run, atMs }) => this.#isRecordedSoon(run, atMs));
+    if (call === undefined) return Infinity;
+    const calledMs = call.atMs + RECORDING_MS;
+    const ms = Math.min(calledMs + durationMs, Math.max(calledMs, completedMs));
+    return this.#wasCalm(ms - RECORDING_MS, ms + RECORDING_MS) ? ms + RECORDING_MS : Infinity;
+  }
+
+  /** Returns whether nothing has kept a run from recording what happened at `atMs`. */
+  #isRecordedSoon({ endedMs, replacedMs }: Run, atMs: number): boolean {
+    const untilMs = atMs + RECORDING_MS;
+    return untilMs < Math.min(endedMs, replacedMs) && this.#wasCalm(atMs, untilMs);
+  }
+
+  #wasCalm(fromMs: number, untilMs: number): boolean {
+    const { disturbances } = this.#world;
+    return (
+      untilMs <= performance.now() &&
+      disturbances.every((each) => each.untilMs < fromMs || each.fromMs > untilMs)
+    );
   }
 }

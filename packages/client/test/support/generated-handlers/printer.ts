@@ -1,8 +1,16 @@
 import type { Block, Program, Statement, Step } from './program.ts';
 
 /** Returns a program as the code of a handler. */
-export const printProgram = ({ body, emitChance, isStamped }: Program): string =>
-  `// Emits ${isStamped ? 'stamped ' : ''}values with a probability of ${emitChance}.\nasync (job) => ${printBlock(body)}`;
+export function printProgram(program: Program): string {
+  const { body, emitChance, isStamped, holdsResource, listens } = program;
+  const values = isStamped ? 'stamped values' : 'values';
+  return `async (job) => ${braces([
+    emitChance > 0 ? `// Emits ${values} with a probability of ${emitChance}.` : '',
+    holdsResource ? 'using resource = acquire(job.signal);' : '',
+    listens ? "job.waitForSignal('stop').then(note);" : '',
+    ...body.map(printStatement),
+  ])}`;
+}
 
 const indent = (text: string): string => text.replaceAll(/^/gm, '  ');
 
@@ -16,12 +24,14 @@ const printBlock = (block: Block, last = ''): string =>
 
 const printHelper = (block: Block): string => `(async () => ${printBlock(block)})()`;
 
-function printStep({ name, maxFailures, failures, pace, body }: Step): string {
-  const work = `${pace}Work(${failures === 0 ? '' : `{ failures: ${failures} }`})`;
+function printStep({ name, maxFailures, failures, pace, sharedLimiter, body }: Step): string {
+  const share = (place: string, call: string): string =>
+    sharedLimiter === place ? `sharedLimit(() => ${call})` : call;
+  const work = share('inside', `${pace}Work(${failures === 0 ? '' : `{ failures: ${failures} }`})`);
   const run =
     body.length === 0 ? `() => ${work}` : `async () => ${printBlock(body, `await ${work};`)}`;
   const policy = maxFailures === undefined ? '' : `, { maxFailures: ${maxFailures} }`;
-  return `await job.step('${name}', ${run}${policy});`;
+  return `await ${share('around', `job.step('${name}', ${run}${policy})`)};`;
 }
 
 function printParallel(statement: Extract<Statement, { kind: 'parallel' }>): string {
@@ -70,6 +80,11 @@ function printStatement(statement: Statement): string {
       ].join('\n');
     case 'queue':
       return `for await (const each of job.signals('${statement.name}')) ${printBlock(statement.body)} // ${statement.arrivals.join(', ')}`;
+    case 'change':
+      return [
+        `if (isDeployed) ${printBlock(statement.after)} else ${printBlock(statement.before)}`,
+        ...(statement.next === undefined ? [] : [printStatement(statement.next)]),
+      ].join('\n');
     case 'limited':
       return `await limit(async () => ${printBlock(statement.body)});`;
     case 'loop':

@@ -1,12 +1,16 @@
 /** A handler as data. `runProgram` executes a program, and `printProgram` shows the equivalent code. */
 export interface Program {
-  /** Seeds the times of the program's events. */
+  /** Seeds the program's output, and the times of its events. */
   readonly seed: number;
   readonly body: Block;
   /** The probability of a value before and after each call, and at the start and the end of each step function. */
   readonly emitChance: number;
   /** Whether the emitted values differ between runs, as if they had timestamps. */
   readonly isStamped: boolean;
+  /** Whether each run takes a resource, which it releases in `finally` or when `job.signal` aborts. */
+  readonly holdsResource: boolean;
+  /** Whether the handler starts with `job.waitForSignal('stop').then(…)`, which it never awaits. */
+  readonly listens: boolean;
 }
 
 export type Block = readonly Statement[];
@@ -18,7 +22,7 @@ export type Durable =
   | { readonly kind: 'sleep'; readonly name: string }
   | { readonly kind: 'signal'; readonly name: string; readonly arrival: Arrival };
 
-/** `timely` and `too-late` have a timeout. An `early` signal arrives before its wait, unless that would cause a tie. */
+/** `timely` and `too-late` have a timeout. An `early` signal is sent without regard to its wait. */
 export type Arrival = 'early' | 'late' | 'timely' | 'too-late';
 
 export interface Step {
@@ -28,8 +32,10 @@ export interface Step {
   readonly maxFailures: number | undefined;
   /** How many attempts fail before one succeeds. */
   readonly failures: number;
-  /** A `quick` function returns at once, and a `hung` one fails by exceeding its timeout, unless that would cause a tie. */
+  /** A `quick` function returns at once, and a `hung` one fails by exceeding its timeout. */
   readonly pace: 'slow' | 'quick' | 'hung';
+  /** Where the step uses a limiter that all runs of all jobs in its worker share. */
+  readonly sharedLimiter: 'around' | 'inside' | undefined;
   /** The statements that the function runs. */
   readonly body: Block;
 }
@@ -38,6 +44,8 @@ export interface Step {
 export const OUTER = 'outer';
 
 export const isOuterStep = (name: string): boolean => name.startsWith(OUTER);
+
+export type Change = 'adds' | 'removes' | 'renames' | 'reorders';
 
 type Combinator = 'all' | 'allSettled' | 'race' | 'any';
 
@@ -73,6 +81,13 @@ export type Statement =
       readonly name: string;
       readonly arrivals: readonly Arrival[];
       readonly body: Block;
+    }
+  /** The steps that run here before and after a deploy, whose results are ignored, and the call that must follow. */
+  | {
+      readonly kind: 'change';
+      readonly before: readonly Step[];
+      readonly after: readonly Step[];
+      readonly next: Durable | undefined;
     }
   | { readonly kind: 'limited'; readonly body: Block }
   | { readonly kind: 'loop'; readonly times: number; readonly body: Block }

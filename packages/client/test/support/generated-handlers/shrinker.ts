@@ -1,8 +1,32 @@
 import type { Block, Durable, Program, Statement } from './program.ts';
+import type { Scenario } from './scenario.ts';
 
-/** Returns the programs that are one simplification smaller. No simplification takes a program out of the contract. */
-export const simplify = (program: Program): Program[] =>
-  simplifyBlock(program.body).map((body) => ({ ...program, body }));
+/** Returns the scenarios that are one simplification smaller. No simplification takes a program out of the contract. */
+export function simplify(scenario: Scenario): Scenario[] {
+  const { programs, faults, workers } = scenario;
+  const half = Math.floor(programs.length / 2);
+  const changes: Partial<Scenario>[] = [
+    ...(programs.length > 3 ? [programs.slice(0, half), programs.slice(half)] : []).map((each) => ({
+      programs: each,
+    })),
+    ...programs.map((_, index) => ({ programs: programs.toSpliced(index, 1) })),
+    ...faults.map((_, index) => ({ faults: faults.toSpliced(index, 1) })),
+    ...(workers > 1 ? [{ workers: 1 }] : []),
+    ...(scenario.isSlow ? [{ isSlow: false }] : []),
+    ...(scenario.redrive === undefined ? [] : [{ redrive: undefined }]),
+    ...programs.flatMap((program, index) =>
+      simplifyProgram(program).map((each) => ({ programs: programs.with(index, each) })),
+    ),
+  ];
+  return changes.map((each) => ({ ...scenario, ...each })).filter((each) => each.programs.length);
+}
+
+const simplifyProgram = (program: Program): Program[] => [
+  ...(program.emitChance > 0 ? [{ ...program, emitChance: 0 }] : []),
+  ...(program.holdsResource ? [{ ...program, holdsResource: false }] : []),
+  ...(program.listens ? [{ ...program, listens: false }] : []),
+  ...simplifyBlock(program.body).map((body) => ({ ...program, body })),
+];
 
 const simplifyBlock = (block: Block): Block[] =>
   block.flatMap((statement, index) =>
@@ -18,6 +42,7 @@ function simplifyDurable(statement: Durable): Durable[] {
   const { maxFailures, failures, body } = statement;
   return [
     sleep,
+    ...(statement.sharedLimiter === undefined ? [] : [{ ...statement, sharedLimiter: undefined }]),
     ...(maxFailures === undefined
       ? []
       : [
@@ -38,6 +63,7 @@ function simplifyStatement(statement: Statement): Block[] {
     simplifyBlock(block).map((simpler) => [{ ...statement, [field]: simpler }]);
   switch (statement.kind) {
     case 'io':
+    case 'change':
     case 'progress': {
       const { next } = statement;
       return next === undefined
@@ -82,6 +108,7 @@ function simplifyStatement(statement: Statement): Block[] {
       ]);
       return [body, ...vary('body', body), ...(arrivals.length > 1 ? shorter : [])];
     }
+
     case 'limited':
     case 'loop':
       return [statement.body, ...vary('body', statement.body)];

@@ -1,334 +1,477 @@
 import { type Delivery, Reject, type Topic } from '@rrmq/client';
+import type { Process } from '../../e2e/simulator/simulation.ts';
 import {
-  type ChildBody,
+  type Attempt,
+  type Call,
   type Job,
+  type Limiter,
   type World,
   describeError,
   runProgram,
   waitName,
 } from './interpreter.ts';
-import type { Activity, Fact, Script } from './oracle.ts';
-import { type Interruption, openAfter } from './plan.ts';
-import { isOuterStep } from './program.ts';
+import {
+  type Disturbance,
+  type Execution,
+  Oracle,
+  type Run,
+  type ViolationKind,
+} from './oracle.ts';
+import { findDifference, readShown } from './output.ts';
+import type { Arrival, Program } from './program.ts';
 import { Random } from './random.ts';
-import type { Worker } from './worker.ts';
+import type { Scenario, Situation } from './scenario.ts';
+import { PAYLOAD_SCHEMA, Sender, listEarlySignals } from './signals.ts';
 
-export interface Failure {
-  readonly kind: 'diverged' | 'repeated' | 'stalled' | 'has wrong output';
+export interface Violation {
+  /** The index of the job's program. */
+  readonly job: number;
+  readonly kind: ViolationKind;
   readonly text: string;
+  /** What had happened to the job by then. */
+  readonly situations: readonly Situation[];
 }
 
-export interface TrialChild extends ChildBody {
+export interface ChildBody {
   readonly trial: number;
+  readonly name: string;
+  readonly fails: boolean;
+  /** The run that published the child, and the number of things that it had seen. */
+  readonly run: number;
+  readonly seen: number;
+}
+
+export interface TrialWorker {
+  readonly process: Process;
+  readonly isDeployed: boolean;
+  readonly limiter: Limiter;
+  readonly children: Topic<ChildBody>;
 }
 
 export interface TrialHost {
-  readonly children: Topic<TrialChild>;
-  /** Returns the time on the queue's clock between two ticks of the trial, for a call that `worker` makes. */
-  millisecondsBetween(trial: Trial, activity: Activity, worker: Worker): number;
-  /** Called when a handler does something for the first time. */
-  onNews(): void;
+  readonly scenario: Scenario;
+  readonly main: Process;
+  readonly disturbances: readonly Disturbance[];
+  /** The situations that affect all jobs. */
+  readonly situations: ReadonlySet<Situation>;
+  log(text: string): void;
+  /** Called at each point at which a fault can hit the worker. */
+  onPoint(worker: TrialWorker): void;
+  /** Called before a child is published. */
+  onChild(): void;
+  /** Called when a handler has returned or thrown. */
+  onEnd(): void;
 }
 
-/** One call of the handler. */
-interface Run {
-  readonly number: number;
-  readonly worker: Worker;
-  hasEnded: boolean;
-}
-
-/** Holds back a function, I/O or a timer until the script ends it. */
-interface Gate {
-  readonly run: Run;
-  readonly activity: Activity;
-  readonly open: () => void;
-}
-
-/** The timeout of a signal that arrives in time, and the duration of a wait that outlasts the handler. */
+/** The timeout of a signal that arrives in time. */
 const DAY_MS = 86_400_000;
 
-/** Slow I/O ends after this time even if the batch is still busy, because the SDK holds a result for only 3 seconds. */
-const SLOW_MS_MAX = 300;
+/** The ranges of durations. That of a wait lies on both sides of the usual values of `idleMs`. */
+const WAIT_MS = [5, 2500] as const;
+const IO_MS = [1, 300] as const;
+const SLOW_MS = [4000, 130_000] as const;
 
-/** The payload that a loop over a signal queue must skip. */
-export const INVALID_PAYLOAD = 'invalid';
-
-const PAYLOAD_SCHEMA = {
-  '~standard': {
-    version: 1,
-    vendor: 'test',
-    validate: (value: unknown) =>
-      value === INVALID_PAYLOAD ? { issues: [{ message: 'The payload is invalid.' }] } : { value },
-  },
-} as const;
+/** Returns a duration that is equally likely to have each order of magnitude in a range. */
+const pickMs = (random: Random, [min, max]: readonly [number, number]): number =>
+  Math.round(min * (max / min) ** random.fraction());
 
 const never = (): Promise<never> => new Promise(() => undefined);
 
-/** Runs one script as one job on the real SDK, and compares everything that its handlers do with the script. */
+/** Runs one program as one job on the real SDK. It plays the outside world, and tells the oracle what happens. */
 export class Trial {
   readonly index: number;
-  readonly script: Script;
-  /** The tick of the script in which the job is interrupted. */
-  readonly point: number;
-  /** What happened, for the report of a failure. */
-  readonly log: string[] = [];
-  /** The texts that each run has emitted, by the number of the run. */
-  readonly emitted: string[][] = [];
-  /** The children that have been published. */
-  readonly children = new Map<string, Delivery<TrialChild>>();
-  tick = -1;
-  failure: Failure | undefined;
-  runs = 0;
-  repeats = 0;
-  /** Counts everything that the handlers do. */
-  actions = 0;
+  readonly program: Program;
+  readonly oracle: Oracle;
+  /** The first violation. The job's handlers do nothing after it. */
+  violation: Violation | undefined;
+  readonly situations = new Set<Situation>();
+  /** Where the job is. A redrive changes this. */
+  job: { readonly topic: Topic<number>; readonly id: string } | undefined;
+  isFinished = false;
+  /** Until when the job is known to be active, which includes work that has not ended. */
+  activeUntilMs = 0;
+  /** The latest time at which a handler did something. */
+  notedMs = 0;
   readonly #host: TrialHost;
-  readonly #random: Random;
-  readonly #observed = new Set<string>();
-  /** The run that last started each attempt of a function. */
-  readonly #performed = new Map<string, Run>();
-  readonly #repeatable = new Set<string>();
-  #gates: Gate[] = [];
-  /** Repeated I/O that takes longer than the SDK needs to deliver the recorded results. */
-  readonly #slow = new Set<() => void>();
-  /** The latest tick whose event has been released. It lags behind `tick` while the clock moves. */
-  #releasedTick = -1;
-  #hasEnded = false;
+  readonly #sender: Sender;
+  #isRepaired = false;
+  /** The events that have happened, as `true`, and the callbacks that wait for the others. */
+  readonly #events = new Map<string, true | (() => void)[]>();
+  /** The payloads that were sent before their waits were called. */
+  readonly #sent = new Map<string, string>();
+  /** The original ID of each child. */
+  readonly #children = new Map<string, string>();
+  /** The deadline of each ordinary timer, or whether it has won its race. */
+  readonly #timers = new Map<string, number | boolean>();
+  /** The runs that hold a resource. */
+  readonly #holders = new Map<Run, TrialWorker>();
+  /** Until when ordinary work runs. */
+  #workingUntilMs = 0;
+  #throws = 0;
 
-  constructor(host: TrialHost, index: number, script: Script, point: number) {
-    this.#host = host;
-    this.index = index;
-    this.script = script;
-    this.point = point;
-    this.#random = new Random('trial', script.program.seed, point);
+  constructor(host: TrialHost, index: number, program: Program) {
+    [this.#host, this.index, this.program] = [host, index, program];
+    this.oracle = new Oracle({
+      disturbances: host.disturbances,
+      drainMs: host.scenario.options.drainMs,
+      mayGiveUp: () => this.#mayGiveUp,
+      durationOf: (name) => this.#durationOf(name),
+      report: (kind, text) => this.report(kind, text),
+    });
+    this.#sender = new Sender({
+      seed: program.seed,
+      signal: async (name, payload, options) =>
+        this.job?.topic.signal(this.job.id, name, payload, options),
+      sleep: (ms) => host.main.sleep(ms),
+      durationOf: (name) => this.#durationOf(name),
+      isFinished: () => this.isFinished,
+      when: (event, wait) => this.#when(`${event} ${wait}`),
+      onSend: (wait, payload) => {
+        this.#log(`gets the signal ${wait}`);
+        this.#sent.set(wait, payload);
+        if (this.oracle.activities.has(wait)) this.oracle.complete(wait, payload);
+      },
+    });
+    if (program.listens) this.situations.add('an unawaited wait');
   }
 
-  async handle(delivery: Delivery<number>, worker: Worker): Promise<string> {
-    const run = { number: ++this.runs, worker, hasEnded: false };
-    if (!this.#isLive(run)) return never();
-    this.#note(run, 'starts');
-    const finalErrors = new Set<unknown>();
-    const job = this.#jobOf(delivery, run, finalErrors);
+  /** Notes that the job has been published, and starts to send its early signals. */
+  begin(topic: Topic<number>, id: string): void {
+    this.job = { topic, id };
+    for (const name of listEarlySignals(this.program.body))
+      void this.#sender.send(name, this.#durationOf(name) / 4);
+  }
+
+  report(kind: ViolationKind, text: string): void {
+    if (this.violation !== undefined) return;
+    this.#log(`${kind}. ${text}`);
+    const situations = [...this.#host.situations, ...this.situations];
+    this.violation = { job: this.index, kind, text, situations };
+    this.isFinished = true;
+  }
+
+  async handle(delivery: Delivery<number>, worker: TrialWorker): Promise<string> {
+    if (this.violation !== undefined) throw new Reject('The job has broken a rule.');
+    if (worker.process.hasExited) return never();
+    if (this.oracle.runs.some(({ outcome }) => outcome === undefined))
+      this.situations.add('a run that was replaced');
+    const run = this.oracle.start(worker, delivery.signal);
+    this.#checkFailures(delivery);
+    const release = (): void => void this.#holders.delete(run);
+    if (this.program.holdsResource) {
+      this.#holders.set(run, worker);
+      delivery.signal.addEventListener('abort', release);
+    }
+    this.#note(run, worker, 'starts');
+    if (this.program.listens) void delivery.waitForSignal('stop').then(() => undefined);
+    const job = this.#jobOf(delivery, run, worker);
     try {
-      const value = await runProgram(this.script.program, job, this.#worldOf(run));
-      await this.#end(run, `returned ${value}`);
+      const value = await runProgram(this.program, job, this.#worldOf(run, worker));
+      this.#end(run, worker, `returned ${value}`);
       return value;
     } catch (error) {
-      await this.#end(run, `threw ${describeError(error)}`);
-      // Any other error would start a new attempt, which the oracle does not have.
-      throw finalErrors.has(error) ? error : new Reject('The program threw.', { cause: error });
+      this.#end(run, worker, `threw ${describeError(error)}`);
+      // One retry of the job is enough to see what it repeats.
+      throw this.#throws > 1 ? new Reject('The program threw again.', { cause: error }) : error;
+    } finally {
+      release();
     }
   }
 
-  onChild(child: Delivery<TrialChild>): void {
-    const { name, input } = child.body;
-    this.actions++;
-    this.log.push(`tick ${this.tick}: ${name} is published`);
-    if (this.children.has(name)) this.fail('repeated', `${name} was published twice.`);
-    this.children.set(name, child);
-    this.#compare(this.script.effects, `The input of ${name}`, name, input);
-    this.#host.onNews();
+  async handleChild({ body, originalId }: Delivery<ChildBody>): Promise<string> {
+    const { name, fails, seen } = body;
+    const run = this.oracle.runs[body.run - 1];
+    this.#log(`runs its child ${name}`);
+    if (run !== undefined) this.oracle.commit(run, seen);
+    if ((this.#children.get(name) ?? originalId) !== originalId)
+      this.report('repeats work', `${name} was published twice.`);
+    this.#children.set(name, originalId);
+    await this.#host.main.sleep(this.#durationOf(name));
+    const hasFailed = fails && !this.#isRepaired;
+    this.oracle.complete(name, hasFailed ? 'threw JobFailed' : `${name}-result`);
+    if (hasFailed) throw new Reject('The child failed.');
+    return `${name}-result`;
   }
 
-  fail(kind: Failure['kind'], text: string): void {
-    this.failure ??= { kind, text: `In tick ${this.tick}: ${text}` };
+  /** Ends all failures, so that a redrive can succeed. */
+  repair(): void {
+    this.#log('is redriven');
+    [this.#isRepaired, this.activeUntilMs] = [true, performance.now()];
+    this.oracle.redrive();
   }
 
-  /** Ends the function, I/O or timer that the script ends in this tick. */
-  openGates(): void {
-    this.#releasedTick = this.tick;
-    this.#open(({ activity }) => activity.endTick <= this.tick);
+  /**
+   * Wakes the job if a worker may have died during ordinary work. That is a documented limit: if the job was suspended,
+   * the work runs again only when a wait ends.
+   */
+  onWorkerLost(): void {
+    if (this.program.listens && this.#workingUntilMs >= performance.now() - 1000)
+      void this.#sender.send('stop', 0);
   }
 
-  /** Lets the functions of a handler that has ended finish, because the SDK may wait for them. */
-  finishFunctions(): void {
-    this.#open(({ run }) => run.hasEnded);
+  /** Checks a dead letter. Its handler must have thrown, unless a deploy has changed the order or the names of steps. */
+  checkDead(): void {
+    const { scenario, situations } = this.#host;
+    const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
+    if (this.oracle.runs.at(-1)?.outcome?.startsWith('threw') === true) return;
+    if (!isChanged || !situations.has('a deploy'))
+      this.report('ends wrongly', 'The job is a dead letter, but its last run did not throw.');
   }
 
-  /** Ends one piece of slow I/O, if there is any. */
-  endSlowWork(): void {
-    if (this.#slow.size > 0) this.#random.pick([...this.#slow])();
+  async checkCompleted(result: unknown): Promise<void> {
+    const { oracle, job } = this;
+    const last = oracle.finish(result);
+    for (const [name, value] of last?.seen ?? [])
+      if (value === 'undefined' && this.#sender.accepted.has(name))
+        this.report('gets a wrong result', `${name} timed out, but its signal was accepted.`);
+    // A full disk drops output, and other code or another attempt emits other values.
+    const { situations } = this.#host;
+    const mayDiffer = situations.has('a full disk') || situations.has('a deploy');
+    if (!last || !job || this.program.emitChance === 0 || mayDiffer || oracle.hasRetried) return;
+    const difference = findDifference(oracle, last, await readShown(job.topic, job.id));
+    if (difference !== undefined) this.report('has wrong output', difference);
   }
 
-  /** Allows the functions that an interruption in this tick cuts short to run once more. */
-  interrupt(interruption: Interruption): void {
-    this.log.push(`tick ${this.tick}: ${interruption}`);
-    for (const { kind, name, endTick } of this.script.activities) {
-      if (kind !== 'function' || !this.#performed.has(name) || endTick < this.tick) continue;
-      const step = name.slice(0, name.lastIndexOf('#'));
-      const hasFinished = interruption === 'crash-after' && endTick === this.tick;
-      const hasSucceeded =
-        this.#observed.has(step) && !this.script.observations.get(step)?.value.startsWith('threw');
-      // A stopping worker waits for a function, unless the function itself has to wait.
-      const isAwaited = interruption === 'stop' && !isOuterStep(step);
-      if (!hasFinished && !hasSucceeded && !isAwaited) this.#repeatable.add(name);
-    }
+  /** Checks that a worker whose consumers have stopped holds no resource. */
+  checkResources(worker: TrialWorker): void {
+    for (const [run, holder] of this.#holders)
+      if (holder === worker) this.report('leaks a resource', `Run ${run.number} still holds it.`);
   }
 
-  /** Returns what the handlers have yet to do in this tick. In the last tick, only the handler's end is certain. */
-  missing(): string[] {
-    const { script, tick } = this;
-    if (tick === script.lastTick) return this.#hasEnded ? [] : ['the end of the handler'];
-    const missing: string[] = [];
-    for (const [name, fact] of script.observations)
-      if (fact.tick === tick && !this.#observed.has(name)) missing.push(`the end of ${name}`);
-    for (const [name, fact] of script.effects)
-      if (fact.tick === tick && !this.#performed.has(name) && !this.children.has(name))
-        missing.push(`the start of ${name}`);
-    for (const { kind, name } of openAfter(script, tick))
-      if (kind === 'function' && this.#performed.get(name)?.worker.hasExited === true)
-        missing.push(`the restart of ${name}`);
-    return missing;
+  /** Whether a resumed run may give up waiting for a call of an earlier run, and fail its attempt for that reason. */
+  get #mayGiveUp(): boolean {
+    return this.#host.situations.has('a deploy') || this.situations.has('slow ordinary work');
   }
 
-  /** Returns whether a child should have been published by now, but has not been received. */
-  awaitsChild(): boolean {
-    return openAfter(this.script, this.tick).some(
-      ({ kind, name }) => kind === 'child' && !this.children.has(name),
+  /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
+  #checkFailures({ failures }: Delivery<number>): void {
+    const { disturbances, situations } = this.#host;
+    const isHarmless = ({ kind }: Disturbance): boolean =>
+      kind === 'stop' || kind === 'abort' || kind === 'disk-full' || kind === 'crowding';
+    const excused = this.#throws + disturbances.filter((each) => !isHarmless(each)).length;
+    if (failures > excused && (!this.#mayGiveUp || situations.has('a full disk')))
+      this.report('counts a failure', `It has ${failures} failures after ${this.#throws} errors.`);
+  }
+
+  #durationOf(name: string): number {
+    return pickMs(new Random('duration', this.program.seed, name), WAIT_MS);
+  }
+
+  #when(event: string): Promise<void> {
+    const waiting = this.#events.get(event) ?? [];
+    if (waiting === true) return Promise.resolve();
+    return new Promise((resolve) => void this.#events.set(event, [...waiting, resolve]));
+  }
+
+  #announce(event: string): void {
+    const waiting = this.#events.get(event) ?? [];
+    this.#events.set(event, true);
+    if (waiting !== true) for (const resolve of waiting) this.#host.main.after(0, resolve);
+  }
+
+  #log(text: string): void {
+    this.#host.log(`job ${this.index} ${text}`);
+  }
+
+  #note(run: Run, worker: TrialWorker, text: string): void {
+    this.notedMs = performance.now();
+    this.activeUntilMs = Math.max(this.activeUntilMs, this.notedMs);
+    this.#log(`run ${run.number} ${text}`);
+    this.#host.onPoint(worker);
+  }
+
+  /** Returns whether a run still counts. The calls that are pending when a run ends or is aborted may reject. */
+  #isLive(run: Run, worker: TrialWorker): boolean {
+    return run.outcome === undefined && !run.signal.aborted && !worker.process.hasExited;
+  }
+
+  #end(run: Run, worker: TrialWorker, outcome: string): void {
+    if (!this.#isLive(run, worker)) return;
+    if (outcome.startsWith('threw')) this.#throws++;
+    this.oracle.end(run, outcome);
+    this.#note(run, worker, outcome);
+    this.#host.onEnd();
+  }
+
+  /** Resolves after ordinary work, which takes another time in each run. */
+  #io(run: Run, worker: TrialWorker, name: string, mayBeSlow: boolean): Promise<void> {
+    const random = new Random('io', this.program.seed, name, run.number);
+    const isSlow =
+      mayBeSlow && this.#host.scenario.isSlow && random.chance(run.number > 1 ? 0.4 : 0.1);
+    if (isSlow) this.situations.add('slow ordinary work');
+    else if (random.chance(0.25)) return Promise.resolve();
+    return this.#delay(worker, pickMs(random, isSlow ? SLOW_MS : IO_MS));
+  }
+
+  #delay(worker: TrialWorker, ms: number): Promise<void> {
+    const untilMs = Math.max(this.#workingUntilMs, performance.now() + ms);
+    this.#workingUntilMs = untilMs;
+    this.activeUntilMs = Math.max(this.activeUntilMs, untilMs);
+    this.oracle.excusedUntilMs = Math.max(this.oracle.excusedUntilMs, untilMs);
+    return worker.process.sleep(ms);
+  }
+
+  /**
+   * Starts a timer. Nothing records a timer, so the contract holds only if it behaves like a deadline: it never fires
+   * after it has lost, and after it has won, it fires at once until the call that followed has been recorded.
+   */
+  #startTimer(run: Run, worker: TrialWorker, name: string, ifLate: string): Promise<void> {
+    const state = this.#timers.get(name) ?? performance.now() + this.#durationOf(name);
+    this.#timers.set(name, state);
+    if (state === false) return never();
+    if (state !== true) return this.#delay(worker, Math.max(1, state - performance.now()));
+    const isRecorded = this.oracle.activities.get(ifLate)?.isReceived === true;
+    return isRecorded ? this.#io(run, worker, name, false) : Promise.resolve();
+  }
+
+  #worldOf(run: Run, worker: TrialWorker): World {
+    const { oracle } = this;
+    return {
+      isDeployed: worker.isDeployed,
+      isRepaired: () => this.#isRepaired,
+      observe: (name, value) => {
+        if (!this.#isLive(run, worker)) return;
+        if (this.#timers.has(name) && run === oracle.runs.at(-1))
+          this.#timers.set(name, value === 'late');
+        run.seen.push([name, value]);
+        this.#note(run, worker, `sees ${name}: ${value}`);
+      },
+      work: (name, isQuick) => {
+        if (isQuick) return Promise.resolve();
+        const random = new Random('work', this.program.seed, name, run.number);
+        const isSlow = this.#host.scenario.isSlow && random.chance(0.03);
+        const ms = pickMs(random, isSlow ? SLOW_MS : WAIT_MS);
+        this.activeUntilMs = Math.max(this.activeUntilMs, performance.now() + ms);
+        return worker.process.sleep(ms);
+      },
+      io: (name) => this.#io(run, worker, name, true),
+      timer: (name, ifLate) => this.#startTimer(run, worker, name, ifLate),
+      share: (task) => this.#share(run, worker, task),
+      durationOf: (name) => this.#durationOf(name),
+    };
+  }
+
+  /** Runs a task with a permit, which is also given back when `job.signal` aborts. */
+  #share<Result>(
+    { signal }: Run,
+    worker: TrialWorker,
+    task: () => Promise<Result>,
+  ): Promise<Result> {
+    const isAround = this.#host.scenario.sharedLimiter === 'around';
+    if (isAround) this.oracle.excusedUntilMs = Infinity;
+    const cancel = worker.process.after(WAIT_MS[1], () => {
+      if (isAround) this.situations.add('slow ordinary work');
+    });
+    return worker.limiter(
+      () =>
+        new Promise<Result>((resolve, reject) => {
+          cancel();
+          signal.throwIfAborted();
+          const abort = (): void => reject(signal.reason);
+          signal.addEventListener('abort', abort);
+          void task()
+            .then(resolve, reject)
+            .finally(() => signal.removeEventListener('abort', abort));
+        }),
     );
   }
 
-  #isLive(run: Run): boolean {
-    return !run.worker.hasExited && this.failure === undefined;
-  }
-
-  #note(run: Run, text: string): void {
-    this.actions++;
-    this.log.push(`tick ${this.tick}: run ${run.number} ${text}`);
-  }
-
-  #compare(facts: ReadonlyMap<string, Fact>, what: string, name: string, value: string): void {
-    const fact = facts.get(name);
-    if (fact === undefined) this.fail('diverged', `The oracle never reaches ${name}.`);
-    else if (fact.value !== value)
-      this.fail('diverged', `${what} is "${value}", but the oracle has "${fact.value}".`);
-    else if (fact.tick > this.tick)
-      this.fail('diverged', `The oracle reaches ${name} only in tick ${fact.tick}.`);
-  }
-
-  async #end(run: Run, outcome: string): Promise<void> {
-    if (!this.#isLive(run)) return never();
-    this.#note(run, outcome);
-    const { script } = this;
-    const expected = new Map([['the end', { value: script.outcome, tick: script.lastTick }]]);
-    this.#compare(expected, 'The outcome', 'the end', outcome);
-    run.hasEnded = true;
-    this.#hasEnded = true;
-    return this.#host.onNews();
-  }
-
-  #open(isDue: (gate: Gate) => boolean): void {
-    const gates = this.#gates.filter(({ run }) => this.#isLive(run));
-    this.#gates = gates.filter((gate) => !isDue(gate));
-    for (const gate of gates) if (isDue(gate)) gate.open();
-  }
-
-  #find(kind: Activity['kind'], name: string): Activity | undefined {
-    return this.script.activities.find((each) => each.kind === kind && each.name === name);
-  }
-
-  #durationOf(run: Run, kind: Activity['kind'], name: string): number {
-    const activity = this.#find(kind, name);
-    if (activity === undefined || activity.endTick === Infinity) return DAY_MS;
-    return this.#host.millisecondsBetween(this, activity, run.worker);
-  }
-
-  #wait(run: Run, kind: Activity['kind'], name: string): Promise<void> {
-    const activity = this.#find(kind, name);
-    if (activity === undefined || activity.twist === 'cleared' || !this.#isLive(run))
-      return never();
-    if (activity.endTick > this.#releasedTick)
-      return new Promise((open) => void this.#gates.push({ run, activity, open }));
-    const pace =
-      kind === 'work' ? 'instant' : this.#random.pick(['instant', 'quick', 'slow', 'slow']);
-    if (pace === 'instant') return Promise.resolve();
-    return new Promise((open) => {
-      if (pace === 'quick') return void setImmediate(open);
-      const end = (): void => {
-        clearTimeout(timer);
-        this.#slow.delete(end);
-        this.actions++;
-        open();
-      };
-      const timer = setTimeout(end, SLOW_MS_MAX);
-      this.#slow.add(end);
-    });
-  }
-
-  #worldOf(run: Run): World {
-    return {
-      observe: (name, value) => {
-        // The calls that are still pending when a handler ends may reject.
-        if (!this.#isLive(run) || run.hasEnded) return;
-        this.#note(run, `sees ${name}: ${value}`);
-        this.#compare(this.script.observations, `The value of ${name}`, name, value);
-        if (this.#observed.has(name)) return;
-        this.#observed.add(name);
-        this.#host.onNews();
-      },
-      perform: (name, input) => {
-        if (!this.#isLive(run)) return;
-        this.#note(run, `performs ${name}`);
-        this.#compare(this.script.effects, `The input of ${name}`, name, input);
-        if (this.#repeatable.delete(name)) this.repeats++;
-        else if (this.#performed.has(name)) this.fail('repeated', `${name} ran twice.`);
-        this.#performed.set(name, run);
-        this.#host.onNews();
-      },
-      work: (name) => this.#wait(run, 'work', name),
-      io: (name) => this.#wait(run, 'io', name),
-      timer: (name) => ({ fired: this.#wait(run, 'timer', name), clear: () => undefined }),
-      mayHang: (name) => this.script.hung.has(name),
-      durationOf: (name) => this.#durationOf(run, 'backoff', name),
-    };
-  }
-
-  #jobOf(delivery: Delivery<number>, run: Run, finalErrors: Set<unknown>): Job {
-    const { children } = this.#host;
-    const call = <Value>(
-      name: string,
+  #jobOf(delivery: Delivery<number>, run: Run, worker: TrialWorker): Job {
+    const { oracle } = this;
+    const { main } = this.#host;
+    const executions = new Map<string, Execution>();
+    const track = <Value>(
+      [call, kind, durationMs]: readonly [Call, Parameters<Oracle['call']>[2], number?],
       start: () => Promise<Value>,
-      isFinal = false,
+      describe: (value: Value) => string = String,
     ): Promise<Value> => {
-      if (!this.#isLive(run)) return never();
-      this.#note(run, `calls ${name}`);
+      const { name } = call;
+      const receive = (value: string): void => {
+        if (!this.#isLive(run, worker)) return;
+        oracle.receive(run, name, value);
+        this.#announce(`received ${name}`);
+      };
+      oracle.call(run, call, kind, durationMs);
+      const payload = this.#sent.get(name);
+      if (payload !== undefined) oracle.complete(name, payload);
+      this.#announce(`called ${name}`);
+      if (this.#isLive(run, worker)) this.#note(run, worker, `calls ${name}`);
       const promise = start();
-      if (isFinal) promise.catch((error: unknown) => finalErrors.add(error));
+      promise.then(
+        (value) => receive(describe(value)),
+        (error: unknown) => receive(`threw ${describeError(error)}`),
+      );
       return promise;
     };
+    const timeoutOf = (name: string, arrival: Arrival | undefined): number | undefined =>
+      arrival === 'too-late' ? this.#durationOf(name) : arrival === 'timely' ? DAY_MS : undefined;
     return {
-      step: (name, work, policy) =>
-        policy === undefined
-          ? call(name, () => delivery.step(name, work))
-          : call(name, () => delivery.step(name, work, policy), true),
-      call: (body) =>
-        call(
-          body.name,
-          () => delivery.call(body.name, children, { ...body, trial: this.index }),
-          true,
-        ),
-      sleep: (name) => call(name, () => delivery.sleep(name, this.#durationOf(run, 'sleep', name))),
-      waitForSignal: (name, arrival) => {
-        const timeouts = { timely: DAY_MS, 'too-late': this.#durationOf(run, 'signal', name) };
-        const timeoutMs = arrival === 'early' || arrival === 'late' ? undefined : timeouts[arrival];
-        return call(name, () => delivery.waitForSignal(name, { timeoutMs }));
-      },
-      progress: (name) => call(name, () => delivery.progress(name)),
-      signals: (queue, arrivals, done) => {
-        const timeoutMs =
-          arrivals[done] === 'too-late'
-            ? this.#durationOf(run, 'signal', waitName(queue, done))
-            : DAY_MS;
-        const signals = delivery.signals(queue, { timeoutMs, schema: PAYLOAD_SCHEMA });
-        return {
-          [Symbol.asyncIterator]: () => ({ next: () => call(queue, () => signals.next()) }),
+      step: (call, work, policy) => {
+        const perform = async (context?: Attempt): Promise<string> => {
+          if (worker.process.hasExited) return never();
+          const attempt = context?.attempt ?? 1;
+          const execution = oracle.startFunction(run, call.name, attempt);
+          const end = (outcome: string): void => {
+            if (worker.process.hasExited || execution.outcome !== undefined) return;
+            oracle.endFunction(execution, outcome, attempt >= (policy?.maxFailures ?? 1));
+            this.#note(run, worker, `ends ${call.name}: ${outcome}`);
+          };
+          executions.set(call.name, execution);
+          this.#note(run, worker, `performs ${call.name}, attempt ${attempt}`);
+          const signal = policy?.timeoutMs === undefined ? undefined : context?.signal;
+          signal?.addEventListener('abort', () => end(`threw ${describeError(signal.reason)}`));
+          const running = work(context);
+          running.then(end, (error: unknown) => end(`threw ${describeError(error)}`));
+          return running;
         };
+        return policy === undefined
+          ? track([call, 'plain'], () => delivery.step(call.name, perform))
+          : track([call, 'policy'], () => delivery.step(call.name, perform, policy));
       },
-      emit: ({ text }) => {
-        if (!this.#isLive(run) || run.hasEnded) return;
-        this.#note(run, `emits "${text}"`);
-        (this.emitted[run.number] ??= []).push(text);
-        delivery.emit(this.script.program.isStamped ? { text, run: run.number } : { text });
+      call: (call, fails) => {
+        const { name } = call;
+        const body = { trial: this.index, name, fails, run: run.number, seen: run.seen.length };
+        this.#host.onChild();
+        return track([call, 'child'], () => delivery.call(name, worker.children, body));
+      },
+      sleep: (call) => {
+        const ms = this.#durationOf(call.name);
+        return track([call, 'wait', ms], () => delivery.sleep(call.name, ms));
+      },
+      waitForSignal: (call, arrival) => {
+        const { name } = call;
+        const timeoutMs = timeoutOf(name, arrival);
+        // A signal that is too late races against its timeout, and sometimes wins.
+        const delayMs = arrival === 'early' ? 0 : this.#durationOf(name);
+        const marginMs = new Random('margin', this.program.seed, name).integer(-5, 40);
+        main.after(0, () => void this.#sender.send(name, Math.max(0, delayMs + marginMs)));
+        return track([call, 'wait', timeoutMs ?? Infinity], () =>
+          delivery.waitForSignal(name, { timeoutMs }),
+        );
+      },
+      progress: (name) => delivery.progress(name),
+      signals: (queue, arrivals, done) => {
+        const timeoutMs = timeoutOf(waitName(queue, done), arrivals[done]) ?? DAY_MS;
+        const signals = delivery.signals(queue, { timeoutMs, schema: PAYLOAD_SCHEMA });
+        let count = done;
+        main.after(0, () => void this.#sender.fill(queue, arrivals));
+        const next = (): ReturnType<typeof signals.next> =>
+          track(
+            [{ name: waitName(queue, count++), within: undefined }, 'wait', timeoutMs],
+            () => signals.next(),
+            ({ value }) => String(value),
+          );
+        return { [Symbol.asyncIterator]: () => ({ next }) };
+      },
+      emit: (emission) => {
+        if (!this.#isLive(run, worker)) return;
+        const { text, step } = emission;
+        const execution = executions.get(step ?? '');
+        if (step === undefined) run.emissions.push(emission);
+        else if (execution?.outcome === undefined && execution?.attempt === emission.attempt)
+          execution.emissions.push(emission);
+        delivery.emit(this.program.isStamped ? { text, run: run.number } : { text });
+        this.#note(run, worker, `emits "${text}"`);
       },
     };
   }

@@ -1,0 +1,49 @@
+import {
+  type SimulatedNode,
+  startSimulatedNode,
+} from '../../../../../apps/node/test/support/simulated-node.ts';
+import { type RrmqClient, connectWith } from '../../../src/client.ts';
+import { type ConnectOptions, parseOptions } from '../../../src/common/options.ts';
+import { Isolation } from '../../../src/consuming/isolation.ts';
+import { LeaseThread } from '../../../src/consuming/lease-thread.web.ts';
+import type { Process, Simulation } from './simulation.ts';
+import { SimulatedTransport } from './transport.ts';
+
+/** An address that is reserved for documentation. Nothing connects to it. */
+const URL = 'http://192.0.2.1:7001';
+
+/** One simulated node, and the real clients that connect to it. */
+export class SimulatedCluster {
+  readonly simulation: Simulation;
+  readonly node: SimulatedNode;
+
+  private constructor(simulation: Simulation, node: SimulatedNode) {
+    [this.simulation, this.node] = [simulation, node];
+  }
+
+  /** Starts the node in the simulation's main process. An error in the node's log ends the simulation. */
+  static async start(simulation: Simulation): Promise<SimulatedCluster> {
+    const node = await startSimulatedNode((line) =>
+      simulation.main.after(0, () => {
+        throw new Error(`The node logged an error: ${line}`);
+      }),
+    );
+    return new SimulatedCluster(simulation, node);
+  }
+
+  /** Returns the only client of a process. Use it only in events of that process, which then owns its timers. */
+  connect(
+    process: Process,
+    options: ConnectOptions,
+  ): { readonly client: RrmqClient; readonly transport: SimulatedTransport } {
+    const server = { process: this.simulation.main, accept: this.node.accept };
+    const transport = new SimulatedTransport(
+      process,
+      server,
+      parseOptions(options).answerTimeoutMs,
+    );
+    // The web build's lease thread does nothing, and no simulated handler blocks the event loop.
+    const ports = { transport, isolation: new Isolation(), thread: new LeaseThread() };
+    return { client: connectWith(ports, URL, options), transport };
+  }
+}

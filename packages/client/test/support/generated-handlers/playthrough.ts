@@ -1,0 +1,363 @@
+/** Plays one scenario in the worker simulator. */
+import { createHash } from 'node:crypto';
+import type { HandlerConsumer, RrmqClient, Topic } from '@rrmq/client';
+import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
+import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
+import type { SimulatedTransport } from '../../e2e/simulator/transport.ts';
+import { createLimiter } from './interpreter.ts';
+import type { Disturbance } from './oracle.ts';
+import { Random } from './random.ts';
+import type { Fault, Scenario, Situation } from './scenario.ts';
+import {
+  type ChildBody,
+  Trial,
+  type TrialHost,
+  type TrialWorker,
+  type Violation,
+} from './trial.ts';
+
+export interface Report {
+  /** The first violation of each job that has one. */
+  readonly violations: readonly Violation[];
+  readonly log: readonly string[];
+  /** A hash of the log, the time of every event, and the bytes of every request. */
+  readonly traceHash: string;
+  /** When each fault happened. */
+  readonly faultTimes: readonly number[];
+  readonly runs: number;
+}
+
+interface Worker extends TrialWorker {
+  readonly name: string;
+  readonly client: RrmqClient;
+  readonly transport: SimulatedTransport;
+  readonly consumers: HandlerConsumer<number>[];
+  /** Set when the worker has begun to stop. It resolves when the worker has exited. */
+  stopped?: Promise<void>;
+}
+
+const TOPICS = { first: 'orders', other: 'other-orders', children: 'children' };
+
+const LEASE_MS = 5000;
+
+/** The durations of a freeze or a refusal. The long one outlasts both a lease and the timeout of a call. */
+const FAULT_MS = { short: 200, long: 12_000 };
+
+/** How long after the end of a fault the workers may still be catching up. */
+const RECOVERY_MS = 1500;
+
+/** A job or a stop stalls if nothing happens for this long. That exceeds every wait in the SDK and in the programs. */
+const STALL_MS = 90_000;
+
+/** Limits a job that keeps running without finishing. */
+const RUNS_MAX = 200;
+
+export async function play(scenario: Scenario): Promise<Report> {
+  const simulation = new Simulation(scenario.seed);
+  let playthrough: Playthrough | undefined;
+  const onRejection = (reason: unknown): void => playthrough?.onRejection(reason);
+  process.on('unhandledRejection', onRejection);
+  try {
+    return await simulation.run(async () => {
+      playthrough = new Playthrough(scenario, await SimulatedCluster.start(simulation));
+      return playthrough.run();
+    });
+  } catch (cause) {
+    throw new Error(`The simulation of seed ${scenario.seed} failed.`, { cause });
+  } finally {
+    process.off('unhandledRejection', onRejection);
+  }
+}
+
+class Playthrough implements TrialHost {
+  readonly scenario: Scenario;
+  readonly main: Process;
+  readonly disturbances: Disturbance[] = [];
+  readonly situations = new Set<Situation>();
+  readonly #cluster: SimulatedCluster;
+  readonly #operator: RrmqClient;
+  readonly #random: Random;
+  readonly #trials: Trial[];
+  readonly #workers: Worker[] = [];
+  readonly #topics = [TOPICS.first];
+  readonly #log: string[] = [];
+  readonly #faultTimes: number[] = [];
+  /** The number of points since the previous fault. */
+  #points = 0;
+  #refusals = 0;
+  #isOver = false;
+  #hasChildren = false;
+  #wake: () => void = () => undefined;
+
+  constructor(scenario: Scenario, cluster: SimulatedCluster) {
+    [this.scenario, this.#cluster, this.main] = [scenario, cluster, cluster.simulation.main];
+    this.#operator = cluster.connect(this.main, { worker: 'operator', timeoutMs: STALL_MS }).client;
+    this.#random = new Random('fleet', scenario.seed);
+    this.#trials = scenario.programs.map((program, index) => new Trial(this, index, program));
+    if (scenario.sharedLimiter === 'around') this.situations.add('a limiter around steps');
+    if (scenario.options.concurrency < scenario.programs.length)
+      this.#disturb('crowding', undefined, Infinity, false);
+  }
+
+  async run(): Promise<Report> {
+    const { scenario } = this;
+    const settings = {
+      leaseMs: LEASE_MS,
+      maxFailures: 8,
+      backoff: { initialMs: 100, maxMs: 100 },
+      retention: { maxMessages: 100 },
+    };
+    if (scenario.redrive === 'other-topic') this.#topics.push(TOPICS.other);
+    for (const name of this.#topics) await this.#operator.topics.put(name, settings);
+    await this.#operator.topics.put(TOPICS.children, { leaseMs: 3_600_000 });
+    const topic = this.#operator.topic<number>(TOPICS.first);
+    await Promise.all(
+      this.#trials.map(async (trial) => trial.begin(topic, (await topic.publish(trial.index)).id)),
+    );
+    for (let count = 0; count < scenario.workers; count++) this.#startWorker(0);
+    await this.#awaitJobs();
+    await this.#stopWorkers();
+    this.#cluster.node.close();
+    return {
+      violations: this.#trials.flatMap(({ violation }) => violation ?? []),
+      log: this.#log,
+      traceHash: createHash('sha1')
+        .update(`${this.main.simulation.world.traceHash}\n${this.#log.join('\n')}`)
+        .digest('hex'),
+      faultTimes: this.#faultTimes,
+      runs: this.#trials.reduce((sum, { oracle }) => sum + oracle.runs.length, 0),
+    };
+  }
+
+  /** The job whose handler was the last to do something. */
+  get #latest(): Trial | undefined {
+    return this.#trials.toSorted((a, b) => b.notedMs - a.notedMs)[0];
+  }
+
+  log(text: string): void {
+    this.#log.push(`${performance.now()} ms: ${text}`);
+  }
+
+  onPoint(at: TrialWorker): void {
+    const fault = this.scenario.faults[this.#faultTimes.length];
+    const worker = this.#workers.find((each) => each === at);
+    if (fault === undefined || worker === undefined || worker.process.hasExited) return;
+    if (this.#isOver || performance.now() < fault.fromMs) return;
+    if (++this.#points < fault.afterPoints) return;
+    this.#faultTimes.push(performance.now());
+    this.#points = 0;
+    this.#inject(fault, worker);
+  }
+
+  /** Starts the consumer of the children when it is first needed, because its long polls cost time. */
+  onChild(): void {
+    if (this.#hasChildren) return;
+    this.#hasChildren = true;
+    this.main.after(0, () => {
+      this.#operator
+        .topic<ChildBody>(TOPICS.children)
+        .consume((child) => this.#trials[child.body.trial]?.handleChild(child), {
+          concurrency: 100,
+          ...QUIET,
+        });
+    });
+  }
+
+  onEnd(): void {
+    this.main.after(30, () => this.#wake());
+  }
+
+  /** Reports a rejection that has reached the listener of a worker's application. */
+  onRejection(reason: unknown): void {
+    const { running } = this.main.simulation;
+    if (running.hasExited) return;
+    if (running === this.main)
+      return void this.main.after(0, () => {
+        throw reason;
+      });
+    const trial = this.#trials.find(({ program }) => program.listens) ?? this.#trials[0];
+    trial?.report('causes an unhandled rejection', String(reason));
+  }
+
+  async #awaitJobs(): Promise<void> {
+    const redriven = new Set<Trial>();
+    for (let pauseMs = 50; this.#trials.some(({ isFinished }) => !isFinished);) {
+      const isWoken = await new Promise<boolean>((resolve) => {
+        this.#wake = () => resolve(true);
+        this.main.after(pauseMs, () => resolve(false));
+      });
+      pauseMs = isWoken ? 50 : Math.min(4 * pauseMs, 10_000);
+      for (const trial of this.#trials) if (!trial.isFinished) await this.#check(trial, redriven);
+    }
+  }
+
+  async #check(trial: Trial, redriven: Set<Trial>): Promise<void> {
+    const { job, oracle } = trial;
+    // Other jobs can hold the slot or the limiter that this job needs.
+    const activeMs = Math.max(...this.#trials.map(({ activeUntilMs }) => activeUntilMs));
+    const isIdle = performance.now() - trial.activeUntilMs > LEASE_MS;
+    const isStalled = performance.now() - activeMs > STALL_MS || oracle.runs.length > RUNS_MAX;
+    const hasEnded = oracle.runs.at(-1)?.outcome !== undefined;
+    if (job === undefined || !(hasEnded || isIdle || isStalled)) return;
+    const { state, result } = await job.topic.message(job.id);
+    if (state === 'completed') await trial.checkCompleted(result);
+    else if (state === 'dead') trial.checkDead();
+    else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
+    if (state === 'completed' || this.scenario.redrive === undefined || redriven.has(trial)) {
+      trial.isFinished = true;
+      return undefined;
+    }
+    if (this.#refusals > 0) return undefined;
+    redriven.add(trial);
+    return this.#redrive(trial, job.topic, job.id);
+  }
+
+  async #redrive(trial: Trial, topic: Topic<number>, id: string): Promise<void> {
+    const isMoved = this.scenario.redrive === 'other-topic';
+    const to = isMoved ? this.#operator.topic<number>(TOPICS.other) : topic;
+    if (isMoved) trial.situations.add('a redrive to another topic');
+    trial.repair();
+    trial.job = { topic: to, id };
+    const redrive = (): Promise<unknown> =>
+      this.#operator.jobs.redrive({ topic, ids: [id], ...(isMoved && { to }) });
+    // A full disk can refuse the redrive.
+    await redrive().catch(() => this.main.sleep(FAULT_MS.long).then(redrive));
+  }
+
+  /** Stops the remaining workers gracefully, and checks that nothing holds them up. */
+  async #stopWorkers(): Promise<void> {
+    this.#isOver = true;
+    // The handlers of a job that has broken a rule may never end.
+    if (this.#trials.some(({ violation }) => violation !== undefined)) return;
+    const running = this.#workers.filter(({ process }) => !process.hasExited);
+    const stopped = running.map(async (worker) => {
+      const isFinal = worker.stopped === undefined;
+      await this.#stop(worker, {});
+      if (isFinal) for (const trial of this.#trials) trial.checkResources(worker);
+    });
+    const activeMs = Math.max(...this.#trials.map(({ activeUntilMs }) => activeUntilMs));
+    const limit = this.main.sleep(Math.max(0, activeMs - performance.now()) + STALL_MS);
+    if (!(await Promise.race([Promise.all(stopped).then(() => true), limit])))
+      this.#trials[0]?.report('keeps its worker from stopping', 'stop() has not resolved.');
+  }
+
+  #startWorker(delayMs: number): void {
+    this.main.after(delayMs, () => {
+      if (this.#isOver) return;
+      const process = new Process(this.main.simulation);
+      const name = `worker ${this.#workers.length + 1}`;
+      const { client, transport } = this.#cluster.connect(process, { worker: name });
+      const worker: Worker = {
+        name,
+        process,
+        client,
+        transport,
+        consumers: [],
+        isDeployed: this.situations.has('a deploy'),
+        limiter: createLimiter(this.#random.integer(1, 2)),
+        children: client.topic(TOPICS.children),
+      };
+      this.#workers.push(worker);
+      process.onSpin = () =>
+        this.#latest?.report('keeps its worker in a busy loop', `It is ${name}.`);
+      transport.onTraffic = (stage, request, response) => {
+        // Long polls that bring nothing would make up most points of a slow job.
+        const isPoll = request.name === 'receive' || request.name === 'getStepChanges';
+        if (!isPoll || response?.body.includes('"id"') === true) this.onPoint(worker);
+        if (!TRACES || stage === 'arrived') return;
+        const body =
+          response?.body.toString() ?? (typeof request.body === 'string' ? request.body : '');
+        this.log(`${name}: ${request.name} is ${stage} ${body}`);
+      };
+      process.after(0, () => this.#consume(worker));
+    });
+  }
+
+  #consume(worker: Worker): void {
+    for (const name of this.#topics) {
+      const consumer = worker.client
+        .topic<number>(name)
+        .consume((job) => this.#trials[job.body]?.handle(job, worker), {
+          ...this.scenario.options,
+          ...QUIET,
+        });
+      worker.consumers.push(consumer);
+    }
+  }
+
+  #disturb(
+    kind: Disturbance['kind'],
+    worker: Worker | undefined,
+    ms: number,
+    isFatal: boolean,
+  ): Disturbance {
+    const fromMs = performance.now();
+    const disturbance = { kind, worker, fromMs, untilMs: fromMs + ms + RECOVERY_MS, isFatal };
+    this.disturbances.push(disturbance);
+    return disturbance;
+  }
+
+  #inject({ kind, isLong, deploys }: Fault, worker: Worker): void {
+    const ms = isLong ? FAULT_MS.long : FAULT_MS.short;
+    this.log(`FAULT: ${kind} at ${worker.name}${deploys ? ', and a deploy' : ''}`);
+    if (deploys) {
+      this.situations.add('a deploy');
+      for (const trial of this.#trials) trial.oracle.excusedUntilMs = Infinity;
+      for (const other of this.#workers) if (other !== worker) this.#replace(other, 'stop');
+    }
+    switch (kind) {
+      case 'crash':
+      case 'stop':
+      case 'abort':
+        return this.#replace(worker, kind);
+      case 'freeze':
+        this.#disturb(kind, worker, ms, isLong);
+        return worker.process.freeze(ms);
+      case 'disconnect':
+        // A job whose delivery is lost returns when its lease expires.
+        this.#disturb(kind, worker, LEASE_MS, false);
+        return void worker.process.after(0, () => worker.transport.destroy());
+      case 'disk-full':
+      case 'overloaded':
+        if (kind === 'disk-full') this.situations.add('a full disk');
+        else if (isLong) this.situations.add('an outage');
+        this.#disturb(kind, undefined, ms + LEASE_MS, isLong && kind === 'overloaded');
+        this.#refusals++;
+        this.#cluster.node.refuse(kind);
+        return void this.main.after(ms, () => {
+          if (--this.#refusals === 0) this.#cluster.node.refuse(undefined);
+        });
+    }
+  }
+
+  /** Ends a worker, and starts another one in its place. */
+  #replace(worker: Worker, kind: 'crash' | 'stop' | 'abort'): void {
+    if (worker.process.hasExited) return;
+    const gapMs = this.#random.pick([0, 50, 2000]);
+    if (worker.stopped === undefined) this.#startWorker(gapMs);
+    const disturbance = this.#disturb(kind, worker, Infinity, kind !== 'stop');
+    worker.process.onExit.add(() => {
+      disturbance.untilMs = performance.now() + gapMs + LEASE_MS + RECOVERY_MS;
+      this.log(`${worker.name} exits`);
+    });
+    if (kind === 'stop') this.situations.add('a graceful stop');
+    else for (const trial of this.#trials) trial.onWorkerLost();
+    if (kind === 'crash') worker.process.exit();
+    else void this.#stop(worker, kind === 'abort' ? { timeoutMs: 0 } : {});
+  }
+
+  #stop(worker: Worker, options: { readonly timeoutMs?: number }): Promise<void> {
+    const { process, consumers } = worker;
+    // A call from the async context of a handler would not wait for that handler.
+    process.after(0, () => {
+      const stopped = Promise.all(consumers.map((consumer) => consumer.stop(options)));
+      void stopped.then(() => process.after(0, () => process.exit()));
+    });
+    return (worker.stopped ??= new Promise((resolve) => void process.onExit.add(resolve)));
+  }
+}
+
+const QUIET = { onError: (): void => undefined, onReceiveError: (): void => undefined };
+
+/** Whether the log also shows the workers' requests and responses. */
+const TRACES = process.env['RRMQ_HANDLER_TRACE'] === '1';

@@ -1,0 +1,121 @@
+import { type Features, generateProgram } from './generator.ts';
+import type { Change, Program } from './program.ts';
+import { Random } from './random.ts';
+
+/**
+ * What can happen to a worker or to the cluster.
+ *
+ * - `crash`: The worker exits at once.
+ * - `stop`: The worker stops gracefully, and exits when `stop()` has resolved.
+ * - `abort`: The worker stops without waiting for its handlers.
+ * - `freeze`: The worker does nothing for a while.
+ * - `disconnect`: The worker's connections are reset, so the responses in flight are lost.
+ * - `disk-full` and `overloaded`: The cluster refuses commands for a while.
+ */
+export const FAULT_KINDS = [
+  'crash',
+  'stop',
+  'abort',
+  'freeze',
+  'disconnect',
+  'disk-full',
+  'overloaded',
+] as const;
+
+export interface Fault {
+  readonly kind: (typeof FAULT_KINDS)[number];
+  /** The time before which no points count toward this fault. */
+  readonly fromMs: number;
+  /**
+   * The number of points between the previous fault and this one. A point is anything that a handler does, and each
+   * stage of a worker's request. A fault of a worker hits the worker that reaches the point.
+   */
+  readonly afterPoints: number;
+  /** Whether a freeze or a refusal outlasts a lease. */
+  readonly isLong: boolean;
+  /** Whether all workers are then replaced with workers that have the changed code. */
+  readonly deploys: boolean;
+}
+
+/** One simulation as data. Each program runs as one job, and all jobs share the workers. */
+export interface Scenario {
+  readonly seed: number;
+  /** Whether this is only the first program of the seed, with one fault of a sweep. */
+  readonly isSwept: boolean;
+  readonly programs: readonly Program[];
+  readonly faults: readonly Fault[];
+  readonly workers: number;
+  readonly options: Readonly<Record<'concurrency' | 'idleMs' | 'drainMs', number>>;
+  readonly change: Change | undefined;
+  readonly sharedLimiter: Features['sharedLimiter'];
+  /** Whether ordinary work and step functions sometimes take minutes. */
+  readonly isSlow: boolean;
+  /** Where an operator redrives the dead letters, after repairing the cause of all failures. */
+  readonly redrive: 'same-topic' | 'other-topic' | undefined;
+}
+
+/** The unusual situations, each with a test of whether it can arise in a scenario. */
+export const SITUATIONS = {
+  'a deploy': ({ change }) => change !== undefined,
+  'slow ordinary work': ({ isSlow, sharedLimiter }) => isSlow || sharedLimiter === 'around',
+  'a redrive to another topic': ({ redrive }) => redrive === 'other-topic',
+  'a full disk': ({ faults }) => faults.some(({ kind }) => kind === 'disk-full'),
+  'an outage': ({ faults }) => faults.some(({ kind, isLong }) => kind === 'overloaded' && isLong),
+  'a graceful stop': ({ faults }) => faults.some(({ kind, deploys }) => kind === 'stop' || deploys),
+  'a run that was replaced': () => true,
+  'a limiter around steps': ({ sharedLimiter }) => sharedLimiter === 'around',
+  'an unawaited wait': ({ programs }) => programs.some(({ listens }) => listens),
+} satisfies Record<string, (scenario: Scenario) => boolean>;
+
+export type Situation = keyof typeof SITUATIONS;
+
+/** The approximate number of points in a job. A fault whose point lies beyond the last job's end does not happen. */
+const POINTS_PER_JOB = 70;
+
+/** Returns the scenario for a seed. Each has only a few unusual features, so that one failure does not hide another. */
+export function generateScenario(seed: number): Scenario {
+  const random = new Random('scenario', seed);
+  const rarely = <Item>(chance: number, items: readonly Item[]): Item | undefined =>
+    random.chance(chance) ? random.pick(items) : undefined;
+  const redrive = rarely(0.15, ['same-topic', 'same-topic', 'other-topic'] as const);
+  const features = {
+    change: rarely(0.2, ['adds', 'adds', 'removes', 'renames', 'reorders'] as const),
+    sharedLimiter: rarely(0.15, ['around', 'inside'] as const),
+    failsOften: redrive !== undefined,
+  };
+  const { change, sharedLimiter } = features;
+  const length = random.integer(6, 16);
+  const count = random.pick([change === undefined ? 0 : 1, 1, 1, 2, 2, 3, 4]);
+  const deployIndex = change === undefined ? -1 : random.integer(0, count - 1);
+  const faults = Array.from({ length: count }, (_, index) => ({
+    kind: random.pick<Fault['kind']>(
+      index === deployIndex || random.chance(0.4) ? ['crash', 'stop'] : FAULT_KINDS,
+    ),
+    fromMs: 0,
+    afterPoints: random.integer(1, Math.ceil((POINTS_PER_JOB * length) / count)),
+    isLong: random.chance(0.5),
+    deploys: index === deployIndex,
+  }));
+  const options = {
+    concurrency: random.pick([2, 32, 32, 32]),
+    idleMs: random.pick([1, 1, 50, 1000, 600_000]),
+    drainMs: random.pick([20, 10_000]),
+  };
+  const [workers, isSlow] = [random.pick([1, 1, 2, 3]), random.chance(0.06)];
+  const racesOften = isSlow || change !== undefined;
+  const programs = Array.from({ length }, (_, index) =>
+    generateProgram(100 * seed + index, { ...features, racesOften }),
+  );
+  return {
+    seed,
+    isSwept: false,
+    programs,
+    faults,
+    workers,
+    options,
+    change,
+    sharedLimiter,
+    isSlow,
+    redrive,
+  };
+}
