@@ -33,7 +33,7 @@ import {
 import { pino } from 'pino';
 
 /** Why a node refuses commands. With a full disk, it still accepts those that free space. */
-export type Refusal = 'disk-full' | 'overloaded';
+type Refusal = 'disk-full' | 'overloaded';
 
 export interface SimulatedNode {
   /** Serves HTTP on a connection. */

@@ -17,13 +17,13 @@ import {
 } from '../../../src/transport/transport.ts';
 import type { Process } from './simulation.ts';
 
-export interface Server {
+interface Server {
   readonly process: Process;
   accept(socket: Duplex): void;
 }
 
 /** Reports that a request has left the client, that it has reached the node, or that its response has arrived. */
-export type TrafficListener = (
+type TrafficListener = (
   stage: 'sent' | 'arrived' | 'answered',
   request: RawRequest,
   response?: HttpResponse,

@@ -9,7 +9,7 @@ export interface Attempt {
   readonly signal: AbortSignal;
 }
 
-export interface Policy {
+interface Policy {
   readonly maxFailures: number;
   readonly backoff: Readonly<Record<'initialMs' | 'maxMs' | 'jitter', number>>;
   readonly timeoutMs?: number;

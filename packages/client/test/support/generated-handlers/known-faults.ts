@@ -2,7 +2,7 @@ import type { ViolationKind } from './oracle.ts';
 import type { Situation } from './scenario.ts';
 import type { Violation } from './trial.ts';
 
-export interface KnownFault {
+interface KnownFault {
   readonly violation: ViolationKind;
   readonly situation: Situation;
   /** A seed that has shown a rare fault. It only shortens the search, which continues if the seed no longer does. */

@@ -83,7 +83,7 @@ export interface Execution {
 /** Everything that is known about one durable call, across all runs. */
 interface Activity extends Call {
   readonly kind: 'plain' | 'policy' | 'child' | 'wait';
-  readonly calls: { readonly run: Run; readonly atMs: number }[];
+  readonly calls: { readonly run: Run; readonly atMs: number; readonly seen: number }[];
   executions: Execution[];
   /** The results that the call may have, with the earliest time of each. */
   readonly results: Map<string, number>;
@@ -92,6 +92,8 @@ interface Activity extends Call {
   /** When the outside world completed the wait. */
   completedMs: number;
   isReceived: boolean;
+  /** Whether the code has received a failure of this call, and has then made another call that took effect. */
+  isHandled: boolean;
 }
 
 /** How long an undisturbed worker and cluster may take to record something. */
@@ -136,9 +138,10 @@ export class Oracle {
       durationMs,
       completedMs: Infinity,
       isReceived: false,
+      isHandled: false,
     };
     this.activities.set(call.name, activity);
-    activity.calls.push({ run, atMs });
+    activity.calls.push({ run, atMs, seen: run.seen.length });
     run.pending.add(activity);
   }
 
@@ -153,6 +156,7 @@ export class Oracle {
     const [activity, nowMs] = [this.#find(name), performance.now()];
     const earliestMs = activity.results.get(value) ?? Infinity;
     run.pending.delete(activity);
+    this.#noteReaction(run, activity);
     if (earliestMs > nowMs)
       this.#world.report('gets a wrong result', `Nothing has given ${name} the result "${value}".`);
     if (activity.isReceived) return;
@@ -181,6 +185,7 @@ export class Oracle {
     if (run.signal.aborted)
       this.#world.report('starts a step after its end', `Run ${run.number} started ${name}.`);
     this.commit(run);
+    this.#noteReaction(run, activity);
     const earlier = executions.findLast((each) => each.attempt >= attempt);
     if (earlier !== undefined && !this.#mayRepeat(activity, earlier, attempt))
       this.#world.report('repeats work', `Attempt ${attempt} of ${name} ran again.`);
@@ -203,21 +208,24 @@ export class Oracle {
     const { results } = this.#find(execution.name);
     if ((isFinal || !isFailure(outcome)) && !results.has(outcome))
       results.set(outcome, execution.endedMs);
-    if (isFailure(outcome)) this.#release(execution.run, execution.name, outcome, 'plain');
+    if (isFailure(outcome)) this.#release(execution.run, execution.name, outcome);
   }
 
   end(run: Run, outcome: string): void {
     [run.outcome, run.endedMs] = [outcome, performance.now()];
     if (!isFailure(outcome) || run.replacedMs < Infinity) return;
     this.#verify(run, run.seen.length);
-    this.#release(run, undefined, outcome, 'plain');
+    this.#release(run, undefined, outcome);
   }
 
   /** Gives new attempts to the failed steps and children, unless the handler has done something about their failure. */
   redrive(): void {
-    const run = this.runs.findLast(({ outcome }) => isFailure(outcome));
-    if (run !== undefined) this.#release(run, undefined, run.outcome ?? '', 'child');
-    this.hasRetried = true;
+    const reopened = [...this.#facts].filter(([name, value]) => {
+      const { kind, isHandled } = this.activities.get(name) ?? {};
+      // One redrive resumes all the children that the job died of, and the oracle does not know which those are.
+      return isFailure(value) && (kind === 'child' || (kind === 'policy' && isHandled !== true));
+    });
+    this.#forget(reopened.map(([name]) => name));
     for (const activity of this.activities.values()) {
       const { name, kind, executions, results } = activity;
       const hasSucceeded = [...results].some(([value, ms]) => !isFailure(value) && ms < Infinity);
@@ -246,6 +254,15 @@ export class Oracle {
     return activity;
   }
 
+  /** Notes that a call has had an effect or a result, which makes the failures that preceded the call final. */
+  #noteReaction(run: Run, activity: Activity): void {
+    const { seen = 0 } = activity.calls.findLast((each) => each.run === run) ?? {};
+    for (const [other, value] of run.seen.slice(0, seen)) {
+      const cause = isFailure(value) ? this.activities.get(other) : undefined;
+      if (cause !== undefined && cause.within === activity.within) cause.isHandled = true;
+    }
+  }
+
   #verify(run: Run, count: number): void {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
@@ -256,36 +273,39 @@ export class Oracle {
   }
 
   /**
-   * Lets the calls that caused an escaping error run again. Their next results come at other times, so whatever the code
-   * has seen since the first of them is no longer a fact.
+   * Notes that an error has escaped from a handler, or from the step `within`. Its steps without a policy may then run
+   * again if they caused the error, or if nothing has followed their failure.
    */
-  #release(run: Run, within: string | undefined, error: string, kind: Activity['kind']): void {
-    // Several children can cause one error, and the oracle does not know the parts of an `AggregateError`.
-    const isCause = (value: string): boolean =>
-      value === error || kind === 'child' || error === 'threw AggregateError';
+  #release(run: Run, within: string | undefined, error: string): void {
+    // The oracle does not know the parts of an `AggregateError`.
+    const isCause = (value: string): boolean => value === error || error === 'threw AggregateError';
     const index = run.seen.findIndex(([name, value]) => {
       const activity = this.activities.get(name);
-      const isCandidate = activity?.kind === kind && activity.within === within;
-      return isCandidate && isFailure(value) && isCause(value);
+      const isCandidate = activity?.kind === 'plain' && activity.within === within;
+      return isCandidate && isFailure(value) && (isCause(value) || !activity.isHandled);
     });
-    if (index < 0) return;
-    const names = run.seen.slice(index).map(([name]) => name);
+    if (index >= 0) this.#forget(run.seen.slice(index).map(([name]) => name));
+  }
+
+  /** Forgets facts, and all that followed the first of them, because a call that runs again ends at another time. */
+  #forget(names: readonly string[]): void {
     const facts = [...this.#facts.keys()];
     const first = facts.indexOf(names[0] ?? '');
     for (const name of [...names, ...(first < 0 ? [] : facts.slice(first))])
       this.#facts.delete(name);
-    for (const each of this.runs) each.committed = each.seen.length;
+    for (const run of this.runs) run.committed = run.seen.length;
     this.hasRetried = true;
   }
 
-  #mayRepeat({ name, kind, isReceived }: Activity, earlier: Execution, attempt: number): boolean {
+  #mayRepeat({ name, kind }: Activity, earlier: Execution, attempt: number): boolean {
     const { run, startedMs, endedMs, outcome } = earlier;
     // The failure of a step without a policy is final only when the handler has acted on it.
     if (kind === 'plain' && isFailure(outcome)) return !this.#facts.has(name);
-    const isDelivered = isReceived && outcome !== undefined && !isFailure(outcome);
-    if (earlier.attempt > attempt || (isDelivered && this.#wasReceivedAfter(name, endedMs)))
+    const isDelivered = this.runs.some(({ seen }) =>
+      seen.some((each) => each[0] === name && !isFailure(each[1])),
+    );
+    if (earlier.attempt > attempt || isDelivered || this.#isRecordedSoon(run, endedMs))
       return false;
-    if (this.#isRecordedSoon(run, endedMs)) return false;
     const faults = this.#world.disturbances.filter(
       (each) => each.untilMs >= startedMs && (each.worker ?? run.worker) === run.worker,
     );
@@ -298,20 +318,12 @@ export class Oracle {
     return hasThrown && endedMs + RECORDING_MS >= run.endedMs + this.#world.drainMs;
   }
 
-  #wasReceivedAfter(name: string, ms: number): boolean {
-    return this.runs.some(
-      (run) =>
-        run.replacedMs >= ms && run.seen.some((each) => each[0] === name && !isFailure(each[1])),
-    );
-  }
-
   /** Returns a time by which the cluster has certainly had the result of a call, or `Infinity`. */
-  #findRecordedMs({ kind, calls, executions, results, durationMs, completedMs }: Activity): number {
+  #findRecordedMs({ kind, calls, executions, durationMs, completedMs }: Activity): number {
     if (kind === 'plain' || kind === 'policy') {
       const last = executions.at(-1);
-      const isResult = last !== undefined && results.has(last.outcome ?? '');
       // The next run can repeat a failed function.
-      const isCertain = isResult && !isFailure(last.outcome);
+      const isCertain = last?.outcome !== undefined && !isFailure(last.outcome);
       return isCertain && this.#isRecordedSoon(last.run, last.endedMs)
         ? last.endedMs + RECORDING_MS
         : Infinity;

@@ -12,7 +12,7 @@ import { Random } from './random.ts';
  * - `disconnect`: The worker's connections are reset, so the responses in flight are lost.
  * - `disk-full` and `overloaded`: The cluster refuses commands for a while.
  */
-export const FAULT_KINDS = [
+const FAULT_KINDS = [
   'crash',
   'stop',
   'abort',
