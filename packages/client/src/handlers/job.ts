@@ -32,7 +32,10 @@ export interface JobUpdate extends Pick<MessageFields, 'priority' | 'contentType
 export interface AckOptions<Result = unknown> {
   /** A JSON value of at most 1 MiB. It is stored if the topic has retention or the message is a flow step. */
   readonly result?: Result | RawJson | undefined;
-  /** Explains why there is no `result`. Callers that wait for the job then get the error `result-dropped`. */
+  /**
+   * Explains why there is no `result`. Callers that wait for the job then get the error `result-dropped`. A parent or a
+   * dependent step continues without the result, so reject a child or a flow step instead.
+   */
   readonly droppedResult?: { readonly reason: string } | undefined;
   /** Messages to publish atomically with the ack, after those that `delivery.publish` has staged. */
   readonly publish?: readonly FollowUp[] | undefined;

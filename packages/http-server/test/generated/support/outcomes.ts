@@ -1,5 +1,6 @@
 import { type SettleBody, tokensOf } from '@rrmq/contract';
 import type { QueueView } from '@rrmq/queue';
+import { isDroppedResult } from '@rrmq/queue/internal';
 import type { Lease, Request, ResponseBody } from './client.ts';
 import type { Listing } from './contents.ts';
 import type { Report } from './rules.ts';
@@ -27,6 +28,9 @@ interface Outcome {
   /** Whether the topic's retention still has to keep the acked message. */
   isRetained?: boolean;
 }
+
+/** Stands for the reason that an ack gives in place of a result. */
+const DROPPED = 'dropped';
 
 /** No scenario stores this many bytes in a topic. */
 const HISTORY_BYTES_MAX = 2 ** 30;
@@ -128,7 +132,11 @@ export class Outcomes {
       ...(step?.state === 'completed' ? [flows.result(flow, position)] : []),
       ...(message?.state === 'completed' ? [message.completion?.result] : []),
     ];
-    if (results.some((result) => result?.toString() !== outcome.result))
+    if (
+      results.some(
+        (result) => (isDroppedResult(result) ? DROPPED : result?.toString()) !== outcome.result,
+      )
+    )
       this.#report('finality', `Message ${id} does not have the result of its ack.`);
     outcome.isRetained &&= this.#mustRetain(id, outcome);
     if (outcome.isRetained && message === undefined)
@@ -152,12 +160,13 @@ export class Outcomes {
     const settlements = settlementsOf(request);
     const tokens = tokensOf(settlements);
     for (const ack of settlements.ack ?? []) {
-      const { token, result } = typeof ack === 'string' ? { token: ack, result: undefined } : ack;
+      const { token, result, droppedResult }: Exclude<typeof ack, string> =
+        typeof ack === 'string' ? { token: ack } : ack;
       const [settled, ...others] = response.settled?.filter((each) => each.token === token) ?? [];
       // The response does not show which part of a batch, or which use of a token, an outcome belongs to.
       const isUnique = others.length === 0 && tokens.indexOf(token) === tokens.lastIndexOf(token);
       if (settled?.ok !== true || !isUnique) continue;
-      const text = result === undefined ? undefined : JSON.stringify(result);
+      const text = result === undefined ? droppedResult && DROPPED : JSON.stringify(result);
       for (const id of this.#leases.get(token)?.ids ?? [])
         yield { id, isRepeat: settled.already === true, result: text };
     }
