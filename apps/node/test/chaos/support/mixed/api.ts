@@ -164,10 +164,16 @@ export class Api {
     const violate = (check: string, detail = ''): void =>
       this.#history.violate(check, `${name} returned ${status} ${describe(body)} ${detail}`);
     if (status >= 400) {
-      const { code = 'malformed-error', outcome = 'unknown' } =
-        problemSchema.safeParse(body).data ?? {};
+      const {
+        code = 'malformed-error',
+        outcome = 'unknown',
+        detail = '',
+      } = problemSchema.safeParse(body).data ?? {};
+      // Other actors can add subscribers at any time, and a topic with subscribers may refuse unique jobs.
+      const isValid =
+        mayBeInvalid === undefined && !/^dedupUntil (?:has no effect|would keep)/.test(detail);
       if (status === 500) violate('no response is a 500');
-      else if (status === 400 && mayBeInvalid === undefined) violate('valid requests are accepted');
+      else if (status === 400 && isValid) violate('valid requests are accepted');
       else if (!problemCodesOf(name).some((each) => each === code))
         violate(`${name} returns only the errors of its contract`);
       return {
