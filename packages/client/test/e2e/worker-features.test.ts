@@ -134,6 +134,14 @@ describe('onCompleted', () => {
   });
 });
 
+it('a handler that ends with Promise.all over void calls does not fail its waiting caller', async () => {
+  jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const topic = await createTopic();
+  await using _ = topic.consume(({ body }) => [undefined, body ?? [undefined]], QUIET);
+  expect(await topic.publishAndWait(null)).toBeUndefined();
+  await expect(topic.publishAndWait('data')).rejects.toMatchObject({ code: 'result-dropped' });
+});
+
 describe('onFailed', () => {
   const thrown = [new Error('Down.'), new RetryLater(0, 'Busy.'), new Reject('Invalid.')];
 
