@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from rrmq import Reject
-from rrmq._failures import REASON_BYTES_MAX, describe
+from rrmq._contract import FAILURE_REASON_BYTES_MAX
+from rrmq._failures import describe
 
 SHARED = json.loads((Path(__file__).parents[3] / "test/failure-reasons.json").read_text())
 
@@ -32,4 +33,4 @@ def test_a_reason_starts_with_the_codes_and_causes(row: dict[str, Any]) -> None:
 def test_long_messages_do_not_push_out_a_code() -> None:
     reason = describe(chain([{"message": "é" * 10_000, "code": code} for code in range(6)]))
     assert all(f"[code: {code}]" in reason for code in range(6))
-    assert len(reason.encode()) <= REASON_BYTES_MAX
+    assert len(reason.encode()) <= FAILURE_REASON_BYTES_MAX

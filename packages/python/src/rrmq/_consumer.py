@@ -10,16 +10,17 @@ from concurrent.futures import Future
 from time import monotonic
 from typing import Any, TypedDict
 
+from ._contract import DROPPED_RESULTS_VERSION, LARGE_RESULTS_VERSION, LEASE_MS_MIN, MESSAGES_PER_CALL_MAX
 from ._delivery import BYTES_CODING, Delivery, parse_received
 from ._errors import RrmqError
 from ._isolation import get_isolation
 from ._loop import io_loop, submit
-from ._messages import BATCH_MAX, Duration, TopicCodec, check_options, encode, to_ms, with_field
+from ._messages import Duration, TopicCodec, check_options, encode, to_ms, with_field
 from ._output.writer import OutputWriter
 from ._settler import UNSENT_MAX, Settlement, Settler, expand_results, is_outage, log, make_settlement
 from ._steps.policy import StepPolicy
 from ._transport import SILENCE_SECONDS, Transport, topic_path
-from ._version import DROPPED_RESULTS_VERSION, LARGE_RESULTS_VERSION, ClusterVersion
+from ._version import ClusterVersion
 
 # A stopping worker lets its last poll finish, because an aborted poll could leave messages leased.
 POLL_SECONDS = 1.0
@@ -125,7 +126,7 @@ class Consumer:
         self.concurrency = _check_count("concurrency", options.get("concurrency", 1))
         self.waiting_max = _check_count("max_waiting", options.get("max_waiting", waiting_default))
         self.lease = _to_limit(options.get("lease"))
-        if self.lease < 1:
+        if self.lease < LEASE_MS_MIN / 1000:
             raise ValueError("lease must be at least 1 second.")
         self._follows_topic = self.lease == math.inf
         self._is_lease_reported = False
@@ -471,7 +472,7 @@ class Consumer:
         if delivery in self._running:
             self._running.remove(delivery)
             seconds = monotonic() - delivery.started_at
-            self._samples = min(self._samples + 1, BATCH_MAX)
+            self._samples = min(self._samples + 1, MESSAGES_PER_CALL_MAX)
             self._mean_seconds += (seconds - self._mean_seconds) / self._samples
         self._grant_slots()
         if self._buffer:
@@ -573,11 +574,17 @@ class Consumer:
         with self._lock:
             useful = int(self.concurrency * PREFETCH_SECONDS / max(self._mean_seconds, 1e-6))
             # A prefetched message would count toward the topic's limits.
-            ahead = 0 if self.is_limited else min(useful, self._samples * PREFETCH_GROWTH, BATCH_MAX)
+            ahead = (
+                0 if self.is_limited else min(useful, self._samples * PREFETCH_GROWTH, MESSAGES_PER_CALL_MAX)
+            )
             surplus = len(self._buffer) - self._count_free()
             if len(self._waiting) >= self.waiting_max:
                 return 0
-        return 0 if self._settler.is_full or surplus > ahead // 2 else min(ahead - surplus, BATCH_MAX)
+        return (
+            0
+            if self._settler.is_full or surplus > ahead // 2
+            else min(ahead - surplus, MESSAGES_PER_CALL_MAX)
+        )
 
     async def _receive_all(self) -> None:
         is_reported = False
@@ -605,7 +612,7 @@ class Consumer:
             topic = await self.transport.request(path, timeout=SILENCE_SECONDS, urgent=True)
             self._follow_topic(topic.json()["settings"]["leaseMs"])
         with self._lock:
-            slots = min(max(self._count_free() - len(self._buffer), 0), BATCH_MAX)
+            slots = min(max(self._count_free() - len(self._buffer), 0), MESSAGES_PER_CALL_MAX)
         body = {"max": max(self._count_wanted(), 1), "waitMs": to_ms(POLL_SECONDS)}
         if not (self._follows_topic and self._is_lease_reported):
             body["leaseMs"] = to_ms(self.lease)
@@ -637,7 +644,7 @@ class Consumer:
     def _follow_topic(self, lease_ms: int) -> None:
         """Adopts the topic's current lease duration, unless the worker has its own."""
         self._lease_known_at = monotonic()
-        lease = max(lease_ms / 1000, 1)
+        lease = max(lease_ms, LEASE_MS_MIN) / 1000
         if self._follows_topic and lease != self.lease:
             self.lease = lease
             with self._lock:
@@ -652,8 +659,10 @@ class Consumer:
             with self._lock:
                 due = [each for each in self._running if each.started_at <= cutoff and not each.is_decided]
             try:
-                for start in range(0, len(due), BATCH_MAX):
-                    await self._check({each.token: each for each in due[start : start + BATCH_MAX]})
+                for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
+                    await self._check(
+                        {each.token: each for each in due[start : start + MESSAGES_PER_CALL_MAX]}
+                    )
             except RrmqError as error:
                 if error.code == "unknown-topic":
                     for each in due:
@@ -733,8 +742,8 @@ class Consumer:
             cutoff = monotonic() - interval
             with self._lock:
                 due = [each for each in self._held if each.confirmed_at <= cutoff or each.is_extension_due]
-            for start in range(0, len(due), BATCH_MAX):
-                batch = due[start : start + BATCH_MAX]
+            for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
+                batch = due[start : start + MESSAGES_PER_CALL_MAX]
                 if started := [each for each in batch if not (each.awaits_turn or each.is_spared)]:
                     await self._extend(started, max(interval, 1))
                 async with self._extending_ahead:

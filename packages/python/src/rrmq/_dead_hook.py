@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from ._consumer import Consumer, WorkerOptions
+from ._contract import DEAD_COPIES_VERSION
 from ._delivery import Delivery
 from ._errors import Reject, RrmqError
 from ._job import BaseJob
@@ -19,7 +20,6 @@ from ._transport import Transport, topic_path
 # The setting is checked this often, because an operator may remove it or delete its target.
 CHECK_SECONDS = 5.0
 RETRY_SECONDS = 0.5
-COPIES_VERSION = 15
 # Copies keep their keys. With a limit of one per key, a copy whose hook keeps raising would block later ones.
 UNORDERED = {"keys": {"concurrency": None}}
 
@@ -102,8 +102,8 @@ class DeadHook:
         target = setting["topic"] if setting else f"{self._topic}.dead"
         if not setting:
             cluster = await transport.get("/v1/cluster")
-            if cluster.get("clusterVersion", {}).get("current", 0) < COPIES_VERSION:
-                text = f"on_dead needs cluster version {COPIES_VERSION}. Upgrade all nodes first."
+            if cluster.get("clusterVersion", {}).get("current", 0) < DEAD_COPIES_VERSION:
+                text = f"on_dead needs cluster version {DEAD_COPIES_VERSION}. Upgrade all nodes first."
                 raise RrmqError(text, "member-outdated")
         try:
             # A paused consumer would not notice that its topic has been deleted.

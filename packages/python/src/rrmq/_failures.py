@@ -4,13 +4,13 @@ import re
 import traceback
 from contextlib import suppress
 
+from ._contract import FAILURE_REASON_BYTES_MAX
 from ._errors import Reject, RetryLater
 from ._messages import encode
 
 # These sizes keep a reason within 4 KiB and the error of a step within 8 KiB.
 SUMMARY_BYTES_MAX = 1000
 STACK_BYTES_MAX = 3000
-REASON_BYTES_MAX = 4096
 CAUSE_BYTES_MAX = 300
 
 # These limits are the same as in the TypeScript SDK.
@@ -84,7 +84,7 @@ def describe(error: BaseException) -> str:
     traced = error.__cause__ if is_expected else error
     if traced is None:
         return text
-    left_bytes = max(REASON_BYTES_MAX - len(encode(text)), CAUSE_BYTES_MAX)
+    left_bytes = max(FAILURE_REASON_BYTES_MAX - len(encode(text)), CAUSE_BYTES_MAX)
     return f"{text}\n{format_stack(traced, min(left_bytes, STACK_BYTES_MAX))}"
 
 

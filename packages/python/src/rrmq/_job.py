@@ -12,6 +12,13 @@ from typing_extensions import Never, Unpack
 
 from ._call_shapes import NO_BODY, refuse_extra
 from ._consumer import Consumer
+from ._contract import (
+    LARGE_RESULT_BYTES_MAX,
+    OUTPUT_VALUE_BYTES_MAX,
+    PROGRESS_BYTES_MAX,
+    REASON_BYTES_MAX,
+    RESULT_BYTES_MAX,
+)
 from ._delivery import JSON_TYPE, Delivery
 from ._errors import Reject, RetryLater, Snooze
 from ._failures import describe, flatten
@@ -19,9 +26,6 @@ from ._json import check_depth, require_parsed
 from ._loop import is_io_thread
 from ._messages import (
     CHILD_FIELDS,
-    LARGE_RESULT_BYTES_MAX,
-    PROGRESS_BYTES_MAX,
-    RESULT_BYTES_MAX,
     Body,
     ChildOptions,
     MessageOptions,
@@ -31,7 +35,7 @@ from ._messages import (
     to_array,
     with_field,
 )
-from ._output.buffer import VALUE_BYTES_MAX, VALUE_DEPTH_MAX
+from ._output.buffer import VALUE_DEPTH_MAX
 from ._producer import BaseTopic, to_codec
 from ._schema import NotData, ValueChanged
 from ._settler import Settlement, log, make_settlement
@@ -41,9 +45,6 @@ from ._transport import topic_path
 from ._version import explain_large_result
 
 T = TypeVar("T")
-
-# A node stores only the start of the reason for a dropped result.
-REASON_LENGTH_MAX = 512
 
 # The default body of `job.update`, because `None` is a valid body.
 UNCHANGED: Any = object()
@@ -191,10 +192,10 @@ class BaseJob(Generic[Body]):
             self._open().emit(encoded)
         else:
             self._host.loop.call_soon_threadsafe(self._consumer.output.add, delivery, encoded)
-        if len(encoded) > VALUE_BYTES_MAX and not self._has_dropped_output:
+        if len(encoded) > OUTPUT_VALUE_BYTES_MAX and not self._has_dropped_output:
             self._has_dropped_output = True
             text = "Job %s in %r emitted a value of %d bytes, which is dropped because the limit is %d."
-            log.warning(text, self.id, self.topic, len(encoded), VALUE_BYTES_MAX)
+            log.warning(text, self.id, self.topic, len(encoded), OUTPUT_VALUE_BYTES_MAX)
 
     def publish(
         self,
@@ -323,7 +324,7 @@ class BaseJob(Generic[Body]):
         log.warning("The result of job %s in %r was not stored: %s", self.id, self.topic, error)
         ack = self._create_ack(value)
         is_incidental = isinstance(error, NotData) or str(error) == "Circular reference detected"
-        ack.dropped_result = encode({"reason": str(error)[:REASON_LENGTH_MAX], "incidental": is_incidental})
+        ack.dropped_result = encode({"reason": str(error)[:REASON_BYTES_MAX], "incidental": is_incidental})
         return ack
 
     def _reject_result(self, error: Exception) -> Settlement:

@@ -11,6 +11,7 @@ from typing_extensions import Never, TypeVar, Unpack
 
 from ._call_shapes import NO_BODY, refuse_extra
 from ._call_shapes import check_options as check_options
+from ._contract import DELAY_MS_MAX
 from ._schema import Schema as Schema
 from ._schema import check_keys, to_json
 
@@ -19,13 +20,6 @@ Result = TypeVar("Result", default=Any)
 Duration = float | timedelta
 Json = dict[str, Any]
 
-# The limits of the HTTP API.
-BATCH_MAX = 1000
-LARGE_RESULT_BYTES_MAX = 1024 * 1024
-# This limit applies to signal payloads, and to results below cluster version 16.
-RESULT_BYTES_MAX = 65_536
-PROGRESS_BYTES_MAX = 4096
-DURATION_SECONDS_MAX = 31_536_000
 # This is well below the request limit of 8 MiB, so that a request also finishes on a slow connection.
 BATCH_BYTES_MAX = 1_000_000
 
@@ -80,18 +74,18 @@ class Receipt:
     """Whether the message has replaced a job that had not started. `duplicate` is then true as well."""
 
 
-def to_ms(duration: Duration, years_max: int = 1) -> int:
+def to_ms(duration: Duration, ms_max: int = DELAY_MS_MAX) -> int:
     """Converts a duration to milliseconds. A negative duration has already passed, so it becomes 0."""
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
-    if isinstance(seconds, str | datetime | None) or not seconds <= years_max * DURATION_SECONDS_MAX:
-        limit = "one year" if years_max == 1 else f"{years_max} years"
+    if isinstance(seconds, str | datetime | None) or not seconds <= ms_max / 1000:
+        limit = "one year" if ms_max == DELAY_MS_MAX else f"{ms_max // DELAY_MS_MAX} years"
         raise ValueError(f"A duration must be in seconds and at most {limit}, but it is {duration!r}.")
     return math.ceil(max(seconds, 0) * 1000)
 
 
 def inherit_backoff_cap(initial_ms: int, inherited_ms: int) -> int:
     """Returns the cap of a backoff that sets only its first delay. A cap that prevents doubling is lifted."""
-    return DURATION_SECONDS_MAX * 1000 if initial_ms >= inherited_ms else inherited_ms
+    return DELAY_MS_MAX if initial_ms >= inherited_ms else inherited_ms
 
 
 def encode(value: object, bytes_max: int | None = None) -> bytes:

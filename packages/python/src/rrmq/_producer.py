@@ -5,21 +5,11 @@ from functools import partial
 from typing import Any, Generic
 from weakref import WeakSet
 
+from ._contract import MESSAGES_PER_CALL_MAX
 from ._delivery import note_wait
 from ._errors import JobFailed, RrmqError
 from ._json import parse_response, require_parsed
-from ._messages import (
-    BATCH_MAX,
-    Body,
-    Duration,
-    Json,
-    Receipt,
-    Result,
-    TopicCodec,
-    count_fitting,
-    to_array,
-    to_ms,
-)
+from ._messages import Body, Duration, Json, Receipt, Result, TopicCodec, count_fitting, to_array, to_ms
 from ._network import LimitReached
 from ._transport import POLL_SECONDS, Transport, topic_path
 
@@ -60,7 +50,7 @@ class BaseTopic(Generic[Body, Result]):
 
     async def _publish(self, messages: list[bytes]) -> list[Receipt]:
         receipts: list[Receipt] = []
-        count_max = BATCH_MAX
+        count_max = MESSAGES_PER_CALL_MAX
         while batch := messages[len(receipts) : len(receipts) + count_max]:
             count = count_fitting(batch, count_max)
             body = b'{"messages":%b}' % to_array(batch[:count])

@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import Any, Literal, get_args
 
+from ._contract import MESSAGES_PER_CALL_MAX
 from ._delivery import Delivery
 from ._errors import Reject, RrmqError
-from ._messages import BATCH_BYTES_MAX, BATCH_MAX, Json, encode, to_array
+from ._messages import BATCH_BYTES_MAX, Json, encode, to_array
 from ._transport import BLOCKED_CODES, Transport, topic_path
 
 log = logging.getLogger("rrmq")
@@ -134,7 +135,7 @@ class Settler:
     def _take_batch(self) -> list[Settlement]:
         batch: list[Settlement] = []
         size = follow_ups = 0
-        while self.unsent and len(batch) < BATCH_MAX:
+        while self.unsent and len(batch) < MESSAGES_PER_CALL_MAX:
             size += len(self.unsent[0].item)
             follow_ups += len(self.unsent[0].targets)
             if batch and (size > BATCH_BYTES_MAX or follow_ups > FOLLOW_UPS_MAX):

@@ -9,6 +9,7 @@ from typing import Any, Literal, TypedDict, overload
 from typing_extensions import Never, Unpack
 
 from ._call_shapes import refuse_extra
+from ._contract import COMPLETED_MS_MAX
 from ._errors import RrmqError
 from ._loop import await_on
 from ._messages import Duration, Fields, Json, encode, to_ms, to_request
@@ -17,7 +18,6 @@ from ._producer import TopicRef, to_codec
 from ._settler import log
 from ._transport import Transport, topic_path
 
-RETENTION_YEARS_MAX = 10
 ENSURE_USAGE = 'ensure("emails", max_failures=3) or ensure(["emails", "reports"])'
 # A string is a sequence too, so `Sequence` would be ambiguous.
 TopicList = list[Any] | tuple[TopicRef, ...]
@@ -109,12 +109,12 @@ _FIELDS: Fields = {
     "backoff_jitter": ("backoff.jitter", None),
     "dead_letter_to": ("deadLetterTo.topic", lambda topic: to_codec(topic).name),
     "dead_letter_restart_ttl": ("deadLetterTo.restartTtl", None),
-    "dead_retention": ("deadRetention.maxAgeMs", partial(to_ms, years_max=RETENTION_YEARS_MAX)),
+    "dead_retention": ("deadRetention.maxAgeMs", partial(to_ms, ms_max=COMPLETED_MS_MAX)),
     "dead_retention_max_messages": ("deadRetention.maxMessages", None),
     "copy_dead_to": ("copyDeadTo.topic", lambda topic: to_codec(topic).name),
     "late_acks": ("lateAcks", None),
     "delay": ("delayMs", to_ms),
-    "retention": ("retention.completedMs", partial(to_ms, years_max=RETENTION_YEARS_MAX)),
+    "retention": ("retention.completedMs", partial(to_ms, ms_max=COMPLETED_MS_MAX)),
     "retention_max_messages": ("retention.maxMessages", None),
     "retention_max_bytes": ("retention.maxBytes", None),
     "ttl": ("ttlMs", to_ms),

@@ -3,14 +3,10 @@
 import asyncio
 from time import monotonic
 
+from ._contract import LARGE_RESULTS_VERSION, LATEST_VERSION, RESULT_BYTES_MAX
 from ._errors import RrmqError
-from ._messages import RESULT_BYTES_MAX
 from ._transport import Transport
 
-STEPS_VERSION = 12
-PROTOCOL_VERSION = 14
-OUTPUT_VERSION = REPEATED_SIGNALS_VERSION = LARGE_RESULTS_VERSION = 16
-DROPPED_RESULTS_VERSION = LATEST_VERSION = 17
 # The version can only rise, so it is fetched again only while it is too low, and at most this often.
 VERSION_SECONDS = 1.0
 

@@ -10,8 +10,9 @@ from typing import Any
 
 import httpx
 
+from .._contract import MESSAGES_PER_CALL_MAX
 from .._errors import RrmqError
-from .._messages import BATCH_MAX, Json, encode, to_ms
+from .._messages import Json, encode, to_ms
 from .._settler import log
 from .._transport import Transport, topic_path
 from .protocol import BEAT_SECONDS, EXIT_SECONDS
@@ -146,7 +147,7 @@ class JobTracker:
         for token in tokens:
             groups.setdefault(self._held[token], []).append(token)
         return [
-            (worker, group[at : at + BATCH_MAX])
+            (worker, group[at : at + MESSAGES_PER_CALL_MAX])
             for worker, group in groups.items()
-            for at in range(0, len(group), BATCH_MAX)
+            for at in range(0, len(group), MESSAGES_PER_CALL_MAX)
         ]

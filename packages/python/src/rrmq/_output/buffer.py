@@ -7,18 +7,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from zlib import crc32
 
+from .._contract import JSON_DEPTH_MAX, OUTPUT_BYTES_MAX, OUTPUT_EVENT_OVERHEAD_BYTES, OUTPUT_VALUE_BYTES_MAX
 from .._delivery import Delivery
 from .._errors import RrmqError
 from .._messages import encode, with_field
 
-# The limits of the HTTP API.
-OUTPUT_BYTES_MAX = 8 * 1024 * 1024
-VALUE_BYTES_MAX = 1024 * 1024
-EVENT_OVERHEAD_BYTES = 32
-# A node accepts 512 levels of nesting, and the request around a value takes five of them.
-VALUE_DEPTH_MAX = 507
+# The request around a value takes five of the levels of nesting that a node accepts.
+VALUE_DEPTH_MAX = JSON_DEPTH_MAX - 5
 # This exceeds the job's limit, so that the cluster sees the limit being passed.
-UNSENT_BYTES_MAX = OUTPUT_BYTES_MAX + VALUE_BYTES_MAX
+UNSENT_BYTES_MAX = OUTPUT_BYTES_MAX + OUTPUT_VALUE_BYTES_MAX
 
 
 @dataclass(slots=True)
@@ -33,7 +30,7 @@ class Event:
 
     @property
     def size_bytes(self) -> int:
-        return len(self.value or b"") + len((self.step or "").encode()) + EVENT_OVERHEAD_BYTES
+        return len(self.value or b"") + len((self.step or "").encode()) + OUTPUT_EVENT_OVERHEAD_BYTES
 
     def encode(self) -> bytes:
         if self.value is None:
@@ -105,7 +102,7 @@ class OutputBuffer:
     def add(self, value: bytes, step: str | None = None, *, is_replaying: bool = False) -> None:
         if self.is_full:
             return
-        if len(value) <= VALUE_BYTES_MAX and self.size_bytes <= UNSENT_BYTES_MAX:
+        if len(value) <= OUTPUT_VALUE_BYTES_MAX and self.size_bytes <= UNSENT_BYTES_MAX:
             self._append(Event(value, step, is_replaying, self.calls))
             if step:
                 self._steps.add(step)

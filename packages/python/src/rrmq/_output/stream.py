@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 import httpx
 
+from .._contract import JOB_OUTPUT_VERSION
 from .._errors import RrmqError
 from .._transport import Transport, parse_problem, topic_path
-from .._version import OUTPUT_VERSION
 
 RETRY_SECONDS_MIN = 0.05
 RETRY_SECONDS_MAX = 1.0
@@ -68,7 +68,7 @@ class OutputStream:
             await transport.stream(f"{path}?{httpx.QueryParams(self._query)}", self._feed)
         except RrmqError as error:
             if error.code == "unknown-path":
-                text = f"topic.output() needs cluster version {OUTPUT_VERSION}. Upgrade all nodes first."
+                text = f"topic.output() needs cluster version {JOB_OUTPUT_VERSION}. Upgrade all nodes first."
                 raise RrmqError(text, "member-outdated") from None
             if not error.retryable:
                 raise

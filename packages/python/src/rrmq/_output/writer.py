@@ -5,17 +5,14 @@ from asyncio import sleep  # Tests often patch `asyncio.sleep`.
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from .._contract import JOB_OUTPUT_VERSION, OUTPUT_BYTES_MAX, OUTPUT_EVENTS_MAX, OUTPUT_JOBS_MAX
 from .._delivery import Delivery
 from .._errors import RrmqError
 from .._messages import encode, to_array, with_field
 from .._settler import log
 from .._transport import Transport, topic_path
-from .._version import OUTPUT_VERSION
-from .buffer import OUTPUT_BYTES_MAX, OutputBuffer, ReplayFilter
+from .buffer import OutputBuffer, ReplayFilter
 
-# The limits of the HTTP API.
-JOBS_MAX = 250
-EVENTS_MAX = 1000
 # A request ends with the event that passes this size. Many proxies accept only 1 MiB.
 REQUEST_BYTES = 256 * 1024
 # Each request is a log entry, so a steady stream of values pauses this long between requests.
@@ -75,8 +72,8 @@ class OutputWriter:
 
     def _take_batch(self) -> list[OutputBuffer]:
         batch: list[OutputBuffer] = []
-        count, size = EVENTS_MAX, REQUEST_BYTES
-        while self._due and len(batch) < JOBS_MAX and count > 0 and size > 0:
+        count, size = OUTPUT_EVENTS_MAX, REQUEST_BYTES
+        while self._due and len(batch) < OUTPUT_JOBS_MAX and count > 0 and size > 0:
             buffer = next(iter(self._due))
             del self._due[buffer]
             if buffer.needs_filter:
@@ -134,7 +131,7 @@ class OutputWriter:
         for each in buffers:
             is_needed = not (each.is_optional or each.delivery.is_interrupted or self._is_stopping())
             if error.code in OUTDATED_CODES:
-                self._warn_once(f"job.emit() needs cluster version {OUTPUT_VERSION}. Upgrade all nodes")
+                self._warn_once(f"job.emit() needs cluster version {JOB_OUTPUT_VERSION}. Upgrade all nodes")
                 each.close(None)
             elif not (error.retryable and is_needed):
                 text = f"The job's output was not stored: {error}"

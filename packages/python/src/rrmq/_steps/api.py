@@ -2,12 +2,13 @@
 
 from contextlib import suppress
 
+from .._contract import DURABLE_STEPS_VERSION, STEP_PROTOCOL_VERSION
 from .._delivery import Delivery
 from .._errors import RrmqError
 from .._json import parse_response
 from .._messages import Json, encode, to_array, to_ms, with_field
 from .._transport import SILENCE_SECONDS, Transport, topic_path
-from .._version import PROTOCOL_VERSION, STEPS_VERSION, ClusterVersion
+from .._version import ClusterVersion
 from .journal import Journal
 from .outbox import Batch
 
@@ -20,7 +21,7 @@ class StepApi:
 
     async def load(self, delivery: Delivery, cached: Journal | None) -> Journal:
         """Returns the job's steps, and fetches only those that `cached` lacks."""
-        is_legacy = await self._fetch_version() < PROTOCOL_VERSION
+        is_legacy = await self._fetch_version() < STEP_PROTOCOL_VERSION
         if cached and not is_legacy and await self._list(cached, delivery.id, is_full=False):
             return cached
         journal = Journal(self._topic, is_legacy=is_legacy)
@@ -97,8 +98,8 @@ class StepApi:
         return reply
 
     async def _fetch_version(self) -> int:
-        if await self._version.fetch() < STEPS_VERSION:
-            text = f"Durable steps need cluster version {STEPS_VERSION}. Upgrade all nodes first."
+        if await self._version.fetch() < DURABLE_STEPS_VERSION:
+            text = f"Durable steps need cluster version {DURABLE_STEPS_VERSION}. Upgrade all nodes first."
             raise RrmqError(text, "member-outdated")
         return self._version.known
 

@@ -10,24 +10,27 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
+from .._contract import (
+    LARGE_RESULT_BYTES_MAX,
+    LARGE_RESULTS_VERSION,
+    RESULT_BYTES_MAX,
+    SIGNAL_QUEUE_NAME_BYTES_MAX,
+    STEP_NAME_BYTES_MAX,
+)
 from .._delivery import Delivery, current_delivery, note_wait
 from .._errors import Reject, RetryLater, SignalTimeout, Snooze
 from .._failures import flatten, summarize
-from .._messages import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX, Duration, encode_value, to_ms
+from .._messages import Duration, encode_value, to_ms
 from .._process import ending_forks
 from .._schema import Schema
 from .._settler import log
 from .._step_errors import dump_error
-from .._version import LARGE_RESULTS_VERSION, explain_large_result
+from .._version import explain_large_result
 from .calls import Call, Finished, Misuse, Outcome, Reply, Scope, Start
 from .host import StepHost
 from .journal import Kind
 from .policy import StepPolicy, merge_policies
 from .run import Run
-
-# The limits of the HTTP API.
-NAME_BYTES_MAX = 128
-QUEUE_NAME_BYTES_MAX = 120
 
 Inbox = Callable[[Reply], object]
 
@@ -115,9 +118,9 @@ class Caller:
     def check_queue(self, name: str, timeout: Duration | None) -> None:
         if self.attempt:
             raise RuntimeError("Call job.signals() outside of job.step(), which a resumed job skips.")
-        if not isinstance(name, str) or not 0 < len(name.encode()) <= QUEUE_NAME_BYTES_MAX:
+        if not isinstance(name, str) or not 0 < len(name.encode()) <= SIGNAL_QUEUE_NAME_BYTES_MAX:
             raise ValueError(
-                f"job.signals() needs a name of 1 to {QUEUE_NAME_BYTES_MAX} bytes, not {name!r}."
+                f"job.signals() needs a name of 1 to {SIGNAL_QUEUE_NAME_BYTES_MAX} bytes, not {name!r}."
             )
         to_ms(timeout or 0)
 
@@ -139,8 +142,10 @@ class Caller:
         self._host.loop.call_soon_threadsafe(event)
 
     def _create(self, kind: Kind, name: str, inbox: Inbox) -> Call:
-        if not isinstance(name, str) or not 0 < len(name.encode()) <= NAME_BYTES_MAX:
-            raise ValueError(f"A step name must be a string of 1 to {NAME_BYTES_MAX} bytes, not {name!r}.")
+        if not isinstance(name, str) or not 0 < len(name.encode()) <= STEP_NAME_BYTES_MAX:
+            raise ValueError(
+                f"A step name must be a string of 1 to {STEP_NAME_BYTES_MAX} bytes, not {name!r}."
+            )
         attempt = self.attempt
         scope = attempt.scope if attempt else self._run.root
         return Call(name, kind, inbox, scope, scope.position)

@@ -8,6 +8,7 @@ from itertools import islice
 from typing import Protocol
 
 from .._consumer import Consumer, WorkerOptions
+from .._contract import JOBS_PER_BATCH_MAX
 from .._delivery import Delivery
 from .._errors import RrmqError
 from .._loop import io_loop
@@ -15,7 +16,7 @@ from .._messages import to_ms
 from .api import StepApi
 from .journal import Journal
 from .policy import StepPolicy, check_policy
-from .watcher import POLLED_JOBS_MAX, Watcher
+from .watcher import Watcher
 
 IDLE_SECONDS = 1
 DRAIN_SECONDS = 10
@@ -133,7 +134,7 @@ class StepHost:
         """Unwinds the suspended handlers whose job has woken, because another worker may continue it."""
         while self._suspended:
             await asyncio.sleep(REVIEW_SECONDS)
-            due = dict(islice(self._suspended.items(), POLLED_JOBS_MAX))
+            due = dict(islice(self._suspended.items(), JOBS_PER_BATCH_MAX))
             for run in due:
                 self._suspended[run] = self._suspended.pop(run)
             orders = {run: journal.last_order for run, journal in due.items()}

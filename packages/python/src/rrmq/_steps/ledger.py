@@ -3,19 +3,17 @@
 import json
 from collections import Counter
 
+from .._contract import JOB_STEPS_MAX, REPEATED_SIGNALS_VERSION, STEP_PROTOCOL_VERSION
 from .._delivery import Delivery
 from .._errors import Reject, RrmqError
 from .._messages import Json, encode, with_field
-from .._version import REPEATED_SIGNALS_VERSION, ClusterVersion
+from .._version import ClusterVersion
 from .calls import Call, CallState, Finished, Misuse, Outcome, Scope, Start, Unwind
 from .failures import Failures
 from .journal import Journal, Key, Step
 from .order import ReplayOrder, Turn
 from .outbox import Batch, Outbox, Update
 from .policy import plan_retry
-
-# The limit of the HTTP API.
-JOB_STEPS_MAX = 2000
 
 
 class Ledger:
@@ -238,10 +236,8 @@ class Ledger:
             text = f'Step "{call.name}" was recorded as a {step.kind}. Give the new step another name.'
             raise RrmqError(text, "step-conflict")
         if call.policy and self.journal.is_legacy and not (step and step.phase == "completed"):
-            text = (
-                f'Step "{call.name}" has a policy, which needs cluster version 14. Upgrade all nodes first.'
-            )
-            raise RrmqError(text, "member-outdated")
+            text = f'Step "{call.name}" has a policy, which needs cluster version {STEP_PROTOCOL_VERSION}.'
+            raise RrmqError(f"{text} Upgrade all nodes first.", "member-outdated")
         if "queue" in call.fields and self._version.known < REPEATED_SIGNALS_VERSION:
             text = f"job.signals() needs cluster version {REPEATED_SIGNALS_VERSION}. Upgrade all nodes first."
             raise RrmqError(text, "member-outdated")

@@ -5,11 +5,10 @@ from dataclasses import dataclass, field
 from itertools import chain, islice
 from typing import Literal
 
+from .._contract import RECORDED_STEPS_MAX
 from .._messages import Json, count_fitting
 from .calls import Call
 
-# The limit of the HTTP API.
-RECORDED_MAX = 250
 # A child that a full or paused topic has refused is tried again after this time.
 REFUSED_SECONDS = 2.0
 
@@ -44,7 +43,7 @@ class _Children:
     """The unsent children of one topic. A request is atomic, so a topic with little room gets few at once."""
 
     updates: deque[Update] = field(default_factory=deque)
-    count_max: int = RECORDED_MAX
+    count_max: int = RECORDED_STEPS_MAX
     retry_at: float = 0
 
 
@@ -74,15 +73,15 @@ class Outbox:
         # Children come last, so they never overtake the mark of a failure that the handler has caught.
         by_name: dict[str, Update] = {}
         for update in islice(
-            chain(self._updates, islice(children.updates, children.count_max)), RECORDED_MAX
+            chain(self._updates, islice(children.updates, children.count_max)), RECORDED_STEPS_MAX
         ):
             if by_name.setdefault(update.call.name, update) is not update:
                 break
         updates = list(by_name.values())
-        del updates[count_fitting((each.encoded for each in updates), RECORDED_MAX) :]
+        del updates[count_fitting((each.encoded for each in updates), RECORDED_STEPS_MAX) :]
         has_children = any(each.is_child for each in updates)
         # The cluster ignores an optional step that it does not know yet.
-        optional = [] if updates else self._optional[:RECORDED_MAX]
+        optional = [] if updates else self._optional[:RECORDED_STEPS_MAX]
         return Batch(updates, optional, topic if has_children else None) if updates or optional else None
 
     def confirm(self, batch: Batch) -> None:
@@ -92,7 +91,7 @@ class Outbox:
             self.marks -= update.purpose == "mark"
         if batch.topic is not None:
             children = self._children[batch.topic]
-            children.count_max = min(children.count_max * 2, RECORDED_MAX)
+            children.count_max = min(children.count_max * 2, RECORDED_STEPS_MAX)
             children.retry_at = 0
 
     def refuse(self, batch: Batch, topic: str, now: float) -> None:

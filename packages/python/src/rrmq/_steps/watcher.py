@@ -5,13 +5,12 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
 
+from .._contract import JOBS_PER_BATCH_MAX
 from .._errors import RrmqError
 from .._messages import Json
 from .._transport import POLL_SECONDS
 from .api import StepApi
 
-# The limit of the HTTP API.
-POLLED_JOBS_MAX = 100
 # Each poll occupies a connection. These polls have room for more jobs than a worker keeps idle.
 POLLS_MAX = 32
 RETRY_SECONDS = 0.2
@@ -60,11 +59,11 @@ class Watcher:
         while self._unsent:
             if len(self._polls) >= POLLS_MAX:
                 smallest = min(self._polls, key=lambda poll: len(self._polls[poll]))
-                if len(self._polls[smallest]) == POLLED_JOBS_MAX:
+                if len(self._polls[smallest]) == JOBS_PER_BATCH_MAX:
                     return
                 smallest.cancel()
                 self._unsent.update((each.id, each) for each in self._list_current(self._polls.pop(smallest)))
-            watches = list(islice(self._unsent.values(), POLLED_JOBS_MAX))
+            watches = list(islice(self._unsent.values(), JOBS_PER_BATCH_MAX))
             for each in watches:
                 del self._unsent[each.id]
             poll = asyncio.create_task(self._poll(watches))

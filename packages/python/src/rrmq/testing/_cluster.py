@@ -13,6 +13,7 @@ from typing import Any, Literal, cast
 
 from .._completions import combine_hooks
 from .._consumer import WorkerOptions
+from .._contract import FAILURES_MAX, PRIORITY_DEFAULT
 from .._dead_hook import DeadJob
 from .._delivery import JSON_TYPE, Delivery
 from .._failures import describe
@@ -28,9 +29,8 @@ from ._store import StepStore, format_now
 FAILURES_DEFAULT = 10
 BACKOFF_INITIAL_MS = 1000
 BACKOFF_MAX_MS = 60_000
-PRIORITY_DEFAULT = 4
-# The highest finite `maxFailures`. A job or a step that is repeated more often is in an endless loop.
-REPEATS_MAX = 1000
+# A job or a step that is repeated more often than any finite `maxFailures` allows is in an endless loop.
+REPEATS_MAX = FAILURES_MAX
 
 
 @dataclass(frozen=True)

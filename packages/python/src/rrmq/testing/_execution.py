@@ -15,9 +15,10 @@ from typing_extensions import Self
 
 from .. import _async_worker, _sync_worker
 from .._consumer import Consumer
+from .._contract import DELAY_MS_MAX, LATEST_VERSION
 from .._delivery import Delivery
 from .._errors import RrmqError
-from .._messages import DURATION_SECONDS_MAX, Json
+from .._messages import Json
 from .._middleware import check_middleware
 from .._output.buffer import OutputBuffer
 from .._output.writer import OutputWriter
@@ -30,7 +31,6 @@ from .._steps.journal import Journal
 from .._steps.outbox import Batch
 from .._steps.run import Run, RunState
 from .._steps.watcher import Watcher
-from .._version import LATEST_VERSION
 from ._activity import Activity, Tasks, Threads
 from ._cluster import REPEATS_MAX, Cluster, StoredJob
 
@@ -181,7 +181,7 @@ class Execution:
         api = _Api(cluster, job, self._on_completed)
         self._consumer = _Consumer(job, self._delivery, api)
         # The engine measures its idle period in real time, so this class suspends the job instead.
-        self._host = _Host(self._consumer, replace(settings, idle=DURATION_SECONDS_MAX))
+        self._host = _Host(self._consumer, replace(settings, idle=DELAY_MS_MAX / 1000))
         self._host.api, self._host.watcher = api, Watcher(api)
         self._is_suspended = False
         self._failure: BaseException | None = None

@@ -4,8 +4,9 @@ import json
 from dataclasses import dataclass
 from zlib import crc32
 
+from .._contract import OUTPUT_BYTES_MAX
 from .._messages import Json
-from .._output.buffer import DROPPED, OUTPUT_BYTES_MAX, Event
+from .._output.buffer import DROPPED, Event
 from ._outcome import Emitted
 
 

@@ -10,9 +10,8 @@ from time import monotonic
 from typing import Any, cast
 
 from .._consumer import WorkerOptions
+from .._contract import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX
 from .._messages import (
-    LARGE_RESULT_BYTES_MAX,
-    RESULT_BYTES_MAX,
     Duration,
     MessageOptions,
     TopicCodec,

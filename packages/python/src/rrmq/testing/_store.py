@@ -7,15 +7,11 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import partial
 
+from .._contract import JOB_RESULTS_BYTES_MAX, RESULT_BYTES_MAX, SPARE_SIGNALS_MAX
 from .._errors import RrmqError
-from .._messages import RESULT_BYTES_MAX, Json, encode
+from .._messages import Json, encode
 from .._steps.journal import Key, Phase
 from ._clock import Clock
-
-# A cluster keeps this many further payloads of a signal, in case the first one is invalid.
-SPARE_SIGNALS_MAX = 4
-# The limit of the HTTP API.
-JOB_RESULTS_BYTES_MAX = 64 * 1024 * 1024
 
 
 def format_now() -> str:

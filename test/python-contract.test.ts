@@ -1,0 +1,70 @@
+/** Generates the Python SDK's limits and cluster versions. With `RRMQ_UPDATE=1`, the test rewrites the module. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { describe, expect, it } from '@jest/globals';
+import { FEATURES, type Feature } from '../packages/contract/src/features/features.ts';
+import * as contract from '../packages/contract/src/limits.ts';
+import { JSON_DEPTH_MAX } from '../packages/http-server/src/json/value-end.ts';
+import { PRIORITY_DEFAULT, SPARE_SIGNALS_MAX } from '../packages/queue/src/limits.ts';
+
+const MODULE = new URL('../packages/python/src/rrmq/_contract.py', import.meta.url);
+
+const LIMITS = [
+  'COMPLETED_MS_MAX',
+  'DELAY_MS_MAX',
+  'FAILURES_MAX',
+  'FAILURE_REASON_BYTES_MAX',
+  'JOBS_PER_BATCH_MAX',
+  'JOB_RESULTS_BYTES_MAX',
+  'JOB_STEPS_MAX',
+  'LARGE_RESULT_BYTES_MAX',
+  'LEASE_MS_MIN',
+  'MESSAGES_PER_CALL_MAX',
+  'OUTPUT_BYTES_MAX',
+  'OUTPUT_EVENTS_MAX',
+  'OUTPUT_EVENT_OVERHEAD_BYTES',
+  'OUTPUT_JOBS_MAX',
+  'OUTPUT_VALUE_BYTES_MAX',
+  'PROGRESS_BYTES_MAX',
+  'REASON_BYTES_MAX',
+  'RECORDED_STEPS_MAX',
+  'RESULT_BYTES_MAX',
+  'SIGNAL_QUEUE_NAME_BYTES_MAX',
+  'STEP_NAME_BYTES_MAX',
+] as const;
+
+const USED_FEATURES: readonly Feature[] = [
+  'durableSteps',
+  'stepProtocol',
+  'deadCopies',
+  'jobOutput',
+  'largeResults',
+  'repeatedSignals',
+  'droppedResults',
+];
+
+const toConstant = (feature: Feature): string =>
+  `${feature.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}_VERSION = ${FEATURES[feature]}`;
+
+const render = (): string =>
+  [
+    '"""The limits of the HTTP API, and the cluster version of each feature that the SDK uses.',
+    '',
+    'Do not edit this module. `RRMQ_UPDATE=1 pnpm jest test/python-contract.test.ts` generates it.',
+    '"""',
+    '',
+    ...LIMITS.map((name) => `${name} = ${contract[name]}`),
+    ...Object.entries({ JSON_DEPTH_MAX, PRIORITY_DEFAULT, SPARE_SIGNALS_MAX }).map(
+      ([name, value]) => `${name} = ${value}`,
+    ),
+    '',
+    ...USED_FEATURES.map(toConstant),
+    `LATEST_VERSION = ${Math.max(...USED_FEATURES.map((each) => FEATURES[each]))}`,
+    '',
+  ].join('\n');
+
+describe("The Python SDK's limits and cluster versions", () => {
+  it('match the contract (run this test with RRMQ_UPDATE=1)', () => {
+    if (process.env['RRMQ_UPDATE'] === '1') writeFileSync(MODULE, render());
+    expect(readFileSync(MODULE, 'utf8')).toBe(render());
+  });
+});
