@@ -5,6 +5,7 @@ import { exitOnError, pnpm, run, turbo } from './packing/commands.mjs';
 /**
  * @typedef {object} LongTest
  * @property {string} description
+ * @property {boolean} [readsSources] Whether the test needs no build.
  * @property {(args: string[]) => void} start
  */
 
@@ -66,14 +67,9 @@ const TESTS = {
     start: (args) => node('apps/simulator/dist/main.js', 'mutants', ...args),
   },
   handlers: {
-    description: '20,000 generated durable handlers in the worker simulator, from a new seed',
-    start: () =>
-      jest('packages/client/test/e2e/generated-handlers.test.ts', {
-        RRMQ_HANDLER_SEED: String(Math.floor(Date.now() / 1000)),
-        RRMQ_HANDLER_COUNT: '20000',
-        RRMQ_HANDLER_SWEPT: '50',
-        RRMQ_HANDLER_SHRUNK: '5',
-      }),
+    description: '200,000 generated durable handlers in the worker simulator (see --help)',
+    readsSources: true,
+    start: (args) => node('packages/client/test/support/generated-handlers/launch.mjs', ...args),
   },
   requests: {
     description: '1,000 generated requests per endpoint, from a new seed',
@@ -123,7 +119,7 @@ exitOnError(() => {
   const [name = '', ...args] = process.argv.slice(2);
   const test = Object.hasOwn(TESTS, name) ? TESTS[name] : undefined;
   if (test !== undefined) {
-    turbo(['build', 'types']);
+    if (test.readsSources !== true) turbo(['build', 'types']);
     return test.start(args);
   }
   const rows = Object.entries(TESTS).map(

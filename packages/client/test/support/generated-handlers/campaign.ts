@@ -1,107 +1,74 @@
-/** Runs scenarios, and shrinks and describes those that fail. */
-import { KNOWN_FAULTS, describeFault, findKnownFault } from './known-faults.ts';
+/** Runs the scenarios of one seed, and shrinks and describes those that fail. */
+import { inspect } from 'node:util';
 import { type Report, play } from './playthrough.ts';
 import { printProgram } from './printer.ts';
-import { SITUATIONS, type Scenario, generateScenario } from './scenario.ts';
+import { type Scenario, generateScenario } from './scenario.ts';
 import { simplify } from './shrinker.ts';
 import type { Violation } from './trial.ts';
 
-export interface Campaign {
-  /** The seed of the first scenario. The others follow it. */
+export interface Task {
   readonly seed: number;
-  /** How many handlers run in scenarios with random faults. */
-  readonly handlers: number;
-  /** How many further handlers are interrupted at each of their points in turn. */
-  readonly swept: number;
-  /** How many further scenarios may be tried for each known fault that has not been found. */
-  readonly searched: number;
-  /** How many failures are shrunk and shown in full. */
-  readonly shrunk: number;
-  /** Whether known faults count as failures. */
-  readonly isStrict: boolean;
+  /** Whether only the first handler of the seed runs, and is interrupted at each of its points in turn. */
+  readonly isSwept: boolean;
+  /** Whether the first failure is shrunk and shown in full. */
+  readonly shrinks: boolean;
 }
 
-export interface Summary {
-  handlers: number;
-  simulations: number;
-  faults: number;
-  runs: number;
-  /** The seeds that showed each known fault. */
-  readonly known: Record<string, number[]>;
-  readonly failures: string[];
-  /** The trace hash of each scenario with random faults. */
-  readonly traces: string[];
-}
+/** What a task reports while it runs. */
+export type TaskEvent =
+  | { readonly kind: 'failure' | 'explanation'; readonly text: string }
+  | {
+      readonly kind: 'simulation';
+      readonly faults: number;
+      readonly runs: number;
+      readonly traceHash: string;
+    }
+  | { readonly kind: 'end' };
 
 /** Bounds the time that shrinking one failure takes. */
 const SHRINK_SIMULATIONS_MAX = 300;
 
-export async function runCampaign(campaign: Campaign): Promise<Summary> {
-  const counts = { handlers: 0, simulations: 0, faults: 0, runs: 0 };
-  const summary: Summary = { ...counts, known: {}, failures: [], traces: [] };
+export async function runTask(task: Task, emit: (event: TaskEvent) => void): Promise<void> {
+  let { shrinks } = task;
   const judge = async (scenario: Scenario): Promise<Report> => {
     const report = await play(scenario);
-    summary.simulations++;
-    summary.faults += report.faultTimes.length;
-    summary.runs += report.runs;
-    for (const violation of report.violations) {
-      const known = campaign.isStrict ? undefined : findKnownFault(violation);
-      if (known !== undefined) (summary.known[describeFault(known)] ??= []).push(scenario.seed);
-      else {
-        // A long campaign shows its failures at once.
-        process.stderr.write(`${summarize(scenario, violation)}\n`);
-        summary.failures.push(
-          summary.failures.length < campaign.shrunk
-            ? await describe(await shrink(scenario, report, violation), violation)
-            : summarize(scenario, violation),
-        );
-      }
+    const { faultTimes, runs, traceHash, violations } = report;
+    emit({ kind: 'simulation', faults: faultTimes.length, runs, traceHash });
+    for (const each of violations) emit({ kind: 'failure', text: summarize(scenario, each) });
+    const [first] = violations;
+    if (first !== undefined && shrinks) {
+      shrinks = false;
+      const text = await describe(await shrink(scenario, report, first), first);
+      emit({ kind: 'explanation', text });
     }
     return report;
   };
-  let { seed } = campaign;
-  while (summary.handlers < campaign.handlers) {
-    const scenario = generateScenario(seed++);
-    summary.handlers += scenario.programs.length;
-    summary.traces.push((await judge(scenario)).traceHash);
+  try {
+    const scenario = generateScenario(task.seed);
+    await (task.isSwept ? sweep(scenario, judge) : judge(scenario));
+  } catch (error) {
+    emit({ kind: 'failure', text: `Seed ${task.seed}: ${inspect(error)}` });
   }
-  for (let count = 0; count < campaign.swept; count++, summary.handlers++) {
-    const scenario = generateScenario(seed++);
-    const single = {
-      ...scenario,
-      programs: scenario.programs.slice(0, 1),
-      isSlow: false,
-      isSwept: true,
-    };
-    for (const kind of ['crash', 'stop'] as const)
-      for (let afterPoints = 1; ; afterPoints++) {
-        const fault = {
-          kind,
-          fromMs: 0,
-          afterPoints,
-          isLong: false,
-          deploys: single.change !== undefined,
-        };
-        if ((await judge({ ...single, faults: [fault] })).faultTimes.length === 0) break;
-      }
-  }
-  for (const fault of campaign.searched > 0 ? KNOWN_FAULTS : []) {
-    const isFound = (): boolean => describeFault(fault) in summary.known;
-    if (!isFound() && fault.seed !== undefined) await judge(generateScenario(fault.seed));
-    for (let left = campaign.searched; left > 0 && !isFound();) {
-      const scenario = generateScenario(seed++);
-      if (!SITUATIONS[fault.situation](scenario)) continue;
-      left--;
-      await judge(scenario);
+  emit({ kind: 'end' });
+}
+
+/** Runs the first handler of a scenario with a crash at each of its points, and then with a stop at each. */
+async function sweep(
+  scenario: Scenario,
+  judge: (scenario: Scenario) => Promise<Report>,
+): Promise<void> {
+  const programs = scenario.programs.slice(0, 1);
+  const single = { ...scenario, programs, isSlow: false, isSwept: true };
+  const deploys = scenario.change !== undefined;
+  for (const kind of ['crash', 'stop'] as const)
+    for (let afterPoints = 1; ; afterPoints++) {
+      const fault = { kind, fromMs: 0, afterPoints, isLong: false, deploys };
+      if ((await judge({ ...single, faults: [fault] })).faultTimes.length === 0) break;
     }
-  }
-  return summary;
 }
 
 const findSimilar = ({ violations }: Report, original: Violation): Violation | undefined =>
-  violations.find(
-    (each) => each.kind === original.kind && findKnownFault(each) === findKnownFault(original),
-  );
+  violations.find(({ kind }) => kind === original.kind);
 
 /** Returns a smaller scenario with a similar violation. */
 async function shrink(scenario: Scenario, report: Report, violation: Violation): Promise<Scenario> {
