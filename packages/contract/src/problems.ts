@@ -82,7 +82,7 @@ export const problemCodes = {
   'results-too-large': none(409, false, 'Results of the job are too large'),
   /** The cursor belongs to the output of another job, or was issued before a restore. */
   'stale-cursor': none(409, false, 'Cursor does not belong to this output'),
-  /** The job's wait for the signal has timed out, or the job has completed. */
+  /** The job's wait for the signal has timed out, the job has completed, or its output has no room for an answer. */
   'signal-too-late': none(409, false, 'Job no longer accepts this signal'),
   /** A request that makes tokens mandatory must itself include a token. */
   'would-lock-out': none(409, false, 'Requiring tokens could lock out all clients'),

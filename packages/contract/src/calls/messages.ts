@@ -52,6 +52,10 @@ export const messageFields = {
     anyString.exactOptional(),
     'ID that the job was published with, if it has been redriven or moved since. That ID keeps working in the topic that the job was published to.',
   ],
+  originalPublishedAt: [
+    timeSchema.exactOptional(),
+    'Time at which the job was first published, if it has been redriven or moved since. Below cluster version 18, redrives and moves do not keep this time.',
+  ],
   sequence: [integer, "Position in the topic's publish order, starting at 1."],
   body: [z.unknown().exactOptional(), 'Message body, if `contentType` is `application/json`.'],
   bodyBase64: [

@@ -34,6 +34,7 @@ const phases = [
   'exhausted',
   'caught',
 ] as const;
+const differences = ['added', 'removed', 'moved'] as const;
 const durationMs = wholeNumber(0, DELAY_MS_MAX).exactOptional();
 const text = z.string('must be a string');
 export const onlyTrue = z.literal(true, 'must be true').exactOptional();
@@ -56,7 +57,12 @@ export const queueName = shortText(SIGNAL_QUEUE_NAME_BYTES_MAX);
 const AFTER = 'The highest `order` that the handler had received when it first made this call.';
 const WITHIN = 'Name of the step whose function made this call.';
 
-/** The optional fields that each kind of step accepts, in addition to `after` and `within`. */
+const BEHIND = 'the handler made this call while it had yet to repeat calls of an earlier run.';
+
+/** The optional fields that every kind of step accepts. */
+const SHARED_FIELDS = ['after', 'within', 'behind'];
+
+/** The other optional fields that each kind of step accepts. */
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
   run: ['result', 'error', 'caught', 'runMs', 'started', 'attempt', 'retryInMs', 'exhausted'],
   call: ['message', 'error', 'caught'],
@@ -64,10 +70,17 @@ const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>
   sleep: ['sleepMs'],
 };
 
-/** Identifies a step of a job. */
-export const stepReferenceSchema = strictObject({
+const referenceFields = {
   name: [stepName, 'Name of the step.'],
   kind: [oneOf(kinds), 'Kind of the step.'],
+} as const;
+
+/** Identifies a step of a job. */
+export const stepReferenceSchema = strictObject(referenceFields);
+
+export const stepDifferenceSchema = strictObject({
+  ...referenceFields,
+  difference: [oneOf(differences), 'How the call differs from an earlier run of the handler.'],
 });
 
 export const stepUpdateSchema = strictObject({
@@ -81,6 +94,10 @@ export const stepUpdateSchema = strictObject({
   ],
   after: [wholeNumber(0, COUNT_MAX).exactOptional(), AFTER],
   within: [stepName.exactOptional(), WITHIN],
+  behind: [
+    onlyTrue,
+    `Says that ${BEHIND} A step keeps it from the record that gives it its \`after\`.`,
+  ],
   started: [
     onlyTrue,
     'Records only that the function of a `run` has started. A recorded step keeps its phase.',
@@ -126,11 +143,11 @@ export const stepUpdateSchema = strictObject({
     'Discards the payload of a `signal`, unless its `order` has changed. The next spare payload or queued signal takes its place, or else the wait continues.',
   ],
   sleepMs: [delaySchema.exactOptional(), 'Duration of a `sleep`.'],
-}).superRefine(({ name: _name, kind, after: _after, within: _within, ...fields }, context) => {
+}).superRefine(({ name: _name, kind, ...fields }, context) => {
   const reject = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });
   for (const field of Object.keys(fields)) {
-    if (!FIELDS_BY_KIND[kind].includes(field))
+    if (!SHARED_FIELDS.includes(field) && !FIELDS_BY_KIND[kind].includes(field))
       reject(field, `is not allowed in a step of the kind "${kind}"`);
   }
   if (kind === 'sleep' && fields.sleepMs === undefined) reject('sleepMs', 'is required');
@@ -159,10 +176,23 @@ export const jobStepSchema = object({
   ],
   after: [integer.exactOptional(), AFTER],
   within: [anyString.exactOptional(), WITHIN],
+  behind: [onlyTrue, `Present if ${BEHIND}`],
+  difference: [
+    z.enum(differences).exactOptional(),
+    'The latest difference from an earlier run that a worker has reported for this step.',
+  ],
+  generation: [
+    integer.exactOptional(),
+    "The job's `generation` when the step was first recorded. Omitted if it was 0.",
+  ],
+  usage: [
+    z.number().exactOptional(),
+    "The largest share of one of the job's limits that was used when the step got its `order`, from 0.01 to 1. The limits are those on steps and unread signals, on output and on large results. Omitted below 0.01.",
+  ],
   optional: [onlyTrue, 'Present if a resumed handler may never ask for this step.'],
   recordedIn: [
     anyString.exactOptional(),
-    'Topic whose handler recorded the step. A step without it matches in every topic.',
+    'Topic in which the step matches. It is the topic whose handler recorded the step, until an operator redrives or moves the job to another one. A step without it matches in every topic.',
   ],
   startedAt: timeSchema,
   finishedAt: timeSchema.exactOptional(),

@@ -33,6 +33,7 @@ import {
   lastOrder,
   queueName,
   stepChangesSchema,
+  stepDifferenceSchema,
   stepReferenceSchema,
   stepUpdateSchema,
 } from './step-bodies.ts';
@@ -78,6 +79,13 @@ const recordStepsBodySchema = strictObject({
       .max(RECORDED_STEPS_MAX, `must have at most ${RECORDED_STEPS_MAX} steps`)
       .exactOptional(),
     'Recorded steps to mark as `optional`. Unknown steps are ignored.',
+  ],
+  differences: [
+    z
+      .array(stepDifferenceSchema, 'must be an array')
+      .max(RECORDED_STEPS_MAX, `must have at most ${RECORDED_STEPS_MAX} steps`)
+      .exactOptional(),
+    'Recorded steps to mark with a `difference`, which affects nothing else. Unknown steps are ignored.',
   ],
 });
 
@@ -152,7 +160,7 @@ export const stepEndpoints = {
     path: '/v1/topics/:topic/steps',
     title: 'Record steps',
     summary: 'Atomically records durable steps of a leased job, and can suspend the job.',
-    notes: `Steps are matched by name. A \`run\`, \`call\` or \`sleep\` belongs to the topic that recorded it, and a signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
+    notes: `Steps are matched by name. A \`run\`, \`call\` or \`sleep\` follows the job when an operator redrives or moves it, but the handler of a dead-letter topic has its own names. A signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
     access: 'receive',
     answeredBy: 'leader',
     parameters: ['worker', 'timeoutMs'],
@@ -357,6 +365,14 @@ export const stepEndpoints = {
         lastOrder,
         revision: [integer.exactOptional(), `${REVISION} It is omitted below cluster version 14.`],
         history: [anyString.exactOptional(), HISTORY],
+        generation: [
+          integer.exactOptional(),
+          'Number of redrives with `fromStep` that the job has had since cluster version 18. Omitted if it is 0.',
+        ],
+        deadLetterTopic: [
+          anyString.exactOptional(),
+          "The job's current topic, if that is a dead-letter topic whose handler has its own step names.",
+        ],
         unreadSignals: [
           z.array(object({ name: anyString, count: integer })).exactOptional(),
           'The queues with appended signals that no wait has taken yet. Omitted if there are none.',
@@ -384,7 +400,7 @@ export const stepEndpoints = {
     title: 'Send a signal',
     summary: 'Sends a named signal to a job, which resumes if it is waiting.',
     notes:
-      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.\n\nWith `append`, every signal is queued, and each wait with that `queue` takes one. Send a `dedupId` or an `Idempotency-Key` to make such a request safe to repeat. Once a wait has timed out, the queue refuses signals until the job waits again. A job that has finished or failed for good refuses them too.',
+      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.\n\nWith `append`, every signal is queued, and each wait with that `queue` takes one. Send a `dedupId` or an `Idempotency-Key` to make such a request safe to repeat. Once a wait has timed out, the queue refuses signals until the job waits again. A job that has finished or failed for good refuses them too, and so does a job with too little output or too few steps left for an answer.',
     access: 'publish',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],

@@ -170,6 +170,15 @@ export const FEATURES = {
   countedCopies: 17,
   /** A completed job records that its result was dropped. */
   droppedResults: 17,
+
+  /** A job that an operator redrives or moves to another topic keeps its steps and its first publish time. */
+  portableSteps: 18,
+  /** A step records how the handler's calls differed from those of an earlier run. */
+  stepDifferences: 18,
+  /** A job counts its redrives from a step, and each step records that count. */
+  stepGenerations: 18,
+  /** A finished step records how close its job was to its limits, and a job near them refuses appended signals. */
+  jobUsage: 18,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

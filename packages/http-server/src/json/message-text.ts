@@ -243,6 +243,8 @@ function messageText(topicNumber: number, message: WrittenMessage, clocks: Clock
   if (job === undefined) return text;
   const origin = originBody(job, clocks);
   if (origin !== undefined) text += `,"origin":${JSON.stringify(origin)}`;
+  const firstAt = job.links?.publishedAt;
+  if (firstAt !== undefined) text += `,"originalPublishedAt":"${timeText(firstAt, clocks)}"`;
   return text + jobText(job);
 }
 

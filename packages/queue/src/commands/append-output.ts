@@ -18,6 +18,7 @@ import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { jsonWithin } from '../state/jobs/attempts.ts';
 import { type StepRow, countJobSteps } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
+import { translateTopic } from '../state/jobs/home-topic.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { SettledAs } from '../state/leases/settlements.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -163,8 +164,15 @@ function appendItems(state: QueueState, emitter: Emitter, items: readonly Output
 
 type FoundStep = { readonly id: StepId; readonly step: StepRow } | undefined;
 
-const findStep = ({ flows }: QueueState, { topic, writer }: Emitter, name: string): FoundStep =>
-  flows.findStep(writer.flow, { kind: 'run', name, topic: topic.name });
+const recordedInOf = ({ flows }: QueueState, { topic, writer }: Emitter): string =>
+  translateTopic(flows.find(writer.flow)?.home, topic.name);
+
+const findStep = (state: QueueState, emitter: Emitter, name: string): FoundStep =>
+  state.flows.findStep(emitter.writer.flow, {
+    kind: 'run',
+    name,
+    topic: recordedInOf(state, emitter),
+  });
 
 const canRun = (step: StepRow): boolean => step.durable?.kind === 'run' && mayRunAgain(step);
 
@@ -194,9 +202,14 @@ function openStepSection(state: QueueState, emitter: Emitter, name: string): Out
 }
 
 /** Records that a function is running, unless the job has no room for another step. */
-function startStep(state: QueueState, { topic, lease, writer }: Emitter, name: string): FoundStep {
+function startStep(state: QueueState, emitter: Emitter, name: string): FoundStep {
+  const { topic, lease, writer } = emitter;
   if (countJobSteps(state.flows.find(writer.flow)) >= JOB_STEPS_MAX) return undefined;
-  const fields = { kind: 'run', startedAt: state.at, recordedIn: topic.name } as const;
+  const fields = {
+    kind: 'run',
+    startedAt: state.at,
+    recordedIn: recordedInOf(state, emitter),
+  } as const;
   const before = newDurableStep(name, topic, lease.sequence, fields);
   const after = newDurableStep(name, topic, lease.sequence, { ...fields, phase: 'running' });
   const { id, row: reservedIn } = state.flows.reserve(writer.flow, before);

@@ -37,13 +37,16 @@ import {
   pendingStepsOf,
 } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
+import { translateTopic } from '../state/jobs/home-topic.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { SettledAs } from '../state/leases/settlements.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { type CommandDefinition, defineCommand, onTopic } from './definition.ts';
 import {
+  DIFFERENT_STEP,
   type DecodedUpdate,
+  type DifferentStep,
   STEP_KEY,
   STEP_UPDATE,
   type StepKey,
@@ -74,6 +77,8 @@ export interface RecordSteps<Message = NewMessage> {
   readonly resetFailures?: boolean;
   /** At most `RECORDED_STEPS_MAX` steps to mark as optional. Unknown steps and kept signals are ignored. */
   readonly optional?: readonly StepKey[];
+  /** At most `RECORDED_STEPS_MAX` steps to mark with a difference. Unknown steps and kept signals are ignored. */
+  readonly differences?: readonly DifferentStep[];
 }
 
 type Decoded = RecordSteps<IncomingMessage>;
@@ -99,6 +104,7 @@ const DEFINITION = defineCommand<Decoded>({
     ordered: optional(8, oneOf([true])),
     resetFailures: optional(16, BOOLEAN),
     optional: optional(32, listOf(STEP_COUNT, struct<StepKey>(STEP_KEY))),
+    differences: optional(64, listOf(STEP_COUNT, DIFFERENT_STEP)),
   },
   isValid: ({ steps }) =>
     new Set(steps.map(({ kind, name }) => `${kind === 'signal'}${name}`)).size === steps.length,
@@ -110,7 +116,9 @@ export const RECORD_STEPS: CommandDefinition<RecordSteps, Decoded> = {
   encode: (command) => DEFINITION.encode({ ...command, steps: command.steps.map(toDecodedUpdate) }),
 };
 
-function stepsFeature({ steps, ordered, resetFailures, optional: skipped }: Decoded): Feature {
+function stepsFeature(command: Decoded): Feature {
+  const { steps, ordered, resetFailures, optional: skipped, differences } = command;
+  if (differences !== undefined || steps.some(({ behind }) => behind)) return 'stepDifferences';
   if (steps.some(({ queue }) => queue !== undefined)) return 'repeatedSignals';
   if (steps.some(({ result }) => countLargeBytes(result) > 0)) return 'largeResults';
   const isDetailed = (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails);
@@ -129,6 +137,8 @@ interface Owner {
   readonly topic: Topic;
   readonly sequence: number;
   readonly flow: number;
+  /** The `recordedIn` with which the steps of this topic's handler are stored. It needs `stepProtocol`. */
+  readonly recordedIn: string | undefined;
   /** The job's failure count plus 1. */
   readonly attempt: number;
 }
@@ -138,8 +148,12 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   if (delivery === undefined) return refused('lease-lost');
   const { sequence } = delivery;
   const { ownFlow } = state.attempts.find(topic, sequence) ?? {};
+  const before = ownFlow === undefined ? undefined : state.flows.find(ownFlow);
+  const recordedIn = has(state, 'stepProtocol')
+    ? translateTopic(before?.home, topic.name)
+    : undefined;
   const planned: Planned[] = command.steps.map((update) => ({
-    known: findStep(state, { topic, flow: ownFlow }, update),
+    known: findStep(state, { recordedIn, flow: ownFlow }, update),
     ...update,
   }));
   const lease = heldLease(state, topic, delivery);
@@ -151,7 +165,6 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
     if (isRepeat && ownFlow !== undefined) return recorded(ownFlow, positions, true);
     return refused(how === SettledAs.cancelled ? 'cancelled' : 'lease-lost');
   }
-  const before = ownFlow === undefined ? undefined : state.flows.find(ownFlow);
   const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
   const refusal =
     checkPlan(planned, before) ??
@@ -174,10 +187,12 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
     ? { ...lease, history: withCrashes({ ...lease.history, failures: 0 }, 0) }
     : lease;
   if (resetsFailures) topic.leases.set(held);
-  const owner = { topic, sequence, flow, attempt: held.history.failures + 1 };
+  const owner = { topic, sequence, flow, recordedIn, attempt: held.history.failures + 1 };
   if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);
   const ids = applyUpdates(state, owner, planned);
-  for (const key of command.optional ?? []) markOptional(state, owner, key);
+  for (const key of command.optional ?? []) markStep(state, owner, key, 'optional', true);
+  for (const each of command.differences ?? [])
+    markStep(state, owner, each, 'difference', each.difference);
   state.dirty.touched(topic);
   state.outcomes?.changed?.(0, flow);
 
@@ -206,12 +221,11 @@ const recorded = (flow: number, positions: readonly number[], suspended: boolean
 
 function findStep(
   state: QueueState,
-  { topic, flow }: { readonly topic: Topic; readonly flow: number | undefined },
+  { recordedIn, flow }: Pick<Owner, 'recordedIn'> & { readonly flow: number | undefined },
   { kind, name }: StepKey,
 ): Planned['known'] {
   if (flow === undefined) return undefined;
-  const scope = has(state, 'stepProtocol') ? topic.name : undefined;
-  return state.flows.findStep(flow, { kind, name, topic: scope });
+  return state.flows.findStep(flow, { kind, name, topic: recordedIn });
 }
 
 /** Returns whether an update takes the job further than any earlier attempt has. */
@@ -299,7 +313,7 @@ function updateStep(state: QueueState, owner: Owner, update: Planned): void {
   }
   const until = deadlineOf(state, update);
   if (stored.durable.phase === 'kept')
-    claimSignal(state, id, stored, { ...contextOf(state, owner, update), until });
+    claimSignal(state, id, stored, { ...contextOf(owner, update), until });
   else {
     const step = addContext(state, id, stored, update);
     if (kind === 'run') recordRun(state, runningJobOf(owner), { id, step }, update);
@@ -319,11 +333,11 @@ const deadlineOf = ({ at }: QueueState, { durationMs }: Planned): number | undef
 
 /** Returns the fields that say where in which handler a call was made. */
 const contextOf = (
-  state: QueueState,
-  { topic }: Owner,
-  { after, within }: Planned,
-): Pick<DurableRow, 'after' | 'within' | 'recordedIn'> => ({
-  ...(has(state, 'stepProtocol') && { recordedIn: topic.name }),
+  { recordedIn }: Owner,
+  { after, within, behind }: Planned,
+): Pick<DurableRow, 'after' | 'within' | 'behind' | 'recordedIn'> => ({
+  ...(recordedIn !== undefined && { recordedIn }),
+  ...(behind && { behind }),
   ...(after !== undefined && { after }),
   ...(within !== undefined && { within }),
 });
@@ -334,6 +348,7 @@ function addContext(state: QueueState, id: StepId, step: StepRow, update: Planne
   const [after, within] = [durable?.after ?? update.after, durable?.within ?? update.within];
   if (durable === undefined || (after === durable.after && within === durable.within)) return step;
   const context = {
+    ...(after !== durable.after && update.behind && { behind: update.behind }),
     ...(after !== undefined && { after }),
     ...(within !== undefined && { within }),
   };
@@ -343,12 +358,18 @@ function addContext(state: QueueState, id: StepId, step: StepRow, update: Planne
   });
 }
 
-function markOptional(state: QueueState, owner: Owner, key: StepKey): void {
+function markStep<Name extends 'optional' | 'difference'>(
+  state: QueueState,
+  owner: Owner,
+  key: StepKey,
+  name: Name,
+  value: NonNullable<DurableRow[Name]>,
+): void {
   const known = findStep(state, owner, key);
   const durable = known?.step.durable;
   if (known === undefined || durable?.kind !== key.kind) return;
-  if (durable.optional || durable.phase === 'kept') return;
-  const after: StepRow = { ...known.step, durable: { ...durable, optional: true } };
+  if (durable[name] === value || durable.phase === 'kept') return;
+  const after: StepRow = { ...known.step, durable: { ...durable, [name]: value } };
   changeStep(state, known.id, { before: known.step, after });
 }
 
@@ -358,7 +379,7 @@ function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
   if (child !== undefined && target !== undefined)
     return addChild(state, owner, update, { target, ...child });
   const until = kind === 'run' ? undefined : deadlineOf(state, update);
-  const fields = { kind, startedAt: state.at, until, ...contextOf(state, owner, update) };
+  const fields = { kind, startedAt: state.at, until, ...contextOf(owner, update) };
   const given = newDurableStep(name, owner.topic, owner.sequence, fields);
   if (kind !== 'run') {
     const { id, step } = addDurableStep(
@@ -393,7 +414,7 @@ function addChild(
     ? duplicateOf
     : deduplicate(state, target, [message]).repeated[0]?.sequence;
   const sequence = duplicate ?? target.lastSequence + 1;
-  const fields = { kind: 'call', startedAt: state.at, ...contextOf(state, owner, update) } as const;
+  const fields = { kind: 'call', startedAt: state.at, ...contextOf(owner, update) } as const;
   const { id, step } = addDurableStep(
     state,
     owner.flow,

@@ -221,7 +221,7 @@ function redriveChosen(state: QueueState, chosen: Chosen): QueueResult {
   for (const sequence of new Set(sequences)) {
     const { ownFlow: flow } = state.attempts.find(topic, sequence) ?? {};
     const point =
-      flow === undefined ? undefined : findRerunPoint(state.flows, flow, target.name, fromStep);
+      flow === undefined ? undefined : findRerunPoint(state, flow, target.name, fromStep);
     if (flow !== undefined && point !== undefined) reruns.set(sequence, { flow, point });
     else if (isMovable(chosen, sequence))
       return { ...refused('unknown-step'), step: fromStep, sequence };

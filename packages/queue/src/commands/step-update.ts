@@ -23,12 +23,16 @@ import { type NewMessage, PLAIN } from '../message/message.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { LARGE_RESULT } from '../state/jobs/attempts.ts';
 import { STEP_ERROR } from '../state/jobs/durable-rows.ts';
-import type { StepKind } from '../views/job-view.ts';
+import { STEP_DIFFERENCES, type StepDifference, type StepKind } from '../views/job-view.ts';
 import type { FollowUp } from './settlement.ts';
 
 export interface StepKey {
   readonly name: string;
   readonly kind: Exclude<StepKind, 'job'>;
+}
+
+export interface DifferentStep extends StepKey {
+  readonly difference: StepDifference;
 }
 
 /** The fields of an update that need `stepProtocol`. */
@@ -37,6 +41,8 @@ interface UpdateDetails {
   readonly after?: number;
   /** See `DurableStep.within`. A step keeps the first value that it gets. */
   readonly within?: string;
+  /** See `DurableStep.behind`. A step gets it only together with its `after`. It needs `stepDifferences`. */
+  readonly behind?: true;
   /** Reports that a `run` has started, and has no outcome yet. An existing step keeps its phase. */
   readonly started?: true;
   /** Accompanies the `failure` of a `run`. */
@@ -67,8 +73,9 @@ export const hasDetails = ({
   retry,
   invalid,
   queue,
+  behind,
 }: UpdateDetails): boolean =>
-  (after ?? within ?? started ?? retry ?? invalid ?? queue) !== undefined;
+  (after ?? within ?? started ?? retry ?? invalid ?? queue ?? behind) !== undefined;
 
 const MESSAGE: Layout<IncomingMessage> = {
   write: (to, message) => writeNewMessage(to, decodedOf(message)),
@@ -82,6 +89,11 @@ export const STEP_KEY = {
   name: STEP_NAME,
   kind: oneOf(['run', 'call', 'signal', 'sleep']),
 };
+
+export const DIFFERENT_STEP = struct<DifferentStep>({
+  ...STEP_KEY,
+  difference: oneOf(STEP_DIFFERENCES),
+});
 
 const DETAILS = flagged<UpdateDetails>({
   after: optional(1, U64),
@@ -97,6 +109,7 @@ const DETAILS = flagged<UpdateDetails>({
   ),
   invalid: optional(16, struct<InvalidSignal>({ order: U64, reason: REASON })),
   queue: optional(32, STEP_NAME),
+  behind: optional(64, oneOf([true])),
 });
 
 /** The details share one flag, because an update has only eight. */

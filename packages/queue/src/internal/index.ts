@@ -12,3 +12,4 @@ export {
   explainDroppedResult,
   isDroppedResult,
 } from '../message/dropped-result.ts';
+export { SIGNAL_RESERVE_OUTPUT_BYTES } from '../limits.ts';

@@ -20,7 +20,7 @@ import { charge, readLive, sizeOfHistory, sizeOfIncoming, sizeOfRun } from './bu
 import { leaveKey } from './held-keys.ts';
 import { hasDeadChildren, noteDeath, ownStepOf, removeStep } from './job-outcomes.ts';
 import { moveToDeadLetterTopic } from './moves.ts';
-import { addRerun, toPendingTiming } from './reruns.ts';
+import { addRerun, moveSteps, toPendingTiming } from './reruns.ts';
 import { delayOf, lifetimeOf, removeBodies, removeMessage } from './transitions.ts';
 import { keepDeadLetter } from './waiters.ts';
 import { isOrdered } from '../state/messages/dead-order.ts';
@@ -172,6 +172,7 @@ export function republishDeadLetter(
   topic.counters.redriven += 1;
   state.dirty.touched(topic);
   const waits = hasDeadChildren(state, attempt);
+  moveSteps(state, attempt, { from: topic, to: target, job: message.job });
   addRerun(state, topic, target, { message, attempt, timing, waits, lifetime });
 }
 

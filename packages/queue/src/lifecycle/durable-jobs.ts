@@ -14,6 +14,7 @@ import type { StepId } from '../state/jobs/flows.ts';
 import type { Revised } from '../state/jobs/step-revisions.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { FlowState } from '../views/job-view.ts';
+import { measureUsage } from './job-usage.ts';
 
 export interface StepChange {
   readonly before: StepRow;
@@ -52,8 +53,13 @@ export function followDurableStep(
   const deadChildren =
     flow.job.deadChildren + Number(isDeadChild(after)) - Number(isDeadChild(before));
   const row: JobFlow = Object.assign({}, flow, { job: patch(flow.job, { deadChildren }) });
-  const withFields = (fields: Partial<DurableRow>): StepRow =>
-    patch(after, { durable: patch(durable, fields) });
+  const withFields = (fields: Partial<DurableRow>, usagePercent?: number): StepRow =>
+    patch(after, {
+      durable: patch(
+        durable,
+        usagePercent === durable.usagePercent ? fields : { ...fields, usagePercent },
+      ),
+    });
   if (durable.kind === 'job') {
     const finishedAt = after.status === 'live' ? undefined : (durable.finishedAt ?? state.at);
     return { row: followJob(state, id.flow, row, change), step: withFields({ finishedAt }) };
@@ -74,7 +80,8 @@ export function followDurableStep(
       if (durable.order > 0)
         return { row: followOrdered(state, id.flow, row, change), step: after };
       const next = followOutcome(state, id.flow, row, change);
-      return { row: next, step: withFields({ order: next.job.lastOrder, finishedAt: state.at }) };
+      const fields = { order: next.job.lastOrder, finishedAt: state.at };
+      return { row: next, step: withFields(fields, measureUsage(state, id.flow, row)) };
     }
     default:
       return durable.phase satisfies never;

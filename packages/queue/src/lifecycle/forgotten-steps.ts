@@ -1,4 +1,5 @@
 // Forgets the steps of a job that is redriven with `fromStep`. The job waits until a `forget` task has visited every step.
+import { has } from '@rrmq/contract/features';
 import { FORGOTTEN_STEP_COST } from '../limits.ts';
 import { type RerunPoint, type StepRow, hasMessage, isOpenStep } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
@@ -9,10 +10,12 @@ import { forgetStepOutput } from './output.ts';
 import { changeStep } from './step-changes.ts';
 
 /** Queues the task that forgets the steps of a job from a point on. The caller must then redrive the job. */
-export function startForgetting({ flows, at }: QueueState, flow: number, point: RerunPoint): void {
+export function startForgetting(state: QueueState, flow: number, point: RerunPoint): void {
+  const { flows, at } = state;
   const row = flows.find(flow);
   if (row === undefined) return;
-  flows.update(flow, row, { ...row, rerunFrom: point });
+  const next = has(state, 'stepGenerations') && { generation: (row.generation ?? 0) + 1 };
+  flows.update(flow, row, { ...row, ...next, rerunFrom: point });
   flows.queueCancellation(at, { kind: 'forget', flow, next: 1 });
 }
 

@@ -9,7 +9,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import { chargeMessage, sizeOf } from './budget.ts';
 import { checkAdmission } from './capacity.ts';
 import { hasDeadChildren } from './job-outcomes.ts';
-import { addRerun } from './reruns.ts';
+import { addRerun, moveSteps } from './reruns.ts';
 import { removeMessage } from './transitions.ts';
 import { copyDeadJob } from './dead-copies.ts';
 import type { DeathReason } from '../views/queue-view.ts';
@@ -38,6 +38,8 @@ export function moveMessage(state: QueueState, topic: Topic, target: Topic, move
   target.rates.note(state.at, target.counters);
   const lifetime =
     ttlMs === undefined ? undefined : { publishedAt: state.at, expiresAt: state.at + ttlMs };
+  const isFailure = origin !== undefined;
+  moveSteps(state, attempt, { from: topic, to: target, job: message.job, isFailure });
   addRerun(state, topic, target, { message: { ...message, body, job }, attempt, lifetime });
   chargeMessage(state, topic, message);
   state.budget.deadBytes += sizeOf(state, message);

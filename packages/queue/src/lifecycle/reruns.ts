@@ -4,6 +4,7 @@ import { incomingOf } from '../message/incoming-message.ts';
 import { type JobId, withLinks } from '../message/job-fields.ts';
 import type { Lifetime, Message } from '../message/message.ts';
 import type { Attempt } from '../state/jobs/attempts.ts';
+import { type JobMove, planHome } from '../state/jobs/home-topic.ts';
 import { NO_INDEX, identityOf } from '../state/jobs/job-index.ts';
 import type { PendingTiming } from '../state/messages/dead-letter-table.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
@@ -28,7 +29,9 @@ interface Rerun {
 export function addRerun(state: QueueState, topic: Topic, target: Topic, rerun: Rerun): void {
   const { message, attempt, timing = { delayMs: 0 }, lifetime } = rerun;
   const original = has(state, 'jobIdentity') ? identityOf(topic.number, message) : undefined;
-  const job = original ? withLinks(message.job, { original }) : message.job;
+  const { publishedAt = message.publishedAt } = message.job?.links ?? {};
+  const kept = has(state, 'portableSteps') && { publishedAt };
+  const job = original ? withLinks(message.job, { original, ...kept }) : message.job;
   const incoming = incomingOf({ ...message, job, dedupId: undefined, ...timing });
   const waits = rerun.waits === true || isForgetting(state, attempt);
   addMessage(state, target, incoming, { waits, lifetime });
@@ -40,6 +43,15 @@ export function addRerun(state: QueueState, topic: Topic, target: Topic, rerun: 
   if (ownFlow === undefined) return;
   state.attempts.update(target, target.lastSequence, { ownFlow });
   reopenStep(state, { flow: ownFlow, position: 0 }, target, job);
+}
+
+/** Decides which steps a durable job has in the topic that it is about to enter. */
+export function moveSteps(state: QueueState, attempt: Attempt | undefined, move: JobMove): void {
+  const flow = attempt?.ownFlow;
+  if (flow === undefined) return;
+  const [row, home] = [state.flows.find(flow), planHome(state, flow, move)];
+  if (row !== undefined && home !== undefined && home !== row.home)
+    state.flows.update(flow, row, { ...row, home });
 }
 
 /** Lets the topic that a job was published to find the job in `target`. */

@@ -1,13 +1,22 @@
 // Queues the signals that are appended under one name, and passes one to each wait.
 import { hash } from 'node:crypto';
-import { JOB_STEPS_MAX, SIGNAL_QUEUES_MAX } from '../limits.ts';
+import { has } from '@rrmq/contract/features';
+import {
+  JOB_STEPS_MAX,
+  OUTPUT_BYTES_MAX,
+  SIGNAL_QUEUES_MAX,
+  SIGNAL_RESERVE_OUTPUT_BYTES,
+  SIGNAL_RESERVE_STEPS,
+  STEPS_PER_SIGNAL,
+} from '../limits.ts';
 import { type QueueResult, type Refused, refused } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
-import type { Inbox, SignalQueue } from '../state/jobs/durable-rows.ts';
+import { type Inbox, type SignalQueue, countUnread } from '../state/jobs/durable-rows.ts';
 import { type StepRow, countJobSteps } from '../state/jobs/flow-rows.ts';
 import { DIGEST_BYTES, type StepId, findDigest } from '../state/jobs/flows.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { completeStep } from './job-outcomes.ts';
+import { measureOutput } from './job-usage.ts';
 import { isOverdue, startTimer } from './step-timers.ts';
 
 const EMPTY: Inbox = { appended: 0, queues: [], dedupIds: Buffer.alloc(0) };
@@ -63,7 +72,9 @@ export function appendSignal(state: QueueState, flow: number, signal: Appended):
   const isOpen = wait?.durable?.phase === 'pending';
   if (isOpen ? isOverdue(state, wait) : wait?.durable?.phase === 'timed-out')
     return refused('signal-too-late');
-  const refusal = isOpen ? undefined : checkUnread(state, flow, inbox, queue);
+  const refusal =
+    (isOpen ? undefined : checkUnread(state, flow, inbox, queue)) ??
+    checkReserves(state, flow, inbox);
   if (refusal !== undefined) return refusal;
   const appended = inbox.appended + 1;
   const dedupIds =
@@ -83,7 +94,7 @@ export function appendSignal(state: QueueState, flow: number, signal: Appended):
 function checkUnread(
   { flows }: QueueState,
   flow: number,
-  { queues }: Inbox,
+  inbox: Inbox,
   queue: SignalQueue,
 ): Refused | undefined {
   const { name, wait } = queue;
@@ -91,11 +102,21 @@ function checkUnread(
     wait > 0 ? undefined : flows.findStep(flow, { kind: 'signal', name, topic: undefined });
   if (single !== undefined && single.step.durable?.phase !== 'kept')
     return refused('step-conflict');
-  const count = queues.reduce((sum, { unread }) => sum + unread.length, 0);
+  const { queues } = inbox;
   const fits =
-    countJobSteps(flows.find(flow)) + count < JOB_STEPS_MAX &&
+    countJobSteps(flows.find(flow)) + countUnread(inbox) < JOB_STEPS_MAX &&
     (queues.includes(queue) || queues.length < SIGNAL_QUEUES_MAX);
   return fits ? undefined : refused('too-many-steps');
+}
+
+/** Refuses a signal that the handler could read, but not answer. */
+function checkReserves(state: QueueState, flow: number, inbox: Inbox): Refused | undefined {
+  if (!has(state, 'jobUsage')) return undefined;
+  const row = state.flows.find(flow);
+  if (measureOutput(state, flow, row) + SIGNAL_RESERVE_OUTPUT_BYTES > OUTPUT_BYTES_MAX)
+    return refused('signal-too-late');
+  const reserved = STEPS_PER_SIGNAL * (countUnread(inbox) + 1) + SIGNAL_RESERVE_STEPS;
+  return countJobSteps(row) + reserved > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
 }
 
 /** An update that starts a wait on a queue. With `position`, it reopens that wait because its signal is invalid. */

@@ -112,6 +112,8 @@ interface DeadCopy extends JobIdentity {
 export interface JobLinks {
   /** Set once the job has been redriven or moved, which gives its message a new sequence. */
   readonly original?: JobIdentity;
+  /** The log time at which the job was published. It accompanies `original`, from the first move with `portableSteps`. */
+  readonly publishedAt?: number;
   /** The name of the schedule that caused the job, directly or through other jobs. */
   readonly schedule?: string;
   /** The flow step that this message is a replay of. */
@@ -178,6 +180,7 @@ const LINKS = flagged<JobLinks>({
   schedule: optional(2, SHORT_NAME),
   replayOf: optional(4, STEP_REF),
   ownFlow: optional(8, u64From(1)),
+  publishedAt: optional(16, U64),
 });
 
 const DEAD_COPY = struct<DeadCopy>({
@@ -250,6 +253,7 @@ export function messagesFeature(messages: Messages): Feature {
     if (job === undefined) continue;
     if (job.origin && Buffer.byteLength(job.origin.reason) > REASON_BYTES_MAX)
       newest = newerFeature(newest, 'longOriginReasons');
+    if (job.links?.publishedAt !== undefined) newest = newerFeature(newest, 'portableSteps');
     for (const [name, feature] of FIELD_FEATURES) {
       if (job[name] !== undefined) newest = newerFeature(newest, feature);
     }

@@ -1,4 +1,5 @@
 import { isDroppedResult } from '../message/dropped-result.ts';
+import { hasExtras } from '../state/jobs/durable-rows.ts';
 import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/contract/features';
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
@@ -413,9 +414,12 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'dead':
       return newerFeature(value.timing ? 'jobIdentity' : 'base', messagesFeature([value.message]));
     case 'completed':
-      if (value.some(({ completion }) => isDroppedResult(completion.result)))
-        return 'droppedResults';
-      return messagesFeature(value.map(({ message }) => message));
+      return newerFeature(
+        value.some(({ completion }) => isDroppedResult(completion.result))
+          ? 'droppedResults'
+          : 'base',
+        messagesFeature(value.map(({ message }) => message)),
+      );
     case 'attempt':
       if (isDroppedResult(value.ack?.result)) return 'droppedResults';
       if (value.revokedThrough !== undefined) return 'uniqueJobs';
@@ -429,6 +433,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'deadOrder':
       return 'deadRetention';
     case 'flow':
+      if (value.home !== undefined) return 'portableSteps';
+      if (value.generation !== undefined) return 'stepGenerations';
       if (value.claims !== undefined) return 'heldKeys';
       if (value.largeResultBytes !== undefined) return 'largeResults';
       if (value.hasOutput) return 'jobOutput';
@@ -439,6 +445,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.dedupUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      if (value?.durable !== undefined && hasExtras(value.durable)) return 'stepDifferences';
       if ((value?.largeResultBytes ?? value?.resultDropped) !== undefined) return 'largeResults';
       if (value?.output !== undefined) return 'jobOutput';
       if (value?.queue !== undefined) return 'repeatedSignals';

@@ -107,6 +107,10 @@ export function recordSteps(
     const { durable } = findStep(job, key) ?? {};
     if (durable?.kind === key.kind && durable.phase !== 'kept') durable.optional = true;
   }
+  for (const { difference, ...key } of command.differences ?? []) {
+    const { durable } = findStep(job, key) ?? {};
+    if (durable?.kind === key.kind && durable.phase !== 'kept') durable.difference = difference;
+  }
   const suspends = command.suspend === true && isCurrent && mustWait(job, steps);
   if (suspends && flow.job) {
     flow.job.isSuspended = true;
@@ -256,11 +260,14 @@ export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: U
   const { durable } = step;
   const { phase, order } = durable;
   const deadline = durationMs === undefined ? undefined : state.at + durationMs;
+  const isFirst = !known || phase === 'kept';
+  if (update.behind && (isFirst || (after !== undefined && durable.after === undefined)))
+    durable.behind = true;
+  if (phase === 'kept' && job.flow.job?.generation) durable.generation = job.flow.job.generation;
   if (after !== undefined) durable.after ??= after;
   if (within !== undefined) durable.within ??= within;
   if (known && started) return;
-  if (has(state, 'stepProtocol') && (!known || phase === 'kept'))
-    durable.recordedIn = job.topic.name;
+  if (has(state, 'stepProtocol') && isFirst) durable.recordedIn = job.topic.name;
   if (phase === 'kept' && job.flow.job) {
     job.flow.job.calls = [...job.flow.job.calls.filter((each) => each !== step), step];
     [durable.startedAt, durable.until] = [state.at, deadline];
@@ -286,6 +293,7 @@ export function startStep(
   const until = kind === 'run' || durationMs === undefined ? undefined : state.at + durationMs;
   const step = append(job, name, { kind, startedAt: state.at, until });
   step.queue = queue;
+  if (flow.job?.generation) step.durable.generation = flow.job.generation;
   flow.job?.calls.push(step);
   if (until !== undefined) enterPhase(state, step, 'pending');
   const target = state.topics.find((topic) => topic.name === child?.topic);

@@ -1,6 +1,11 @@
 // Records how the messages of flows end. The dependents learn of it later, through the tasks that `flows.ts` runs.
 import { has } from '@rrmq/contract/features';
-import { JOB_RESULTS_BYTES_MAX, RESULT_BYTES_MAX } from '../limits.ts';
+import {
+  JOB_RESULTS_BYTES_MAX,
+  JOB_STEPS_MAX,
+  OUTPUT_BYTES_MAX,
+  RESULT_BYTES_MAX,
+} from '../limits.ts';
 import { messageId } from '../results/result.ts';
 import type { FlowState, StepPhase } from '../views/job-view.ts';
 import type { Delay, MessageStatus, ModelMessage } from './model-message.ts';
@@ -210,8 +215,7 @@ function updateChild(state: ReferenceState, step: DurableModelStep, before: Stat
   const [phase, [own]] = [PHASES_OF_MESSAGES[status], flow.steps];
   if (durable.phase === 'caught') {
     if (before === 'live' && status !== 'live') wakeFor(state, step);
-  } else if (phase === 'pending')
-    Object.assign(durable, { phase, order: 0, finishedAt: undefined });
+  } else if (phase === 'pending') clearOutcome(step, phase);
   else if (durable.phase === 'pending') {
     giveOutcome(state, step, phase);
     if (own && phase === 'completed' && step.hasFailed && !flow.steps.some(isDeadChild))
@@ -225,7 +229,26 @@ export function giveOutcome(state: ReferenceState, step: DurableModelStep, phase
   if (job === undefined) return;
   job.lastOrder += 1;
   Object.assign(step.durable, { phase, order: job.lastOrder, finishedAt: state.at });
+  const percent = has(state, 'jobUsage') ? Math.floor(Math.max(...listPercentages(step.flow))) : 0;
+  if (percent > 0) step.durable.usagePercent = Math.min(percent, 100);
+  else delete step.durable.usagePercent;
   wakeFor(state, step);
+}
+
+/** Gives a step a phase that has no order. */
+export function clearOutcome({ durable }: DurableModelStep, phase: StepPhase): void {
+  Object.assign(durable, { phase, order: 0, finishedAt: undefined });
+  delete durable.usagePercent;
+}
+
+function listPercentages({ job, output }: ModelFlow): number[] {
+  const { calls = [], queues = [] } = job ?? {};
+  const results = calls.map(({ result }) => result).filter(isLarge);
+  return [
+    (100 * [...calls, ...queues.flatMap(({ unread }) => unread)].length) / JOB_STEPS_MAX,
+    output?.isFull ? 100 : (100 * (output?.bytes ?? 0)) / OUTPUT_BYTES_MAX,
+    (100 * results.reduce((sum, { length }) => sum + length, 0)) / JOB_RESULTS_BYTES_MAX,
+  ];
 }
 
 function wakeFor(state: ReferenceState, { durable, status, flow }: DurableModelStep): void {

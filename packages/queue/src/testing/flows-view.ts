@@ -68,6 +68,8 @@ function describeFlow(flow: ModelFlow): Flow {
     ...(identity && { identity }),
     ...(job && { lastOrder: job.lastOrder }),
     ...(flow.output && { hasOutput: true }),
+    ...(job?.generation !== undefined && { generation: job.generation }),
+    ...(job?.home && { homeTopic: job.home.latest }),
   };
 }
 
@@ -120,7 +122,7 @@ export function flowsViewOf(state: ReferenceState): StoredFlows {
       state.flows.get(flow)?.steps.flatMap(({ isForgotten }, at) => (isForgotten ? [] : at)) ?? [],
     forgottenBy(number, topic, name) {
       const flow = state.flows.get(number);
-      const steps = stepsFrom(flow, topic, name);
+      const steps = stepsFrom(state, flow, topic, name);
       return flow && steps.length > 0 ? steps.map((step) => flow.steps.indexOf(step)) : undefined;
     },
     step(flow, position) {

@@ -44,7 +44,7 @@ function move(state: ReferenceState, held: ModelMessage, route: Route): void {
 
   charge(state, from, held);
   state.spent.deadBytes += sizeOf(state, held);
-  rerun(state, held, { from, to, job, ageMs });
+  rerun(state, held, { from, to, job, ageMs, isFailure: origin !== undefined });
 }
 
 /** Moves a failed message to its topic's `deadLetterTo`, and returns whether that was possible. */

@@ -114,6 +114,9 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
         if (hasMoves) hashText(hash, JSON.stringify(page?.messages.map(moveFieldsOf)));
         if (has(machine, 'jobIdentity'))
           hashText(hash, JSON.stringify(page?.messages.map(linksOf)));
+        if (has(machine, 'portableSteps'))
+          for (const { message } of page?.messages ?? [])
+            hash.add(message.job?.links?.publishedAt ?? 0);
         after = page?.next;
       }
     }
@@ -155,9 +158,12 @@ function linksOf({ ownFlow, message: { job } }: PeekedMessage): unknown[] {
   ];
 }
 
-function hashFlows(hash: RunningHash, { flows }: QueueMachine): void {
-  for (const { number, state, finishedAt } of flows.before(Infinity)) {
+function hashFlows(hash: RunningHash, machine: QueueMachine): void {
+  const { flows } = machine;
+  const hasUsage = has(machine, 'jobUsage');
+  for (const { number, state, finishedAt, ...flow } of flows.before(Infinity)) {
     hashText(hash, `${number} ${state} ${finishedAt}`);
+    if (hasUsage) hashText(hash, `${flow.generation} ${flow.homeTopic}`);
     for (const position of flows.positions(number)) {
       const step = flows.step(number, position);
       const resultBytes = flows.result(number, position)?.length;
@@ -169,6 +175,8 @@ function hashFlows(hash: RunningHash, { flows }: QueueMachine): void {
       const { after, within, optional, recordedIn, failedIn, attempts = [] } = step.durable;
       hashText(hash, `${phase} ${revision} ${after} ${within} ${optional} ${recordedIn}`);
       hashText(hash, `${failedIn?.attempt} ${failedIn?.failures} ${attempts.length}`);
+      const { behind, difference, generation, usagePercent } = step.durable;
+      if (hasUsage) hashText(hash, `${behind} ${difference} ${generation} ${usagePercent}`);
     }
   }
 }

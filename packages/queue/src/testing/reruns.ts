@@ -14,6 +14,7 @@ import {
 } from './flow-steps.ts';
 import { type MessageStatus, type ModelMessage, originalOf } from './model-message.ts';
 import { statusOf } from './new-messages.ts';
+import { planTopics } from './portable-steps.ts';
 import { noteReached } from './scheduled-jobs.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -22,6 +23,8 @@ interface Rerun {
   readonly from: ReferenceTopic;
   readonly to: ReferenceTopic;
   readonly job: JobFields | undefined;
+  /** Whether `deadLetterTo` moves the message. */
+  readonly isFailure?: boolean;
   /** How much of the target's time to live the message has used. */
   readonly ageMs?: number;
 }
@@ -30,12 +33,20 @@ interface Rerun {
 export function rerun(
   state: ReferenceState,
   held: ModelMessage,
-  { from, to, job: fields, ageMs }: Rerun,
+  { from, to, job: fields, ageMs, isFailure }: Rerun,
 ): ModelMessage {
+  const { flow } = ownStepOf(state, held) ?? {};
+  const plan = flow && planTopics(state, flow, to.name, isFailure);
+  if (flow?.job && plan) {
+    flow.job.home = plan.home;
+    for (const { durable } of flow.job.calls)
+      if (durable.recordedIn !== undefined) durable.recordedIn = plan.rename(durable.recordedIn);
+  }
   from.remove(held);
   from.counts.redriven += 1;
   const original = has(state, 'jobIdentity') ? originalOf(from.number, held.message) : undefined;
-  const job = original ? withLinks(fields, { original }) : fields;
+  const first = has(state, 'portableSteps') && { publishedAt: held.message.publishedAt };
+  const job = original ? withLinks(fields, { ...first, ...fields?.links, original }) : fields;
   const added = to.addAgain({ ...held.message, job }, state.at, ageMs, statusAfter(state, held));
   noteReached(state, to, job?.links?.schedule);
   if (original && held.progress) [added.progress, to.usesJobs] = [held.progress, true];
@@ -58,12 +69,19 @@ function statusAfter(state: ReferenceState, held: ModelMessage): MessageStatus {
 }
 
 /** Returns the step called `name` for the handler of `topic`, and the steps that were recorded after it. */
-export function stepsFrom(flow: ModelFlow | undefined, topic: string, name: string): ModelStep[] {
+export function stepsFrom(
+  state: ReferenceState,
+  flow: ModelFlow | undefined,
+  topic: string,
+  name: string,
+): ModelStep[] {
+  const { rename = String } = (flow && planTopics(state, flow, topic)) ?? {};
   const calls = flow?.job?.calls.filter(({ durable }) => durable.phase !== 'kept') ?? [];
   const named = calls.filter((step) => step.name === name);
   const first =
     named.find(
-      ({ durable }) => durable.kind !== 'signal' && (durable.recordedIn ?? topic) === topic,
+      ({ durable: { kind, recordedIn } }) =>
+        kind !== 'signal' && (recordedIn === undefined || rename(recordedIn) === topic),
     ) ?? named.find(({ durable }) => durable.kind === 'signal');
   return first ? calls.slice(calls.indexOf(first)) : [];
 }
@@ -76,7 +94,7 @@ export function checkFromStep(
 ): Refused | undefined {
   if (fromStep === undefined) return undefined;
   const lacking = movable
-    .filter((held) => stepsFrom(ownStepOf(state, held)?.flow, to, fromStep).length === 0)
+    .filter((held) => stepsFrom(state, ownStepOf(state, held)?.flow, to, fromStep).length === 0)
     .map(({ message }) => message.sequence);
   const sequence = sequences.find((each) => lacking.includes(each));
   return sequence === undefined
@@ -93,7 +111,8 @@ export function planForgetting(
 ): void {
   const { flow } = ownStepOf(state, held) ?? {};
   if (fromStep === undefined || !flow?.job || !flow.steps[1]) return;
-  flow.job.forgetting = new Set(stepsFrom(flow, topic, fromStep));
+  flow.job.forgetting = new Set(stepsFrom(state, flow, topic, fromStep));
+  if (has(state, 'stepGenerations')) flow.job.generation = (flow.job.generation ?? 0) + 1;
   queueTask(state, { at: state.at, kind: 'forget', step: flow.steps[1] });
 }
 

@@ -1,4 +1,5 @@
 // Appended signals. See `docs/reference/semantics/durable-steps.md#signal-queues`.
+import { has } from '@rrmq/contract/features';
 import type { Signal } from '../commands/signal.ts';
 import type { StepUpdate } from '../commands/step-update.ts';
 import { JOB_STEPS_MAX, SIGNAL_QUEUES_MAX } from '../limits.ts';
@@ -40,6 +41,12 @@ export function appendSignal(
     return refused('signal-too-late');
   const refusal = wait ? undefined : checkUnread(flow, name);
   if (refusal !== undefined) return refusal;
+  if (has(state, 'jobUsage')) {
+    const { isFull = false, bytes = 0 } = flow.output ?? {};
+    if (isFull || bytes > 7 * 2 ** 20) return refused('signal-too-late');
+    if ((flow.job?.calls.length ?? 0) + 2 * (countUnread(flow) + 1) > 1900)
+      return refused('too-many-steps');
+  }
   if (dedupId !== undefined) flow.job?.signalIds.push({ name, dedupId });
   openQueue(flow, name).unread.push(payload);
   if (wait) readQueue(state, wait);

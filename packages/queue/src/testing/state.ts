@@ -126,6 +126,9 @@ interface ModelJob {
   lastOrder: number;
   isSuspended: boolean;
   isRetained: boolean;
+  generation?: number;
+  /** The first and the latest topic that have held the job as their own, once it has changed topics. */
+  home?: { readonly first: string; readonly latest: string };
   /** The steps in the order in which they were first recorded. A claim counts as the first record of a signal. */
   calls: DurableModelStep[];
   readonly queues: ModelQueue[];

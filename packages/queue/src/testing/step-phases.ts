@@ -2,7 +2,7 @@
 import { has } from '@rrmq/contract/features';
 import type { StepUpdate } from '../commands/step-update.ts';
 import type { StepAttempt, StepPhase } from '../views/job-view.ts';
-import { cancelTask, giveOutcome, queueTask, setStatus } from './flow-steps.ts';
+import { cancelTask, clearOutcome, giveOutcome, queueTask, setStatus } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import type { DurableModelStep, ModelStep, ReferenceState } from './state.ts';
 
@@ -55,7 +55,7 @@ export function enterPhase(state: ReferenceState, step: DurableModelStep, phase:
   const { durable } = step;
   cancelTask(state, 'timer', step);
   if (['pending', 'running', 'retrying'].includes(phase)) {
-    Object.assign(durable, { phase, order: 0, finishedAt: undefined });
+    clearOutcome(step, phase);
     if (durable.until !== undefined) queueTask(state, { at: durable.until, kind: 'timer', step });
   } else giveOutcome(state, step, phase);
   setStatus(state, step, STATUSES[phase]);
@@ -126,8 +126,7 @@ export function reportChild(
   durable.error = isCaught ? error : undefined;
   if (isCaught && durable.phase === 'pending') giveOutcome(state, step, 'caught');
   else if (isCaught) durable.phase = 'caught';
-  else if (status === 'live')
-    Object.assign(durable, { phase: 'pending', order: 0, finishedAt: undefined });
+  else if (status === 'live') clearOutcome(step, 'pending');
   else durable.phase = status === 'completed' ? 'completed' : 'failed';
 }
 

@@ -80,6 +80,10 @@ export interface Flow {
   readonly revision?: number;
   /** Set if the flow holds the output of its job. */
   readonly hasOutput?: true;
+  /** Number of redrives from a step with `stepGenerations`. It is omitted while it is 0. */
+  readonly generation?: number;
+  /** The topic in which the job's own steps match. It is set once the job has changed topics with `portableSteps`. */
+  readonly homeTopic?: string;
 }
 
 /** What a flow can be found by. The flow of a durable job has the values of the job's message. */
@@ -109,6 +113,10 @@ export const STEP_PHASES = [
 ] as const;
 export type StepPhase = (typeof STEP_PHASES)[number];
 
+/** How a call differs from an earlier run of its handler. The index of each is stored on disk. */
+export const STEP_DIFFERENCES = ['added', 'removed', 'moved'] as const;
+export type StepDifference = (typeof STEP_DIFFERENCES)[number];
+
 /** A failed run of a function, or a signal that the handler found invalid. */
 export interface StepAttempt {
   readonly startedAt: number;
@@ -134,9 +142,17 @@ export interface DurableStep {
   readonly after?: number;
   /** The name of the step whose function made this call. */
   readonly within?: string;
+  /** Set if the handler first made this call while it had yet to repeat calls of an earlier run. */
+  readonly behind?: true;
+  /** The latest difference that a worker has reported. */
+  readonly difference?: StepDifference;
+  /** The `Flow.generation` at which the step was first recorded. */
+  readonly generation?: number;
+  /** The largest share of a limit that the job had used when the step got its order, from 1 to 100. */
+  readonly usagePercent?: number | undefined;
   /** Set if a resumed handler may never ask for this step. */
   readonly optional?: true;
-  /** The topic whose handler recorded the step. */
+  /** The topic in which the step matches. */
   readonly recordedIn?: string;
   /** The latest failure of a function. */
   readonly failedIn?: StepFailure;

@@ -1,13 +1,19 @@
-import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import {
+  JOB_STEPS_MAX,
+  OUTPUT_BYTES_MAX,
+  RESULT_BYTES_MAX,
+  SIGNAL_QUEUES_MAX,
+} from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import { bufferOf } from '@rrmq/queue';
+import { bufferOf, isParked } from '@rrmq/queue';
+import { SIGNAL_RESERVE_OUTPUT_BYTES } from '@rrmq/queue/internal';
 import type { Call, MaybeReply } from '../../call.ts';
 import { quote } from '../../error-text.ts';
 import { queueError } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
 import { storedJson } from '../consuming/settlements.ts';
-import { changeJob, findJob } from '../messages/job-lookup.ts';
+import { changeJob, findJob, lookUpJob } from '../messages/job-lookup.ts';
 import { serveRead } from '../shared/reads.ts';
 import { StepEncoder } from './step-text.ts';
 
@@ -29,11 +35,17 @@ function listSteps(call: Call, { topic, query }: Input<'listSteps'>): Reply {
   const flow = ownFlow === undefined ? undefined : queue.flows.find(ownFlow);
   const page = flow === undefined ? { texts: [] } : readPage(call, flow.number, query);
   if (page instanceof ErrorReply) return page;
-  const { lastOrder = 0, revision = 0 } = flow ?? {};
+  const { lastOrder = 0, revision = 0, generation, homeTopic } = flow ?? {};
+  const hasOwnNames =
+    homeTopic === undefined
+      ? isParked(found.topicNumber, found.peeked.message.job)
+      : homeTopic !== found.topic;
   const unreadSignals = flow === undefined ? [] : queue.flows.unreadSignals(flow.number);
   const rest = JSON.stringify({
     lastOrder,
     ...(has(queue, 'stepProtocol') && { revision, history: queue.history }),
+    ...(generation !== undefined && { generation }),
+    ...(hasOwnNames && { deadLetterTopic: found.topic }),
     ...(unreadSignals.length > 0 && { unreadSignals }),
     nextCursor: page.next?.toString() ?? null,
   });
@@ -63,6 +75,33 @@ function readPage(
   return { texts };
 }
 
+/** Returns the error for an appended signal, if it was refused because its job is too close to a limit. */
+function explainFullJob(
+  { node: { queue } }: Call,
+  topic: string,
+  id: string,
+  code: string,
+): ErrorReply | undefined {
+  if (!has(queue, 'jobUsage')) return undefined;
+  const job = `Job ${quote(id)} in topic ${quote(topic)}`;
+  const advice =
+    'Send the signal to a new job. A handler can check job.usage, and continue in a new job before it reaches this limit.';
+  if (code === 'too-many-steps')
+    return new ErrorReply(
+      code,
+      `${job} has too few of its ${JOB_STEPS_MAX} steps left to answer another signal, or already has ${SIGNAL_QUEUES_MAX} signal queues. ${advice}`,
+    );
+  if (code !== 'signal-too-late') return undefined;
+  const flow = lookUpJob(queue, topic, id)?.peeked.ownFlow;
+  const { bytes = 0 } = (flow === undefined ? undefined : queue.outputs.find(flow)) ?? {};
+  return bytes + SIGNAL_RESERVE_OUTPUT_BYTES > OUTPUT_BYTES_MAX
+    ? new ErrorReply(
+        code,
+        `${job} has used ${bytes} of its ${OUTPUT_BYTES_MAX} bytes of output, so its answer to another signal could be dropped. ${advice}`,
+      )
+    : undefined;
+}
+
 function sendSignal(
   call: Call,
   { topic, body: { name, payload, append, dedupId } }: Input<'sendSignal'>,
@@ -88,6 +127,8 @@ function sendSignal(
     replyTo(result) {
       if (result.ok)
         return jsonReply(200, { duplicate: result.kind === 'changed' && !result.created });
+      const full = append === true ? explainFullJob(call, topic, id, result.code) : undefined;
+      if (full !== undefined) return full;
       if (result.code !== 'step-conflict')
         return queueError(result.code, { topic, id, name, idempotencyKey });
       return new ErrorReply(

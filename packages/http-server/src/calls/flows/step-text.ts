@@ -40,7 +40,7 @@ export function describeJobStep(
   const { queue } = call.node;
   const { name, topic, reason, resultDropped, durable } = step;
   const { kind, phase, order, after, within, optional, recordedIn } = durable;
-  const { startedAt, finishedAt, until } = durable;
+  const { startedAt, finishedAt, until, behind, difference, generation, usagePercent } = durable;
   if (kind === 'job') return undefined;
   return {
     name,
@@ -50,6 +50,10 @@ export function describeJobStep(
     ...(order > 0 && { order }),
     ...(after !== undefined && { after }),
     ...(within !== undefined && { within }),
+    ...(behind && { behind }),
+    ...(difference !== undefined && { difference }),
+    ...(generation !== undefined && { generation }),
+    ...(usagePercent !== undefined && { usage: usagePercent / 100 }),
     ...(optional && { optional }),
     ...(recordedIn !== undefined && { recordedIn }),
     startedAt: timeText(startedAt, queue),

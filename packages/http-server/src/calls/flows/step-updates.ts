@@ -1,5 +1,6 @@
 // Converts a request to record steps into a command.
 import { STEP_ERROR_BYTES_MAX, type StepUpdateBody, type V1BodyOf } from '@rrmq/contract';
+import { newerFeature } from '@rrmq/contract/features';
 import { type Command, type StepUpdate, bufferOf, commandFeature } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
 import type { Call } from '../../call.ts';
@@ -32,6 +33,7 @@ export function parseJobRequest(
     steps.push(step);
   }
   const { suspend, lastOrder, afterRevision, ordered, resetFailures, optional = [] } = body;
+  const { differences = [] } = body;
   const { token, part } = parseLeaseToken(body.token);
   const command: JobRequest['command'] = {
     kind: 'record-steps',
@@ -44,8 +46,12 @@ export function parseJobRequest(
     ...(ordered === true && { ordered }),
     ...(resetFailures !== undefined && { resetFailures }),
     ...(optional.length > 0 && { optional }),
+    ...(differences.length > 0 && { differences }),
   };
-  const feature = afterRevision === undefined ? commandFeature(command) : 'stepProtocol';
+  const feature = newerFeature(
+    commandFeature(command),
+    afterRevision === undefined ? 'base' : 'stepProtocol',
+  );
   return checkFeature(call.node, feature) ?? { command, afterRevision };
 }
 
@@ -58,6 +64,7 @@ function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdat
     ...(durationMs !== undefined && { durationMs }),
     ...(after !== undefined && { after }),
     ...(within !== undefined && { within }),
+    ...(given.behind && { behind: given.behind }),
     ...(started && { started }),
     ...(given.queue !== undefined && { queue: given.queue }),
     ...(invalid && {

@@ -14,6 +14,7 @@ import {
   textWithin,
   u32Within,
   u64From,
+  where,
 } from '../../bytes/layout.ts';
 import {
   ATTEMPT_REASON_BYTES_MAX,
@@ -27,6 +28,7 @@ import { JOB_ID, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import {
   type DurableStep,
+  STEP_DIFFERENCES,
   STEP_KINDS,
   STEP_PHASES,
   type StepAttempt,
@@ -79,6 +81,9 @@ export const INBOX: Layout<Inbox> = struct<Inbox>({
   dedupIds: REST,
 });
 
+export const countUnread = (inbox: Inbox | undefined): number =>
+  inbox?.queues.reduce((sum, { unread }) => sum + unread.length, 0) ?? 0;
+
 type Basics = Pick<DurableRow, 'kind' | 'startedAt' | 'finishedAt' | 'order' | 'until' | 'error'>;
 
 const BASICS = struct<Basics>({
@@ -96,7 +101,23 @@ const ATTEMPT = struct<StepAttempt>({
   reason: textWithin(0, ATTEMPT_REASON_BYTES_MAX),
 });
 
-const DETAILS = flagged<Omit<DurableRow, keyof Basics>>({
+type Extras = Pick<DurableRow, 'behind' | 'difference' | 'generation' | 'usagePercent'>;
+
+export const hasExtras = ({ behind, difference, generation, usagePercent }: Extras): boolean =>
+  (behind ?? difference ?? generation ?? usagePercent) !== undefined;
+
+/** The fields whose flags do not fit in those of `DETAILS`. */
+const EXTRAS = where(
+  flagged<Extras>({
+    behind: optional(1, oneOf([true])),
+    difference: optional(2, oneOf(STEP_DIFFERENCES)),
+    generation: optional(4, u64From(1)),
+    usagePercent: optional(8, u32Within(1, 100)),
+  }),
+  hasExtras,
+);
+
+const DETAILS = flagged<Omit<DurableRow, keyof Basics | keyof Extras>>({
   phase: oneOf([...STEP_PHASES, 'forgotten']),
   revision: u64From(1),
   firstRevision: optional(1, u64From(1)),
@@ -109,10 +130,10 @@ const DETAILS = flagged<Omit<DurableRow, keyof Basics>>({
   hasSpares: optional(128, oneOf([true])),
 });
 
-const FORM = oneOf(['uncaught', 'caught', 'detailed']);
+const FORM = oneOf(['uncaught', 'caught', 'detailed', 'extended']);
 
 /**
- * Encoded as `| BASICS | u8 FORM | [DETAILS] |`. A step without a revision keeps the form that nodes without
+ * Encoded as `| BASICS | u8 FORM | [DETAILS] | [EXTRAS] |`. A step without a revision keeps the form that nodes without
  * `stepProtocol` can read. Decoding such a step gives `pending` unless it is caught, and `STEP_ROW` derives its phase.
  */
 export const DURABLE_ROW: Layout<DurableRow> = {
@@ -120,12 +141,15 @@ export const DURABLE_ROW: Layout<DurableRow> = {
     BASICS.write(to, row);
     if (row.revision === undefined)
       return FORM.write(to, row.phase === 'caught' ? 'caught' : 'uncaught');
-    FORM.write(to, 'detailed');
-    return DETAILS.write(to, row);
+    const isExtended = hasExtras(row);
+    FORM.write(to, isExtended ? 'extended' : 'detailed');
+    DETAILS.write(to, row);
+    return isExtended ? EXTRAS.write(to, row) : undefined;
   },
   read(from) {
     const [basics, form] = [BASICS.read(from), FORM.read(from)];
     if (form === 'detailed') return Object.assign(basics, DETAILS.read(from));
+    if (form === 'extended') return Object.assign(basics, DETAILS.read(from), EXTRAS.read(from));
     return Object.assign(basics, { phase: form === 'caught' ? form : 'pending' } as const);
   },
 };

@@ -147,7 +147,17 @@ export interface KeyClaim {
 
 const KEY_CLAIM = struct<KeyClaim>({ flow: u64From(1), topicNumber: u64From(1), key: SHORT_NAME });
 
-interface FlowParts {
+/** Says where the steps of a job's own handler match, as opposed to those of a dead-letter topic's handler. */
+export interface JobHome {
+  /** The latest topic that has held the job as its own. */
+  readonly topic: string;
+  /** The `recordedIn` with which those steps are stored. It never changes, so a move rewrites no step. */
+  readonly storedAs: string;
+}
+
+interface FlowParts extends Pick<Flow, 'generation'> {
+  /** Set once a durable job has changed topics. Until then, each step matches in the topic that it is stored with. */
+  readonly home?: JobHome;
   /** Set if the flow has a `StepPart.output` row. */
   readonly hasOutput?: true;
   /** Set if the flow has a `StepPart.inbox` row. */
@@ -323,6 +333,8 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 7, fields: { claims: listOf(u32Within(1, KEY_CLAIMS_MAX), KEY_CLAIM) } },
   { bit: 8, fields: { hasOutput: oneOf([true]) } },
   { bit: 9, fields: { hasInbox: oneOf([true]) } },
+  { bit: 10, fields: { generation: u64From(1) } },
+  { bit: 11, fields: { home: struct<JobHome>({ topic: TOPIC_NAME, storedAs: TOPIC_NAME }) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({

@@ -4,8 +4,9 @@ import type { OutputPage, OutputPosition, OutputsView } from '../../views/output
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';
 import type { DurableRow } from './durable-rows.ts';
-import { hasMessage } from './flow-rows.ts';
+import { type JobHome, hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
+import { translateTopic } from './home-topic.ts';
 import { POSITION_END, Term } from './job-index.ts';
 import { readEvents } from './output-rows.ts';
 import { listForgotten } from './rerun-points.ts';
@@ -48,7 +49,7 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
     },
     topicsOf: (flow) => read(() => flows.topicsOf(flow)),
     positions: (flow, afterRevision) => read(() => findPositions(flows, flow, afterRevision)),
-    forgottenBy: (flow, topic, name) => read(() => listForgotten(flows, flow, topic, name)),
+    forgottenBy: (flow, topic, name) => read(() => listForgotten(state, flow, topic, name)),
     step: (flow, position) => read(() => stepOf(state, { flow, position })),
     result: (flow, position) => read(() => flows.result({ flow, position })),
     unreadSignals: (flow) =>
@@ -93,14 +94,15 @@ export function snapshotFlow(state: QueueState, flow: number): FlowSnapshot | un
   };
 }
 
-function describeDurable(row: DurableRow): DurableStep | undefined {
+function describeDurable(row: DurableRow, home: JobHome | undefined): DurableStep | undefined {
   const { phase, firstRevision: _firstRevision, hasSpares: _hasSpares, ...fields } = row;
+  if (fields.recordedIn !== undefined) fields.recordedIn = translateTopic(home, fields.recordedIn);
   return phase === 'forgotten' ? undefined : Object.assign(fields, { phase });
 }
 
 function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
   const row = state.flows.step(id);
-  const durable = row?.durable && describeDurable(row.durable);
+  const durable = row?.durable && describeDurable(row.durable, state.flows.find(id.flow)?.home);
   if (row === undefined || (row.durable !== undefined && durable === undefined)) return undefined;
   const { name, topic, topicNumber, sequence, after, runAnyway, reason, status, original } = row;
   const { largeResultBytes, resultDropped } = row;

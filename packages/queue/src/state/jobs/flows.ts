@@ -241,6 +241,8 @@ export class Flows {
       ...(job && { lastOrder: job.lastOrder }),
       ...(revisions && { revision: revisions.last }),
       ...(row.hasOutput && { hasOutput: true }),
+      ...(row.generation !== undefined && { generation: row.generation }),
+      ...(row.home && { homeTopic: row.home.topic }),
     };
   }
 
@@ -249,7 +251,7 @@ export class Flows {
     return this.#rows.read(this.#stepKey({ flow, position: 0 }, StepPart.identity), FLOW_IDENTITY);
   }
 
-  /** Returns the durable step that a name refers to in the handler of `name.topic`. Its kind may differ. */
+  /** Returns the durable step that a name refers to. `name.topic` is a stored `recordedIn`. Its kind may differ. */
   findStep(
     flow: number,
     name: StepName,

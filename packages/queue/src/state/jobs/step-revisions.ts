@@ -25,7 +25,10 @@ export function revise({ row, step }: Revised, change: Revision): Revised {
   const revision = last + 1;
   const revisions = { last: revision, recent: recent.withRecent(change.position) };
   const phases = addPhase(addPhase(row.phases ?? NO_PHASES, change.before, -1), step, 1);
-  const changes = change.isFirstCall ? { revision, firstRevision: revision } : { revision };
+  const { generation } = row;
+  const changes = change.isFirstCall
+    ? { revision, firstRevision: revision, ...(generation !== undefined && { generation }) }
+    : { revision };
   return {
     row: patch(row, { revisions, phases }),
     step: patch(step, { durable: patch(durable, changes) }),
