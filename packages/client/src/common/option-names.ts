@@ -238,6 +238,7 @@ export const OPTIONS = {
       concurrency: true,
       jobTimeoutMs: true,
       stepPolicy: true,
+      strictSteps: true,
       idleMs: true,
       drainMs: true,
       id: true,

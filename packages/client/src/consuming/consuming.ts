@@ -88,6 +88,11 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
   /** The retry policy of every durable step. A step's own policy overrides it field by field. Default: none. */
   readonly stepPolicy?: StepPolicy | undefined;
   /**
+   * Whether an attempt fails, before any step function starts, if the handler does not repeat the job's recorded steps in
+   * their order. By default, the job continues and the difference is reported as a process warning.
+   */
+  readonly strictSteps?: boolean | undefined;
+  /**
    * How long a handler that waits for a child, a signal or a sleep stays in memory before its job is suspended, in
    * milliseconds. It holds its lease, but no concurrency slot. Default: 1,000, or 10 with an embedded queue.
    */
@@ -141,11 +146,14 @@ export function startHandlerConsumer<Body>(
     onDead,
     jobTimeoutMs,
     stepPolicy,
+    strictSteps = false,
     drainMs = DRAIN_MS,
   } = options;
   for (const [name, hook] of Object.entries({ onCompleted, onFailed, onDead }))
     if (hook !== undefined && typeof hook !== 'function')
       throw invalidCall('invalid-parameter', `${name} must be a function.`);
+  if (typeof strictSteps !== 'boolean')
+    throw invalidCall('invalid-parameter', 'strictSteps must be true or false.');
   const isEmbedded = isEmbeddedQueue(urls);
   const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
   const concurrency = wholeNumber('concurrency', options.concurrency ?? 1, CONCURRENCY_MAX);
@@ -173,6 +181,7 @@ export function startHandlerConsumer<Body>(
     isolation: parts.isolation,
     durable: {
       policy: stepPolicy === undefined ? undefined : parsePolicy('stepPolicy', stepPolicy),
+      isStrict: strictSteps,
       idleMs: wholeNumber('idleMs', idleMs, TIMER_MS_MAX, 0),
       drainMs: wholeNumber('drainMs', drainMs, TIMER_MS_MAX, 0),
       returnsForRetries: !isEmbedded,

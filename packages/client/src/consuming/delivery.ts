@@ -182,6 +182,7 @@ export class Delivery<Body = unknown, Result = unknown> {
    * - An `RrmqError` with the code `lease-lost`, if the lease expired or could not be extended in time.
    * - An `RrmqError` with the code `cancelled`, if the message was canceled.
    * - An `RrmqError` with the code `aborted`, if the timeout of `consumer.stop()` elapsed, or if a handler with durable steps has thrown.
+   * - An `RrmqError` with the code `suspended`, if a durable job continues in another run of its handler.
    * - A `DOMException` named `TimeoutError`, if the handler exceeded `jobTimeoutMs`.
    */
   get signal(): AbortSignal {
@@ -195,6 +196,14 @@ export class Delivery<Body = unknown, Result = unknown> {
    */
   get isLastAttempt(): boolean | undefined {
     return this.#record.revealLastAttempt();
+  }
+
+  /**
+   * How close a durable job is to its limits on steps, output and large results, from 0 to 1. It is the largest share that
+   * was used when the handler's latest result was recorded. Every resume sees the same values, so it can decide a branch.
+   */
+  get usage(): number {
+    return this.#record.execution?.usage ?? 0;
   }
 
   /** Whether a result is sent. It is if the topic has retention, or the job is a flow step, has moved or has durable steps. */
@@ -221,7 +230,9 @@ export class Delivery<Body = unknown, Result = unknown> {
     work: (context: StepContext) => unknown,
     policy?: StepPolicy,
   ): Promise<unknown> {
-    return this.#addStep(name, (_, { options }) => runOperation(work, policy, options.policy));
+    return this.#addStep(name, 'run', (_, { options }) =>
+      runOperation(work, policy, options.policy),
+    );
   }
 
   /** Publishes a child job exactly once and returns its result. Rejects with `JobFailed` if the child fails. */
@@ -236,13 +247,13 @@ export class Delivery<Body = unknown, Result = unknown> {
     topic: TopicTarget,
     ...[body = null, options = {}, extra]: [unknown?, MessageFields?, unknown?]
   ): Promise<unknown> {
-    this.#record.check(() => {
-      checkTarget('job.call', 'stepName, ', topic, body);
-      checkBodyFirst('job.call', 'stepName, topic, ', OPTIONS.child, [body, options, extra]);
-    });
     // A job cannot be suspended inside a step function.
     if (this.#record.execution?.isInStepFunction === true) noteWait();
-    return this.#addStep(name, (parts) => callOperation(parts, topic, body, options));
+    return this.#addStep(name, 'call', (parts) => {
+      checkTarget('job.call', 'stepName, ', topic, body);
+      checkBodyFirst('job.call', 'stepName, topic, ', OPTIONS.child, [body, options, extra]);
+      return callOperation(parts, topic, body, options);
+    });
   }
 
   /** Suspends the job until `topic.signal` sends the signal with this name, and returns its payload. */
@@ -256,7 +267,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     options: WaitForSignalOptions<Payload>,
   ): Promise<Payload | undefined>;
   waitForSignal(name: string, options: WaitForSignalOptions = {}): Promise<unknown> {
-    return this.#addStep(name, (parts) => signalOperation(parts, name, options));
+    return this.#addStep(name, 'signal', (parts) => signalOperation(parts, name, options));
   }
 
   /**
@@ -272,7 +283,7 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   /** Suspends the job for `ms` milliseconds (at most one year), counted from the first time that it reaches this call. */
   sleep(name: string, ms: number): Promise<void> {
-    return this.#addStep(name, () => {
+    return this.#addStep(name, 'sleep', () => {
       if (typeof name !== 'string') throw wrongCall('job.sleep', 'a name', "'cool-down', 5000");
       return sleepOperation(ms);
     });
@@ -280,12 +291,15 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   #addStep<Value>(
     name: string,
+    kind: Operation['kind'],
     create: (parts: JobParts, execution: Execution) => Operation,
   ): Promise<Value> {
     return this.#record.check(() => {
       const execution = this.#record.requireExecution();
       // A recorded value is checked at runtime only if it has a schema.
-      return execution.add(name, create(this.#record.parts, execution)) as Promise<Value>;
+      return execution.add(name, kind, () =>
+        create(this.#record.parts, execution),
+      ) as Promise<Value>;
     });
   }
 

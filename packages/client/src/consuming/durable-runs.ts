@@ -1,14 +1,23 @@
 /** Connects the runs of durable handlers to the slots and leases of their consumer. */
 import { type RrmqError, invalidCall } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
+import type { Emitter } from '../output/output-writer.ts';
+import { delay } from '../platform/delay.ts';
+import { emitWarning, excuseRejection } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import type { DurableOptions, Ending, ExecutionHost } from '../steps/execution-host.ts';
 import { Execution } from '../steps/execution.ts';
 import { JournalCache } from '../steps/journal-cache.ts';
+import type { StepJournal } from '../steps/step-journal.ts';
+import { UNOBSERVED } from './blocked-acks.ts';
 import type { Delivery } from './delivery.ts';
 import type { JobRecord } from './job-record.ts';
 import { IDLE_RUNS_MAX } from './consumer-leases.ts';
 import type { Prefetcher } from './prefetcher.ts';
+import { SuspendedRuns, abortReplaced } from './suspended-runs.ts';
+
+/** A consumer forgets its warnings after this many, because step names can have indexes. */
+const WARNINGS_MAX = 1000;
 
 /** Where a job is: in a concurrency slot, leased without a slot, or suspended. */
 export type Place = 'slot' | 'idle' | 'away';
@@ -18,6 +27,8 @@ export interface JobControl {
   place(): Place;
   isInHandler(): boolean;
   moveTo(place: Place): void;
+  /** Stops the timer for `jobTimeoutMs`, or starts it again from the beginning. */
+  setTimed(isTimed: boolean): void;
   end(ending: Ending): void;
 }
 
@@ -33,6 +44,8 @@ interface ConsumerControl {
 export class DurableRuns {
   readonly consumer: ConsumerControl;
   readonly journals: JournalCache;
+  readonly suspended: SuspendedRuns;
+  readonly warnings = new Set<string>();
   /** The idle runs, oldest first. */
   readonly #idle = new Set<RunHost>();
   /** The runs that wait for a slot, oldest first. */
@@ -41,6 +54,7 @@ export class DurableRuns {
   constructor(consumer: ConsumerControl) {
     this.consumer = consumer;
     this.journals = new JournalCache(consumer.prefetcher.leases.parts);
+    this.suspended = new SuspendedRuns(consumer.prefetcher.leases);
   }
 
   createExecution(record: JobRecord, control: JobControl): Execution {
@@ -58,8 +72,9 @@ export class DurableRuns {
     }
   }
 
-  /** Lets the idle runs notice that the consumer is stopping, including the suspended ones that plan to return. */
+  /** Lets the runs without a slot notice that the consumer is stopping. */
   wakeAll(): void {
+    this.suspended.abortAll();
     for (const run of this.#idle) run.execution.wake();
   }
 
@@ -109,6 +124,10 @@ class RunHost implements ExecutionHost {
     this.journals = runs.journals;
     this.hasSteps = record.hasSteps;
     this.execution = new Execution(this);
+  }
+
+  get publishedAt(): string {
+    return this.#record.originalPublishedAt ?? this.job.publishedAt;
   }
 
   get output(): ExecutionHost['output'] {
@@ -170,7 +189,15 @@ class RunHost implements ExecutionHost {
     this.#control.moveTo('idle');
   }
 
-  onSuspended(willReturn: boolean): void {
+  async pause(ms: number): Promise<void> {
+    this.#control.setTimed(false);
+    await delay(ms);
+    this.#leases.extender.restart(this.#record);
+    this.#control.setTimed(true);
+  }
+
+  onSuspended(journal: StepJournal, willReturn: boolean): void {
+    this.#runs.suspended.add(journal, this.#record.controller, this.#record.token);
     if (!willReturn) this.#runs.remove(this);
     this.#leases.extender.drop(this.#record);
     this.#record.onRunEnd?.();
@@ -178,13 +205,19 @@ class RunHost implements ExecutionHost {
   }
 
   async resume(request: Parameters<ExecutionHost['resume']>[0]): Promise<boolean> {
-    const { extender } = this.#leases;
+    const { extender, settler } = this.#leases;
+    this.#runs.suspended.remove(this.job.id, this.#record.controller);
     this.#hasReturnedInPause = this.#runs.consumer.prefetcher.isPaused;
     // A stopping consumer waits for the response.
     this.#control.moveTo('idle');
     const sentMs = performance.now();
     const token = await request(extender.leaseMs);
     if (token === undefined) return false;
+    // The abort may have cut the handler's work short, so another run must repeat it.
+    if (this.#record.wasInterrupted) {
+      settler.add({ kind: 'release', item: token }, UNOBSERVED);
+      return false;
+    }
     this.#record.replaceToken(token);
     extender.keep(this.#record, extender.grant(1, sentMs, undefined));
     extender.begin(this.#record);
@@ -194,6 +227,18 @@ class RunHost implements ExecutionHost {
 
   flushProgress(): Promise<void> | undefined {
     return this.#record.reporter?.flush();
+  }
+
+  emit(value: unknown, emitter: Emitter): void {
+    if (value !== undefined && !this.#record.isSettled) this.#record.emit(value, emitter);
+  }
+
+  warn(subject: string, text: string, code: string): void {
+    const { warnings } = this.#runs;
+    if (warnings.size === WARNINGS_MAX) warnings.clear();
+    if (warnings.size === warnings.add(subject + text).size) return;
+    const job = `job ${this.job.id} in topic ${JSON.stringify(this.parts.topic)}`;
+    emitWarning(`${subject} of ${job} ${text} This warning is not repeated for other jobs.`, code);
   }
 
   report(error: unknown): void {
@@ -206,9 +251,12 @@ class RunHost implements ExecutionHost {
     this.#record.onRunEnd?.(ending);
     this.onClosed();
     this.#control.end(ending);
+    if (ending.kind === 'handed-back') abortReplaced(this.#record.controller);
     if (ending.kind !== 'threw' && ending.kind !== 'lost') return;
     const text = 'This run of the job has ended, so its remaining work was aborted.';
-    this.#record.abort(invalidCall('aborted', text));
+    const reason = invalidCall('aborted', text);
+    excuseRejection(reason);
+    this.#record.abort(reason);
   }
 
   onClosed(): void {

@@ -271,6 +271,9 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#runs.wakeAll();
     await this.#prefetcher.close();
     await this.#idle(false);
+    await this.#runs.suspended.close();
+    // A suspended handler can react to the abort of its signal by taking its job back.
+    await this.#idle(false);
     await this.#prefetcher.end();
     await this.#completions?.end();
     clearInterval(this.#pause?.timer);
@@ -296,6 +299,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #interrupt(isFromHandler: boolean): void {
     this.#prefetcher.abort();
     this.#completions?.abandon();
+    this.#runs.suspended.hurry();
     const text = 'The consumer stopped before the handler finished, so the message was released.';
     for (const job of this.#jobs.slice()) {
       if (isFromHandler && job.call?.isStopping === true) continue;
@@ -376,6 +380,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #handle(record: JobRecord<Body>): void {
     const startedMs = this.#options.jobTimeoutMs === undefined ? 0 : performance.now();
     let call: HandlerCall | undefined;
+    this.#runs.suspended.end(record.job.id);
     try {
       const handled = this.#context.run(this.#options, record.job);
       // Avoid creating a promise for synchronous handlers, because that would double the cost per message.
@@ -433,6 +438,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       place: () => find()?.place ?? 'slot',
       isInHandler: () => this.#context.current === find()?.call,
       moveTo: (place) => this.#move(find(), place),
+      setTimed: (isTimed) => this.#setTimed(find(), isTimed),
       end: (ending) => this.#endExecution(find(), ending),
     });
   }
@@ -534,14 +540,18 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     if (job.place === 'away') job.index = this.#jobs.push(job) - 1;
     else if (place === 'away') this.#unlist(job);
     job.place = place;
-    if (job.timer !== undefined) clearTimeout(job.timer);
-    if (place === 'slot') {
-      [job.startedMs, job.advancedMs] = [performance.now(), 0];
-      this.#startTimer(job);
-      return;
-    }
+    this.#setTimed(job, true);
+    if (place === 'slot') return;
     this.#notifyIdle();
     this.#work();
+  }
+
+  /** Stops the job timeout. With `isTimed`, it starts again if the job has a slot. */
+  #setTimed(job: RunningJob<Body> | undefined, isTimed: boolean): void {
+    if (job?.timer !== undefined) clearTimeout(job.timer);
+    if (!isTimed || job?.place !== 'slot') return;
+    [job.startedMs, job.advancedMs] = [performance.now(), 0];
+    this.#startTimer(job);
   }
 
   #unlist(job: RunningJob<Body>): void {

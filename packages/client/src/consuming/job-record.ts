@@ -3,7 +3,7 @@ import type { JobParts } from '../handlers/job.ts';
 import type { LeaseOf, SettlementOf } from '../handlers/settlements.ts';
 import { JSON_TYPE, type ReceivedMessage, type RunPosition } from '../messages/detached-bodies.ts';
 import { type ReceivedText, bodyOf } from '../messages/message-codec.ts';
-import { OutputWriter } from '../output/output-writer.ts';
+import { type Emitter, OutputWriter } from '../output/output-writer.ts';
 import { copyBytes } from '../platform/bytes.ts';
 import { performance } from '../platform/timers.ts';
 import { type FollowUps, resultPayload } from '../publishing/follow-ups.ts';
@@ -36,6 +36,12 @@ export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'maxCrashes' 
   readonly settler: DeliverySettler;
 }
 
+/** Aborts `job.signal`. */
+export class JobController extends AbortController {
+  /** Whether the application has read `job.signal`. */
+  isWatched = false;
+}
+
 /** The SDK's private state for one delivery of a job. The application sees only `job`, which wraps this record. */
 export class JobRecord<Body = unknown> implements DeliveryRecord {
   readonly #origin: Origin;
@@ -49,6 +55,8 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
   readonly expiredLeases: number;
   /** Whether the job had durable steps or signals when it was delivered. */
   readonly hasSteps: boolean;
+  /** Set if the job has been redriven or moved. */
+  readonly originalPublishedAt: string | undefined;
   /** The lease, while it is being extended automatically. */
   lease: Lease | undefined;
   /** Index in `lease.records`. */
@@ -57,9 +65,7 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
   tableIndex: number | undefined;
   /** Time the handler started. Set only if the topic has retention. */
   #startedMs: number | undefined;
-  #controller: AbortController | undefined;
-  /** Whether the application has read `job.signal`. */
-  #isWatched = false;
+  #controller: JobController | undefined;
   /** Whether the application has read `job.isLastAttempt` as `true`. No step resets the failure count after that. */
   hasPromisedLastAttempt = false;
   isSettled = false;
@@ -76,6 +82,7 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
     this.at = message.at;
     this.expiredLeases = message.expiredLeases ?? 0;
     this.hasSteps = message.hasSteps === true;
+    this.originalPublishedAt = message.originalPublishedAt;
   }
 
   /** The public job. The first read creates it and decodes its body, which a buffered message does not need. */
@@ -112,13 +119,17 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
     return limit === undefined ? this.isLastAttempt() === true : this.job.crashes + 1 >= limit;
   }
 
+  get controller(): JobController {
+    return (this.#controller ??= new JobController());
+  }
+
   get wasAborted(): boolean {
     return this.#controller?.signal.aborted === true;
   }
 
   /** Whether the handler may have stopped early because its signal was aborted. */
   get wasInterrupted(): boolean {
-    return this.#isWatched && this.wasAborted;
+    return this.#controller?.isWatched === true && this.wasAborted;
   }
 
   /** Works like `job.isLastAttempt`, but for the SDK's own use, so it promises the handler nothing. */
@@ -134,13 +145,13 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
   }
 
   watchSignal(): AbortSignal {
-    this.#isWatched = true;
-    return (this.#controller ??= new AbortController()).signal;
+    this.controller.isWatched = true;
+    return this.controller.signal;
   }
 
   /** Aborts `job.signal` to tell the handler to stop. */
   abort(error: unknown): void {
-    (this.#controller ??= new AbortController()).abort(error);
+    this.controller.abort(error);
   }
 
   /**
@@ -189,11 +200,13 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
     );
   }
 
-  emit(value: unknown): void {
+  /** `source` is set for the `emit` in the argument of a step function. */
+  emit(value: unknown, source?: Emitter): void {
     const { settler } = this.#origin;
     const isResumed = this.hasSteps && settler.createExecution !== undefined;
     const emitter =
-      this.execution === undefined ? { isReplaying: isResumed } : this.execution.emitter;
+      source ??
+      (this.execution === undefined ? { isReplaying: isResumed } : this.execution.emitter);
     if (emitter === undefined) return;
     const output = (this.output ??= new OutputWriter({
       parts: settler.parts,

@@ -66,10 +66,15 @@ async function handleInSpan<Body>(
   const span = MessagingSpan.process(topic, delivery, server);
   const { signal } = delivery;
   // A handler that hangs past its timeout would otherwise never end its span.
-  signal.addEventListener('abort', () => span.fail(signal.reason), { once: true });
+  const fail = (): void => span.fail(signal.reason);
+  signal.addEventListener('abort', fail, { once: true });
   // The handler of a suspended job never returns.
-  Delivery.recordOf(delivery).onRunEnd = (ending) =>
-    ending?.kind === 'threw' && !isSnooze(ending.error) ? span.fail(ending.error) : span.end();
+  Delivery.recordOf(delivery).onRunEnd = (ending) => {
+    signal.removeEventListener('abort', fail);
+    return ending?.kind === 'threw' && !isSnooze(ending.error)
+      ? span.fail(ending.error)
+      : span.end();
+  };
   try {
     const result = await span.run(() => handler(delivery));
     const returned = findReturnedError(result);

@@ -41,14 +41,18 @@ export function allowManyListeners(signal: AbortSignal): void {
   setMaxListeners(0, signal);
 }
 
-/** How long a rejection may take to travel through `finally` blocks to the end of its promise chain. */
+/** How long Bun and Deno ignore a rejection, which may travel through `finally` blocks to the end of its promise chain. */
 const EXCUSED_MS = 5000;
 
 const excused = new WeakSet<object>();
 let excuseTimer: Timer | undefined;
+let filteredEmit: unknown;
 
-const isExcused = (value: unknown): boolean =>
-  typeof value === 'object' && value !== null && excused.has(value);
+/** An aborted operation of Node.js has the signal's reason as its `cause`. */
+const isExcused = (reason: unknown): boolean =>
+  typeof reason === 'object' &&
+  reason !== null &&
+  (excused.has(reason) || excused.has((reason as Error).cause as object));
 
 function endExcuse(): void {
   clearTimeout(excuseTimer);
@@ -56,19 +60,29 @@ function endExcuse(): void {
 }
 
 function onUnhandledRejection(reason: unknown): void {
-  if (isExcused(reason) || (reason instanceof Error && isExcused(reason.cause))) return;
-  if (process.listenerCount('unhandledRejection') > 1) return;
-  // This listener has replaced the default behavior of Node.js, which the application's own errors must still get.
+  if (isExcused(reason) || process.listenerCount('unhandledRejection') > 1) return;
+  // This listener has replaced the runtime's default behavior, which the application's own errors must still get.
   endExcuse();
   void Promise.reject(reason);
 }
 
 /**
- * Keeps `error` from ending the process in the next few seconds, if it rejects a promise that has no handler. The SDK
- * rejects the calls of a handler that has ended, and such a handler may have left branches that nothing awaits.
+ * Keeps `error` from counting as an unhandled rejection. The SDK rejects the calls of a run that has ended, and its handler
+ * may have left branches that nothing awaits. The SDK cannot reach the promise of such an async function, and a listener
+ * cannot hide an event from other listeners, so this wraps `process.emit`. Every other event passes unchanged.
  */
 export function excuseRejection(error: object): void {
   excused.add(error);
+  const emit: unknown = Reflect.get(process, 'emit');
+  if (typeof emit === 'function' && emit !== filteredEmit) {
+    filteredEmit = function (this: unknown, ...args: unknown[]): unknown {
+      const isHidden = args[0] === 'unhandledRejection' && isExcused(args[1]);
+      return isHidden || Reflect.apply(emit, this, args);
+    };
+    Reflect.set(process, 'emit', filteredEmit);
+  }
+  // These runtimes end the process unless it has a listener.
+  if (!('Bun' in globalThis || 'Deno' in globalThis)) return;
   endExcuse();
   process.on('unhandledRejection', onUnhandledRejection);
   excuseTimer = setTimeout(endExcuse, EXCUSED_MS).unref();

@@ -1,8 +1,8 @@
 import type { RrmqError } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
-import type { OutputWriter } from '../output/output-writer.ts';
+import type { Emitter, OutputWriter } from '../output/output-writer.ts';
 import type { JournalCache } from './journal-cache.ts';
-import type { LeasedJob } from './step-journal.ts';
+import type { LeasedJob, StepJournal } from './step-journal.ts';
 import type { Policy } from './step-policy.ts';
 
 /** How one run of a handler ends. */
@@ -22,6 +22,7 @@ export type Interruption =
 /** The consumer's options for durable steps. */
 export interface DurableOptions {
   readonly policy: Policy | undefined;
+  readonly isStrict: boolean;
   readonly idleMs: number;
   readonly drainMs: number;
   /** Whether a suspended run resumes its job before a short backoff ends. It cannot if a test moves the queue's clock. */
@@ -34,6 +35,8 @@ export interface ExecutionHost {
   readonly options: DurableOptions;
   readonly journals: JournalCache;
   readonly job: LeasedJob & { readonly signal: AbortSignal };
+  /** When the job was first published, which a redrive or a move does not change. */
+  readonly publishedAt: string;
   /** Whether the job had steps or signals when it was delivered. */
   readonly hasSteps: boolean;
   /** Set once the job has emitted a value. */
@@ -55,14 +58,19 @@ export interface ExecutionHost {
   /** Returns whether the job has a concurrency slot. If it has none, it joins the queue, and the run is woken with a slot. */
   takeSlot(): boolean;
   leaveSlot(): void;
+  /** Waits for `ms` milliseconds. The job's time limits start again afterwards, because the cluster has caused the wait. */
+  pause(ms: number): Promise<void>;
   /** Gives up the lease. A run that plans to resume its job (`willReturn`) still counts toward the limit on idle runs. */
-  onSuspended(willReturn: boolean): void;
+  onSuspended(journal: StepJournal, willReturn: boolean): void;
   /** Adopts the lease whose token `request` returns. Resolves to `false` if the cluster has granted no lease. */
   resume(request: (leaseMs: number) => Promise<string | undefined>): Promise<boolean>;
   flushProgress(): Promise<void> | undefined;
+  emit(value: unknown, emitter: Emitter): void;
+  /** Emits a process warning about a step of the job, unless the consumer has warned of the same thing before. */
+  warn(subject: string, text: string, code: string): void;
   /** Passes an error to the consumer's `onError`. */
   report(error: unknown): void;
-  /** Settles the job. After a failure, it also aborts `job.signal`. */
+  /** Settles the job. Unless the handler has returned, this also aborts `job.signal`. */
   onEnd(ending: Ending): void;
   /** Forgets a run whose job the consumer has settled. */
   onClosed(): void;

@@ -20,7 +20,7 @@ import type { DurableOptions, Ending, ExecutionHost, Interruption } from './exec
 import type { Operation } from './operations.ts';
 import type { Draining, Ended, Idle, RunState, Suspending, Suspension } from './run-state.ts';
 import { SignalQueues } from './signal-queues.ts';
-import { type StepCall, childOf, isNested, refuse } from './step-call.ts';
+import { type Scope, type StepCall, childOf, isNested, refuse } from './step-call.ts';
 import { type Disposal, StepCalls, type Survey } from './step-calls.ts';
 import { StepFailures } from './step-failures.ts';
 import type { RecordedStep, StepJournal } from './step-journal.ts';
@@ -33,6 +33,9 @@ const LIMITED_IDLE_MS = 50;
 
 /** The limit for `StepJournal.idleMsMin`, which lengthens the idle period of a handler that is slow between its calls. */
 const IDLE_MS_MAX = 600_000;
+
+/** After a longer wait, a handler that ends on the abort of its signal is assumed to have been idle instead of slow. */
+const ABORTED_WORK_MS_MAX = 60_000;
 
 /**
  * The longest backoff after which a suspended run resumes its job to retry the step itself. The application may have
@@ -54,6 +57,9 @@ const SLOT_WAIT_MS = 5000;
 
 /** How long a job is postponed if the cluster version is too low for one of its steps. */
 const OUTDATED_DELAY_MS = 5000;
+
+/** The pause before a request that the cluster has refused because its disk is full is sent again. */
+const DISK_FULL_PAUSE_MS = 500;
 
 /** How long after its last response a run with running step functions starts to poll. Each response includes any changes. */
 const QUIET_MS = 100;
@@ -91,6 +97,9 @@ export class Execution {
   /** The time at which the latest of those requests ended. */
   #respondedMs = 0;
   #isPolling = false;
+  /** Since when the cluster has refused those requests because its disk is full. */
+  #refusedSinceMs: number | undefined;
+  #hasDroppedOutput = false;
 
   constructor(host: ExecutionHost) {
     this.#host = host;
@@ -100,6 +109,10 @@ export class Execution {
       host,
       recorder: this.#recorder,
       failures: this.#failures,
+      emit: (value, scope = this.#calls.root) => {
+        const emitter = this.#emitterOf(scope);
+        if (emitter !== undefined) host.emit(value, emitter);
+      },
       onChange: () => this.wake(),
       onReplay: () => (this.#heldProgress = undefined),
       interrupt: (interruption) => this.#interrupt(interruption),
@@ -125,12 +138,17 @@ export class Execution {
 
   /** The source to which `job.emit` attributes a value, or `undefined` if the caller belongs to a failed attempt of a step. */
   get emitter(): Emitter | undefined {
-    const { state, owner } = this.#calls.outputScope;
-    if (state !== 'live') return undefined;
-    if (owner !== undefined) return { step: owner.name };
-    // An earlier run that caught this failure stored the output of its `catch` block before it recorded the catch.
-    const repeatsCatch = this.#freshResult?.phase === 'caught';
-    return { isReplaying: this.#mayRepeatOutput || repeatsCatch };
+    const emitter = this.#emitterOf(this.#calls.outputScope);
+    if (emitter !== undefined || this.#hasDroppedOutput || !this.#calls.hasRunning) return emitter;
+    this.#hasDroppedOutput = true;
+    const text =
+      'job.emit() dropped a value, because its caller has the async context of a failed attempt of a step. If a limiter or a shared connection has passed that context to another step, use the emit function in the argument of that step.';
+    return void this.#host.report(invalidCall('aborted', text));
+  }
+
+  /** The largest share of a limit that the job had used when the handler's latest result was recorded. */
+  get usage(): number {
+    return this.#calls.usage;
   }
 
   /** The job's current failure count. */
@@ -144,14 +162,14 @@ export class Execution {
   }
 
   /** Returns the promise for a call. It stays pending if another run continues the job. */
-  add(name: string, operation: Operation): Promise<unknown> {
+  add(name: string, kind: Operation['kind'], create: () => Operation): Promise<unknown> {
     const state = this.#state;
     if (state.kind === 'ended') {
-      const error = state.rejectionsLeft-- > 0 ? state.disposal.errorOf(operation.kind) : undefined;
+      const error = state.rejectionsLeft-- > 0 ? state.disposal.errorOf(kind) : undefined;
       return error === undefined ? new Promise(() => undefined) : refuse(error);
     }
     this.#host.output?.noteCall();
-    const promise = this.#calls.add(name, operation, this.#freshResult !== undefined);
+    const promise = this.#calls.add(name, create, this.#freshResult);
     if (!this.isAway) this.#activityMs = performance.now();
     if (state.kind === 'idle') [state.sinceMs, state.isEvicted] = [this.#activityMs, false];
     this.wake();
@@ -224,6 +242,14 @@ export class Execution {
 
   get #returnLeadMs(): number {
     return this.#host.isLimited() ? LIMITED_RETURN_LEAD_MS : RETURN_LEAD_MS;
+  }
+
+  #emitterOf({ state, owner }: Scope): Emitter | undefined {
+    if (state !== 'live') return undefined;
+    if (owner !== undefined) return { step: owner.name };
+    // An earlier run that caught this failure stored the output of its `catch` block before it recorded the catch.
+    const repeatsCatch = this.#freshResult?.phase === 'caught';
+    return { isReplaying: this.#mayRepeatOutput || repeatsCatch };
   }
 
   /** Changes the state. Output and settlements need a lease, so they wait for as long as the run is away. */
@@ -306,26 +332,32 @@ export class Execution {
   }
 
   /** Starts step functions, or passes one result to the handler. Returns whether there is such work, even if it must wait. */
-  #serve(journal: StepJournal, { startable, waiting, held, next, isBusy }: Survey): boolean {
+  #serve(journal: StepJournal, { startable, waiting, stalled, next, isBusy }: Survey): boolean {
     if (startable.length > 0) {
       if (!this.#mayStart(startable)) return true;
       for (const call of startable) this.#calls.start(call);
-      if (next !== undefined || waiting.length + held.length > 0) this.wake();
+      if (next !== undefined || waiting.length + stalled.length > 0) this.wake();
       return true;
     }
     if (isBusy) return true;
-    if (next === undefined && held.length === 0) return false;
+    if (next === undefined && stalled.length === 0) return false;
     if (!this.#takeSlot()) return true;
-    const ready = next ?? this.#calls.releaseHeld(journal, held);
-    if (typeof ready === 'number') {
-      this.#wakeAt(ready);
-      if (this.#host.isStopping()) this.#handBack(0);
-      return true;
-    }
+    const ready = next ?? this.#endStall(journal, stalled);
+    if (ready === undefined) return true;
     this.#calls.deliver(journal, ready);
     [this.#freshResult, this.#activityMs] = [journal.steps.get(ready.key), performance.now()];
     this.wake();
     return true;
+  }
+
+  /** Waits for the calls that the handler has yet to repeat. After the timeout, this can return a call to deliver anyway. */
+  #endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | undefined {
+    const next = this.#calls.endStall(journal, stalled);
+    if (typeof next === 'object') return next;
+    if (next === undefined) this.wake();
+    else this.#wakeAt(next);
+    if (this.#host.isStopping()) this.#handBack(0);
+    return undefined;
   }
 
   /**
@@ -341,7 +373,8 @@ export class Execution {
       for (const call of calls) if (lease !== 'held' || !isNested(call)) call.state = 'stopped';
       this.#handBack(0);
     } else if (lease === 'unconfirmed') this.#request(() => host.confirmLease());
-    else return !this.#recorder.hasBarrier && this.#takeSlot();
+    else if (this.#refusedSinceMs === undefined || !this.#recorder.hasWork)
+      return !this.#recorder.hasBarrier && this.#takeSlot();
     return false;
   }
 
@@ -383,7 +416,7 @@ export class Execution {
     // If a full or paused topic has refused children, only another child in that topic can wake a suspended job to send them.
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
     if (unsent.size > 0) return this.#handBack(BLOCKED_DELAY_MS);
-    this.#calls.recordSkipped();
+    this.#calls.recordSkipped(journal);
     const reported = this.#host.flushProgress();
     if (reported !== undefined) this.#request(() => reported);
     else if (this.#recorder.hasWork) this.#send(journal);
@@ -407,7 +440,8 @@ export class Execution {
   #needsLease({ waiters, ending, retryMs }: Suspension): boolean {
     if (this.#calls.hasUnmatched || waiters.length > 0 || ending !== undefined) return true;
     this.#turns.clearAlarm();
-    if (this.#host.isStopping() || retryMs === undefined) return false;
+    if (retryMs === undefined || this.#host.isStopping() || this.#host.wasInterrupted())
+      return false;
     return this.#isDue(retryMs - this.#returnLeadMs);
   }
 
@@ -433,7 +467,7 @@ export class Execution {
       if (!isSuspended) return this.#leaveSuspension(suspension);
       this.#enter({ kind: 'suspended', suspension });
       this.#host.journals.keep(journal);
-      this.#host.onSuspended(suspension.retryMs !== undefined);
+      this.#host.onSuspended(journal, suspension.retryMs !== undefined);
     });
   }
 
@@ -442,7 +476,9 @@ export class Execution {
     if (this.#isSending) return;
     const [host, { journal, ending }] = [this.#host, suspension];
     const hasContinued = this.#calls.hasUnmatched || ending !== undefined;
-    const neededMs = hasContinued ? performance.now() - this.#activityMs : 0;
+    const quietMs = performance.now() - this.#activityMs;
+    const wasIdle = !hasContinued || (host.wasInterrupted() && quietMs > ABORTED_WORK_MS_MAX);
+    const neededMs = wasIdle ? 0 : quietMs;
     const state = this.#enter({ kind: 'resuming', suspension });
     this.#request(async () => {
       const isResumed = await host.resume((leaseMs) => journal.resume(host.job, leaseMs));
@@ -460,14 +496,16 @@ export class Execution {
     const hasReturned = ending.kind === 'returned';
     if (journal === undefined)
       return hasReturned && !calls.isEmpty ? this.#openJournal() : this.#finish(ending);
+    const isBehind = hasReturned && !calls.mayComplete(journal);
     calls.match(journal, !hasReturned);
     if (this.#ending !== ending) return undefined;
     const survey = calls.survey(journal, !hasReturned);
-    const offered = hasReturned ? { ...survey, next: undefined, held: [] } : survey;
+    const offered = hasReturned ? { ...survey, next: undefined, stalled: [] } : survey;
     const hasWork = ending.kind !== 'lost' && this.#serve(journal, offered);
-    if (ending.kind === 'handed-back') calls.recordSkipped();
+    if (ending.kind === 'handed-back') calls.recordSkipped(journal);
     this.#send(journal);
     if (this.#isSending) return undefined;
+    if (isBehind) return void this.#endStall(journal, []);
     if (hasReturned && hasWork) return survey.isBusy ? undefined : this.wake();
     if (hasReturned && this.#recorder.unsentTopics.size > 0)
       return this.#handBack(BLOCKED_DELAY_MS);
@@ -562,7 +600,10 @@ export class Execution {
     if (this.#isSending) return;
     this.#isSending = true;
     void request()
-      .catch((error: unknown) => this.#onRequestError(error))
+      .then(
+        () => (this.#refusedSinceMs = undefined),
+        (error: unknown) => this.#onRequestError(error),
+      )
       .finally(() => {
         [this.#isSending, this.#respondedMs] = [false, performance.now()];
         this.wake();
@@ -574,7 +615,8 @@ export class Execution {
     const host = this.#host;
     const error = await explainOutdated(host.parts.api, DURABLE_STEPS, cause);
     const { code = '', retryable = false } = error instanceof RrmqError ? error : {};
-    const isOutage = retryable && code !== 'member-outdated';
+    if (code === 'disk-full' && (await this.#outlastFullDisk(error))) return undefined;
+    const isOutage = (retryable && code !== 'member-outdated') || code === 'disk-full';
     // The request has already been retried until the client's timeout. The next turn still repeats it, so that no result is lost.
     const repeats = isOutage && !host.isStopping() && (this.isAway || host.checkLease() !== 'lost');
     const state = this.#state;
@@ -598,6 +640,19 @@ export class Execution {
     const isFinal =
       error instanceof RrmqError && (code === 'too-many-steps' || code === 'results-too-large');
     return this.#interrupt({ kind: 'threw', error: isFinal ? new Reject(error.reason) : error });
+  }
+
+  /** Pauses before the next turn repeats a refused request. Returns `false` if a stopping consumer has waited long enough. */
+  async #outlastFullDisk(error: unknown): Promise<boolean> {
+    const host = this.#host;
+    if (this.#state.kind === 'suspending') this.#leaveSuspension(this.#state.suspension);
+    else if (this.#refusedSinceMs === undefined) host.report(error);
+    this.#refusedSinceMs ??= performance.now();
+    const isLate = performance.now() - this.#refusedSinceMs >= host.options.drainMs;
+    if (host.isStopping() && isLate) return false;
+    await host.pause(DISK_FULL_PAUSE_MS);
+    if (this.#state.kind === 'resuming') this.#enter({ ...this.#state, kind: 'suspended' });
+    return true;
   }
 
   /** Returns whether the time `atMs` has come. If not, this schedules a turn for that time. */

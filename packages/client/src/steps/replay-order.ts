@@ -1,50 +1,64 @@
 import { performance } from '../platform/timers.ts';
+import type { StepCall } from './step-call.ts';
 import type { RecordedStep } from './step-journal.ts';
 
-/** How long a result is held back for a missing call, in addition to twice the time that the earlier run took to make it. */
+/** How long a run waits for a missing call, in addition to twice the time that the earlier run took to make it. */
 const PATIENCE_MS = 3000;
 
-/** Each skip halves `PATIENCE_MS`, down to this time, so that a deploy that removes many steps costs little. */
+/** Each difference halves `PATIENCE_MS`, down to this time, so that a deploy that changes many steps costs little. */
 const PATIENCE_MS_MIN = 10;
 
-/** The most that the earlier run's timing adds to `PATIENCE_MS`. */
+/** The most that the earlier run's timing adds to the patience. */
 const GAP_MS_MAX = 60_000;
 
-/** A result that is held back. `isOld` says whether its call was recorded before this run. */
-export interface HeldResult {
-  readonly step: RecordedStep;
-  readonly after: number;
-  readonly isOld: boolean;
-}
+/** Each failure of the job doubles the patience, so that a slow run succeeds on a retry. This limits it to six minutes. */
+const DOUBLINGS_MAX = 7;
 
-/** Returns the order of the last result that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
-export const afterOf = ({ after, order = Infinity }: RecordedStep): number => after ?? order - 1;
+/** Returns the highest order that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
+const afterOf = ({ after, order = Infinity }: RecordedStep): number => after ?? order - 1;
 
 /** Returns whether a step is a signal that arrived before its wait. An older cluster shows that only as a duration of zero. */
 const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): boolean =>
   phase === 'kept' || (kind === 'signal' && after === undefined && startedAt === finishedAt);
+
+/** Returns the place that a recorded step has in the order. */
+export const placeOf = ({ behind, optional }: RecordedStep): StepCall['place'] =>
+  behind ? (optional ? 'added' : 'unknown') : 'ordered';
+
+const isExpected = (step: RecordedStep): boolean =>
+  (step.optional !== true || (step.behind === true && step.difference !== 'removed')) &&
+  !isKept(step) &&
+  afterOf(step) < Infinity;
 
 /**
  * Makes a handler, or one attempt of a step function, receive its results in the same sequence as the earlier run. A
  * result is held back until this run has repeated every call that the earlier run made before it received that result.
  * `Promise.race` therefore keeps its winner, even if the work between two calls now takes a different time.
  *
- * A call that has not been repeated yet is *missing*. The handler may be slow, or a deploy may have removed the call. The
- * SDK cannot tell which, so it skips a missing call after a timeout.
+ * A call that has not been repeated yet is *missing*, and the run is then *behind*. The handler may be slow, or a deploy
+ * may have changed its steps. The SDK cannot tell which, so `findWayOut` chooses how to go on after a timeout. If that lets
+ * one of two competing results overtake the other, the run is *in doubt*, and may start nothing new while it is behind.
  */
 export class ReplayOrder {
-  /** The order of the latest result that was received in sequence. Each new call records it as `after`. */
-  position = 0;
-  /** The steps of the missing calls that were skipped. */
-  readonly skipped: RecordedStep[] = [];
+  /** The highest order that was received. Each new call records it as `after`. */
+  latest = 0;
+  /** The steps of the missing calls that were skipped, until they are called or recorded as removed. */
+  readonly #skipped = new Map<string, RecordedStep>();
+  /** A result that was not received, and a later one that was received although both were pending at the same time. */
+  doubt: { readonly overtaken: RecordedStep; readonly by: RecordedStep } | undefined;
   readonly #called: ReadonlyMap<string, unknown>;
+  #steps: ReadonlyMap<string, RecordedStep> = new Map();
   /** The recorded steps that this run is expected to call, with the earliest one last. */
   #expected: RecordedStep[] = [];
-  #patienceMs = PATIENCE_MS;
-  /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
-  #heldSinceMs: number | undefined;
-  /** When the result at `position` finished, on the cluster's clock. */
+  /** Those of them that a deploy has added. Only these hold back the result of an added step. */
+  #added: RecordedStep[] = [];
+  /** The order up to which results were received in sequence. */
+  #position = 0;
+  /** When the result at `#position` finished, on the cluster's clock. */
   #finishedAt: string | undefined;
+  #differences = 0;
+  /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
+  #stalledSinceMs: number | undefined;
 
   /** `called` has the keys of the calls that this run has made. */
   constructor(called: ReadonlyMap<string, unknown>) {
@@ -52,69 +66,142 @@ export class ReplayOrder {
   }
 
   /** Expects the recorded calls of the handler of `topic`, or with `within`, those of the step function with that name. */
-  expect(steps: Iterable<RecordedStep>, topic: string, within: string | undefined): void {
-    this.#expected = [...steps]
+  expect(
+    steps: ReadonlyMap<string, RecordedStep>,
+    topic: string,
+    within: string | undefined,
+  ): void {
+    this.#steps = steps;
+    this.#expected = [...steps.values()]
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
-      .filter((step) => step.optional !== true && !isKept(step) && afterOf(step) < Infinity)
+      .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
+    this.#added = this.#expected.filter((step) => placeOf(step) === 'added');
   }
 
-  /** Whether any call is missing. */
-  get isBehind(): boolean {
-    return this.#firstMissing() !== undefined;
+  /** The earliest missing call. */
+  get missing(): RecordedStep | undefined {
+    return this.#findMissing(this.#expected);
   }
 
-  /** Returns whether a step's result must be held back. */
-  holds({ order = 0, optional }: RecordedStep): boolean {
-    return optional !== true && this.#isEarly(order);
+  /** Whether a call is missing although this run has received all the results that preceded it. */
+  get isOverdue(): boolean {
+    const { missing } = this;
+    return missing !== undefined && afterOf(missing) <= this.#position;
+  }
+
+  /** Returns whether a call's result must be held back. */
+  holds({ place }: StepCall, { order = 0, optional }: RecordedStep): boolean {
+    if (place === 'added') return this.#isEarly(order, this.#added);
+    return optional !== true && this.#isEarly(order, this.#expected);
   }
 
   /** Notes that the application has received a result. */
-  receive({ order = 0, finishedAt }: RecordedStep): void {
-    this.#heldSinceMs = undefined;
-    if (order <= this.position || this.#isEarly(order)) return;
-    [this.position, this.#finishedAt] = [order, finishedAt];
+  receive({ place }: StepCall, step: RecordedStep): void {
+    const { order = 0, finishedAt } = step;
+    [this.latest, this.#stalledSinceMs] = [Math.max(this.latest, order), undefined];
+    if (place === 'added') this.#differences++;
+    else if (this.#skipped.size > 0) this.doubt ??= this.#findDoubt(step, this.#skipped.values());
+    if (order <= this.#position || this.#isEarly(order, this.#expected)) return;
+    [this.#position, this.#finishedAt] = [order, finishedAt];
   }
 
-  /** Returns the time at which the held results have waited long enough. */
-  deadlineOf(held: readonly HeldResult[]): number {
-    const due = this.#expected.filter((step) => this.#isDue(step));
+  /** Returns the time at which the `stalled` calls have waited long enough for the missing ones. */
+  deadlineOf(stalled: readonly StepCall[], failures: number): number {
+    const due = this.#listMissing().filter((step) => afterOf(step) <= this.#position);
     const calledAt = Math.max(...due.map(({ startedAt }) => Date.parse(startedAt)));
-    const heldAt = Math.min(
-      ...held.map(({ step, isOld }) =>
-        Date.parse(isOld ? step.startedAt : (this.#finishedAt ?? step.startedAt)),
-      ),
+    const starts = stalled.flatMap(({ key, isOld }) => (isOld ? (this.#steps.get(key) ?? []) : []));
+    const times = [this.#finishedAt ?? [], starts.map(({ startedAt }) => startedAt)].flat();
+    const stalledAt = Math.min(...times.map(Date.parse));
+    const gapMs = Math.min(Math.max(2 * (calledAt - stalledAt), 0), GAP_MS_MAX);
+    // The step that would put the run in doubt is worth the full wait.
+    const isRisky = !this.doubt && starts.some((step) => this.#findDoubt(step, due));
+    const patienceMs = Math.max(
+      PATIENCE_MS / 2 ** (isRisky ? 0 : this.#differences),
+      PATIENCE_MS_MIN,
     );
-    this.#heldSinceMs ??= performance.now();
-    const gapMs = Math.min(Math.max(2 * (calledAt - heldAt), 0), GAP_MS_MAX);
-    return this.#heldSinceMs + this.#patienceMs + gapMs;
+    this.#stalledSinceMs ??= performance.now();
+    return this.#stalledSinceMs + patienceMs * 2 ** Math.min(failures, DOUBLINGS_MAX) + gapMs;
   }
 
-  /** Skips the missing calls that the earlier run made no later than the call of `result`. */
-  skipFor(result: HeldResult): void {
-    this.position = Math.max(this.position, result.after);
-    this.skipped.push(...this.#expected.filter((step) => this.#isDue(step)));
-    this.#expected = this.#expected.filter((step) => afterOf(step) > this.position);
-    this.#patienceMs = Math.max(this.#patienceMs / 2, PATIENCE_MS_MIN);
-    this.#heldSinceMs = undefined;
+  /**
+   * Decides how a run continues after its timeout. Returns the `held` call whose result it gets now, or `undefined` if
+   * the `unplaced` calls count as steps that a deploy has added before the missing ones.
+   */
+  findWayOut(held: readonly StepCall[], unplaced: readonly StepCall[]): StepCall | undefined {
+    this.#stalledSinceMs = undefined;
+    const results = held
+      .filter(({ place }) => place !== 'unknown')
+      .flatMap((call) => [this.#steps.get(call.key) ?? []].flat().map((step) => ({ call, step })));
+    const [first] = results.toSorted((a, b) => (a.step.order ?? 0) - (b.step.order ?? 0));
+    if (first === undefined) return undefined;
+    const { call, step } = first;
+    const missing = this.#listMissing();
+    // A call that is made before the results that used to precede it shows that steps were removed.
+    const hasPassed = results.some(
+      (each) => each.call.isOld && !each.call.followsWork && afterOf(each.step) > this.latest,
+    );
+    if (unplaced.length > 0 && !hasPassed) {
+      const overtakes = missing.some(({ order = Infinity }) => order < (step.order ?? 0));
+      return overtakes ? undefined : call;
+    }
+    const isAdded = call.place === 'added';
+    const candidates = missing.filter((each) => !isAdded || placeOf(each) === 'added');
+    const after = Math.max(afterOf(step), isAdded ? this.latest : this.#position);
+    for (const each of candidates) if (afterOf(each) <= after) this.#skipped.set(each.key, each);
+    if (!isAdded) this.#position = after;
+    this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
+    this.#added = this.#added.filter(({ key }) => !this.#skipped.has(key));
+    this.doubt ??= this.#findDoubt(step, candidates);
+    this.#differences++;
+    return call;
   }
 
-  /** Returns whether the earlier run made a missing call before it received the result with this order. */
-  #isEarly(order: number): boolean {
-    const missing = this.#firstMissing();
+  /** Returns whether a call had been skipped before the handler made it. */
+  unskip(key: string): boolean {
+    return this.#skipped.delete(key);
+  }
+
+  /** Returns and forgets the skipped steps that the handler has not called. */
+  takeSkipped(): RecordedStep[] {
+    const steps = [...this.#skipped.values()].filter(({ key }) => !this.#called.has(key));
+    this.#skipped.clear();
+    return steps;
+  }
+
+  /** Stops expecting calls, because the handler has returned. If one is overdue, they all count as skipped. */
+  finish(): void {
+    for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
+    [this.#expected, this.#added] = [[], []];
+  }
+
+  #findDoubt(by: RecordedStep, others: Iterable<RecordedStep>): ReplayOrder['doubt'] {
+    for (const { key } of others) {
+      const overtaken = this.#steps.get(key);
+      const order = overtaken?.order ?? Infinity;
+      if (overtaken && afterOf(by) < order && order < (by.order ?? 0)) return { overtaken, by };
+    }
+    return undefined;
+  }
+
+  /** Returns whether the earlier run made one of these missing calls before it received the result with this order. */
+  #isEarly(order: number, expected: RecordedStep[]): boolean {
+    const missing = this.#findMissing(expected);
     return missing !== undefined && afterOf(missing) < order;
   }
 
-  /** Returns whether a call is missing although this run has received all the results that preceded it. */
-  #isDue(step: RecordedStep): boolean {
-    return afterOf(step) <= this.position && !this.#called.has(step.key);
+  /** Returns the current records of the missing calls, whose waits can end during the run. */
+  #listMissing(): RecordedStep[] {
+    return this.#expected.flatMap(({ key }) =>
+      this.#called.has(key) ? [] : (this.#steps.get(key) ?? []),
+    );
   }
 
-  #firstMissing(): RecordedStep | undefined {
-    for (let step = this.#expected.at(-1); step !== undefined; step = this.#expected.at(-1)) {
+  #findMissing(expected: RecordedStep[]): RecordedStep | undefined {
+    for (let step = expected.at(-1); step !== undefined; step = expected.at(-1)) {
       if (!this.#called.has(step.key)) return step;
-      this.#expected.pop();
-      this.#heldSinceMs = undefined;
+      expected.pop();
+      this.#stalledSinceMs = undefined;
     }
     return undefined;
   }

@@ -7,7 +7,7 @@ import type { WaitForSignalOptions } from './step-types.ts';
 
 interface Run {
   readonly isInStepFunction: boolean;
-  add(name: string, operation: Operation): Promise<unknown>;
+  add(name: string, kind: 'signal', create: () => Operation): Promise<unknown>;
 }
 
 const DONE = { done: true, value: undefined } as const;
@@ -29,18 +29,12 @@ export class SignalQueues {
     name: string,
     options: WaitForSignalOptions<Payload>,
   ): AsyncIterableIterator<Payload> {
-    if (!isShortText(name, SIGNAL_QUEUE_NAME_BYTES_MAX)) {
-      const text = `The first argument must be a signal name of 1 to ${SIGNAL_QUEUE_NAME_BYTES_MAX} bytes.`;
-      throw invalidCall('invalid-parameter', text);
-    }
-    this.#requireHandler();
-    const operation = queueOperation(this.#parts, name, options);
     let hasTimedOut = false;
     const iterator: AsyncIterableIterator<Payload> = {
       [Symbol.asyncIterator]: () => iterator,
       next: () => {
         if (hasTimedOut) return Promise.resolve(DONE);
-        const next = this.#wait(name, operation).then((received) => {
+        const next = this.#wait(name, options).then((received) => {
           hasTimedOut = received === undefined;
           return (received ?? DONE) as IteratorResult<Payload>;
         });
@@ -52,14 +46,12 @@ export class SignalQueues {
     return iterator;
   }
 
-  #wait(name: string, operation: Operation): Promise<unknown> {
-    this.#requireHandler();
-    if (this.#awaited.has(name)) {
-      const text = `The handler is already waiting for the next signal ${JSON.stringify(name)}. Read each name in one loop at a time, and reuse a pending next() that has lost a race.`;
-      throw invalidCall('step-conflict', text);
-    }
+  #wait(name: string, options: WaitForSignalOptions): Promise<unknown> {
     const count = (this.#waitCounts.get(name) ?? 0) + 1;
-    const received = this.#run.add(`${name}#${count}`, operation);
+    const received = this.#run.add(`${String(name)}#${count}`, 'signal', () => {
+      this.#check(name);
+      return queueOperation(this.#parts, name, options);
+    });
     this.#waitCounts.set(name, count);
     this.#awaited.add(name);
     const close = (): void => void this.#awaited.delete(name);
@@ -67,10 +59,19 @@ export class SignalQueues {
     return received;
   }
 
-  /** Throws in a step function. Later runs skip a recorded step function, so they would number the waits differently. */
-  #requireHandler(): void {
-    if (!this.#run.isInStepFunction) return;
-    const text = 'job.signals() cannot be used in a step function. Move the loop out of the step.';
-    throw invalidCall('invalid-parameter', text);
+  #check(name: string): void {
+    if (!isShortText(name, SIGNAL_QUEUE_NAME_BYTES_MAX)) {
+      const text = `The first argument must be a signal name of 1 to ${SIGNAL_QUEUE_NAME_BYTES_MAX} bytes.`;
+      throw invalidCall('invalid-parameter', text);
+    }
+    // Later runs skip a recorded step function, so they would number the waits differently.
+    if (this.#run.isInStepFunction) {
+      const text =
+        'job.signals() cannot be used in a step function. Move the loop out of the step.';
+      throw invalidCall('invalid-parameter', text);
+    }
+    if (!this.#awaited.has(name)) return;
+    const text = `The handler is already waiting for the next signal ${JSON.stringify(name)}. Read each name in one loop at a time, and reuse a pending next() that has lost a race.`;
+    throw invalidCall('step-conflict', text);
   }
 }

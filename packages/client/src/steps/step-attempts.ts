@@ -3,11 +3,11 @@ import { createAsyncContext } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { RunOperation } from './operations.ts';
-import { type Scope, type StepCall, advanceOf, createScope, encodePlace } from './step-call.ts';
+import { type Scope, type StepCall, advanceOf, createScope } from './step-call.ts';
 import { recordError } from './step-errors.ts';
 import type { StepFailures } from './step-failures.ts';
 import { runFunction } from './step-function.ts';
-import type { RecordedStep } from './step-journal.ts';
+import type { StepJournal } from './step-journal.ts';
 import { planRetry } from './step-policy.ts';
 import type { QueuedUpdate } from './step-recorder.ts';
 
@@ -27,13 +27,18 @@ const context = createAsyncContext<FunctionContext>();
 /** The scope of code that outlives a failed attempt, for example after a timeout. */
 const ABANDONED: Scope = { ...createScope(), state: 'replaced' };
 
+/** Emits a value for an attempt of a step function, or without a scope, for the handler. */
+export type Emit = (value: unknown, scope: Scope | undefined) => void;
+
 /** Runs the step functions of one run of a handler, and decides what their outcomes mean. */
 export class StepAttempts {
   readonly #host: ExecutionHost;
   readonly #failures: StepFailures;
+  readonly #emit: Emit;
   readonly #runId = Symbol('run');
 
-  constructor(host: ExecutionHost, failures: StepFailures) {
+  constructor(host: ExecutionHost, failures: StepFailures, emit: Emit) {
+    this.#emit = emit;
     this.#host = host;
     this.#failures = failures;
   }
@@ -48,9 +53,10 @@ export class StepAttempts {
   async run(
     call: StepCall,
     operation: RunOperation,
-    step: RecordedStep | undefined,
+    journal: StepJournal,
   ): Promise<CallUpdate | Interruption> {
     const { job, parts, journals, output } = this.#host;
+    const step = journal.steps.get(call.key);
     // A redrive gives the job a new ID, so the step's earlier failures no longer count.
     const attempt = (step?.failedIn?.id === job.id ? (step.failures ?? 0) : 0) + 1;
     const scope = (call.inner = createScope(call));
@@ -61,6 +67,9 @@ export class StepAttempts {
       name: call.name,
       attempt,
       clusterVersion: journals.version,
+      buildKey: () => this.#buildIdempotencyKey(journal, call),
+      emit: (value: unknown) => this.#emit(value, store.scope),
+      onTimeout: () => void (store.scope = ABANDONED),
     };
     output?.restart(call.name);
     const startedMs = performance.now();
@@ -79,7 +88,7 @@ export class StepAttempts {
         const { json } = outcome;
         const members = json === undefined ? timing : `${timing},"result":${json}`;
         this.#failures.markCaught(scope);
-        return { members, extras: encodePlace(call), outcome: { json }, advance: advanceOf(call) };
+        return { members, extras: call.context, outcome: { json }, advance: advanceOf(call) };
       }
       case 'failed': {
         const error = recordError(outcome.thrown);
@@ -89,13 +98,21 @@ export class StepAttempts {
         this.#failures.release(scope, outcome.thrown);
         return {
           members,
-          extras: `${encodePlace(call)},"attempt":${attempt}${retry}`,
+          extras: `${call.context},"attempt":${attempt}${retry}`,
           outcome: { error },
         };
       }
       default:
         return outcome satisfies never;
     }
+  }
+
+  /** The time keeps the keys of different clusters apart. The Python SDK builds the same key. */
+  #buildIdempotencyKey(journal: StepJournal, { key, name }: StepCall): string {
+    const { job, publishedAt } = this.#host;
+    const { generation = 0 } = journal.steps.get(key) ?? journal;
+    const names = [journal.deadLetterTopic ?? [], name].flat().map(encodeURIComponent);
+    return [job.originalId, Date.parse(publishedAt), generation, ...names].join(':');
   }
 
   /** Applies the step's retry policy to a failed attempt. Returns the JSON members that record a retry or a final failure. */

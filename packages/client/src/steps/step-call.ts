@@ -8,6 +8,7 @@ import type { StepName } from './step-journal.ts';
  * The states of a call. A call whose step is already recorded usually goes straight from `called` to `recorded`.
  *
  * - `called`: The call has not been compared with the journal yet.
+ * - `blocked`: The call would have an effect, and waits until the run has repeated the recorded calls.
  * - `startable`: The step function may run as soon as the worker is sure that it can record the result.
  * - `running`: The step function is running.
  * - `encoding`: The message of a child, or the update for a signal or a sleep, is being built.
@@ -19,6 +20,7 @@ import type { StepName } from './step-journal.ts';
  */
 type CallState =
   | 'called'
+  | 'blocked'
   | 'startable'
   | 'running'
   | 'encoding'
@@ -55,13 +57,15 @@ export interface StepCall extends StepName {
   readonly operation: Operation;
   readonly scope: Scope;
   readonly order: ReplayOrder;
-  /** The order of the latest result that the scope had received when it made the call. */
+  /** The highest order that the scope had received when it made the call. */
   readonly after: number;
   /** Whether the call follows a step failure in the job's current attempt. Such a step does not reset the failure count. */
   readonly isCleanup: boolean;
+  /** Whether the call followed work outside a step, such as a timer, while other calls were pending. */
+  readonly followsWork: boolean;
   /**
-   * Whether the call followed work outside a step, such as a timer, while other calls were pending. That work may have won
-   * a race against those calls. This call is then the only evidence, so it is recorded before any step function starts.
+   * Whether the call followed such work, a signal or a sleep, which may have won a race against the pending calls. This
+   * call is then the only evidence of the branch that the handler took, so it is recorded before any step function starts.
    */
   readonly mayDecideRace: boolean;
   readonly resolve: (value: unknown) => void;
@@ -71,17 +75,21 @@ export interface StepCall extends StepName {
   state: CallState;
   /** Whether the step was recorded before the call was made. */
   isOld: boolean;
+  /**
+   * The call's place among the recorded ones. It is `unknown` if the call was first made while the run was behind. It becomes
+   * `added` if the handler then waits for this call instead of making the missing ones.
+   */
+  place: 'ordered' | 'unknown' | 'added';
+  /** The JSON members that tell a later run when the call was made, and in which step function. */
+  context: string;
+  /** Whether an update that records the start of the step function has been queued. */
+  isAnnounced: boolean;
   /** The scope of the step function's latest attempt. */
   inner: Scope | undefined;
   /** The outcome of the step function's latest attempt in this run. */
   outcome: FunctionOutcome | undefined;
   /** The end of the backoff after that attempt, if it failed and will be retried. */
   retryMs: number | undefined;
-}
-
-/** Returns the JSON members that tell a later run when the call was made, and in which step function. */
-export function encodePlace({ after, scope: { owner } }: StepCall): string {
-  return `,"after":${after}${owner === undefined ? '' : `,"within":${JSON.stringify(owner.name)}`}`;
 }
 
 /** Returns a rejected promise for a call that can have no effect. The rejection does not end the process if it is unhandled. */

@@ -7,18 +7,18 @@ import { performance } from '../platform/timers.ts';
 import { describeOutdated } from '../transport/feature-support.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { Operation, RunOperation, WaitOperation } from './operations.ts';
-import { type HeldResult, ReplayOrder, afterOf } from './replay-order.ts';
-import { type CallUpdate, StepAttempts } from './step-attempts.ts';
+import { ReplayOrder, placeOf } from './replay-order.ts';
+import { type CallUpdate, type Emit, StepAttempts } from './step-attempts.ts';
 import {
   type Scope,
   type StepCall,
   advanceOf,
   createScope,
-  encodePlace,
   hasPolicy,
   isNested,
   refuse,
 } from './step-call.ts';
+import { StepDifferences, describeMismatch } from './step-differences.ts';
 import type { StepFailures } from './step-failures.ts';
 import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
@@ -29,6 +29,7 @@ interface Run {
   readonly host: ExecutionHost;
   readonly recorder: StepRecorder;
   readonly failures: StepFailures;
+  readonly emit: Emit;
   /** Schedules a turn. */
   onChange(): void;
   /** Called for each call that an earlier run has recorded. */
@@ -42,8 +43,8 @@ export interface Survey {
   readonly running: StepCall[];
   /** The calls that wait for the cluster: unfinished children, signals and sleeps, and backoffs. */
   readonly waiting: StepCall[];
-  /** The calls whose results `ReplayOrder` holds back, because the handler has yet to repeat an earlier call. */
-  readonly held: StepCall[];
+  /** The calls that depend on a missing call: those that are held back or blocked, and waits with an unknown place. */
+  readonly stalled: StepCall[];
   /** The call with the earliest result that the handler may receive. */
   next: StepCall | undefined;
   /** Whether a child is being encoded or a result is being validated. */
@@ -60,17 +61,33 @@ export interface Disposal {
   readonly awaitsFunctions?: boolean;
 }
 
+/** Stands for the operation of an invalid call, which is never started. */
+const INVALID: Operation = { kind: 'sleep', encode: () => '' };
+
+/** The phases in which a step function must run. A step that is not recorded has none. */
+const RUNNABLE = new Set<RecordedStep['phase'] | undefined>([
+  undefined,
+  'running',
+  'failed',
+  'due',
+]);
+
 /** Tracks the calls of one run, and moves each through its states. `Execution` decides when that happens. */
 export class StepCalls {
   readonly #run: Run;
   readonly #attempts: StepAttempts;
+  readonly #differences: StepDifferences;
+  /** The highest `usage` among the results that the handler has received. */
+  usage = 0;
   /** The scope of the handler itself. */
   readonly root = createScope();
   readonly #byKey = new Map<string, StepCall>();
+  readonly #order = new ReplayOrder(this.#byKey);
   /** The calls that have not been compared with the journal yet. */
   readonly #called: StepCall[] = [];
   /** The calls that have been compared with the journal and are not settled. */
   readonly #open = new Set<StepCall>();
+  readonly #blocked: StepCall[] = [];
   /** The keys of new steps, which may not be in the journal yet. */
   readonly #added = new Set<string>();
   #journal: StepJournal | undefined;
@@ -83,8 +100,9 @@ export class StepCalls {
 
   constructor(run: Run) {
     this.#run = run;
-    this.#attempts = new StepAttempts(run.host, run.failures);
-    this.root.order = new ReplayOrder(this.#byKey);
+    this.#attempts = new StepAttempts(run.host, run.failures, run.emit);
+    this.#differences = new StepDifferences(run.host, run.recorder);
+    this.root.order = this.#order;
   }
 
   get hasUnmatched(): boolean {
@@ -93,6 +111,10 @@ export class StepCalls {
 
   get isEmpty(): boolean {
     return this.#called.length + this.#open.size === 0;
+  }
+
+  get hasRunning(): boolean {
+    return [...this.#open].some(({ state }) => state === 'running');
   }
 
   /** The scope of the calling code. */
@@ -115,7 +137,7 @@ export class StepCalls {
 
   /** Whether the handler has yet to repeat a call of an earlier run, or to receive a result that predates this run. */
   get isReplaying(): boolean {
-    if (this.root.order?.isBehind === true) return true;
+    if (this.#order.missing !== undefined) return !this.#differences.hasLeft;
     if (this.#oldOrder === 0) return false;
     const isOld = ({ key }: StepCall): boolean =>
       (this.#journal?.steps.get(key)?.order ?? Infinity) <= this.#oldOrder;
@@ -134,40 +156,60 @@ export class StepCalls {
       .filter((step) => step.phase === 'running' && step.key === stepKey(step))
       .map(({ key }) => key);
     [this.#journal, this.#oldOrder] = [journal, journal.lastOrder];
-    this.root.order?.expect(journal.steps.values(), this.#run.host.parts.topic, undefined);
+    this.#order.expect(journal.steps, this.#run.host.parts.topic, undefined);
   }
 
-  /** Adds a call. `isPrompt` means that it directly follows a result, with no timer or I/O in between. */
-  add(name: string, operation: Operation, isPrompt: boolean): Promise<unknown> {
+  /**
+   * Adds a call. `cause` is the result that it directly follows, with no timer or I/O in between. An invalid call ends the
+   * run, and rejects only then, because a `catch` block would mistake its error for a failure of the step.
+   */
+  add(name: string, create: () => Operation, cause: RecordedStep | undefined): Promise<unknown> {
     const { scope } = this;
-    const { kind } = operation;
     if (scope.state !== 'live') return refuse(abandonedAttempt());
-    const key = this.#claim(name, kind);
+    let [operation, key]: [Operation, string] = [INVALID, ''];
+    let misuse: unknown;
+    try {
+      operation = create();
+      key = this.#claim(name, operation.kind);
+    } catch (error) {
+      misuse = error;
+    }
     const order = (scope.order ??= this.#expectWithin(scope));
+    const [hasRivals, { owner }] = [scope.openCount > 0, scope];
+    const within = owner === undefined ? '' : `,"within":${JSON.stringify(owner.name)}`;
     const promise = new Promise((resolve, reject) => {
       const call: StepCall = {
         name,
-        kind,
+        kind: operation.kind,
         key,
         operation,
         scope,
         order,
-        after: order.position,
+        after: order.latest,
         isCleanup: this.#run.failures.isCleaningUp,
-        mayDecideRace: !isPrompt && scope.openCount > 0,
+        followsWork: hasRivals && cause === undefined,
+        mayDecideRace: hasRivals && cause?.kind !== 'run' && cause?.kind !== 'call',
         resolve,
-        reject,
+        reject: key === '' ? () => void refuse(misuse).catch(reject) : reject,
         start: () => undefined,
         state: this.#state === 'open' || scope !== this.root ? 'called' : 'stopped',
         isOld: false,
+        place: 'ordered',
+        context: `,"after":${order.latest}${within}`,
+        isAnnounced: false,
         inner: undefined,
         outcome: undefined,
         retryMs: undefined,
       };
+      this.#called.push(call);
+      if (key === '') {
+        // A late call from a branch that nothing awaits must not fail a handler that has returned.
+        if (call.state !== 'stopped') this.#stop(call, { kind: 'threw', error: misuse });
+        return;
+      }
       this.#prepareStart(call);
       this.#byKey.set(key, call);
       scope.calls.push(call);
-      this.#called.push(call);
     });
     // A step can fail before the handler awaits it, which must not end the process.
     promise.catch(() => undefined);
@@ -176,6 +218,9 @@ export class StepCalls {
 
   /** Compares the new calls with the journal. With `isNestedOnly`, only the calls of running step functions proceed. */
   match(journal: StepJournal, isNestedOnly: boolean): void {
+    if (this.#blocked.some((call) => !this.#isGuarded(call.order)))
+      for (const call of this.#blocked.splice(0))
+        if (call.state === 'blocked') this.#matchOne(journal, call);
     for (const call of this.#called.splice(0)) {
       if (call.state === 'settled') continue;
       this.#open.add(call);
@@ -196,7 +241,7 @@ export class StepCalls {
       startable: [],
       running: [],
       waiting: [],
-      held: [],
+      stalled: [],
       next: undefined,
       isBusy: false,
     };
@@ -206,49 +251,62 @@ export class StepCalls {
       survey.isBusy ||= call.state === 'encoding' || call.state === 'validating';
       if (isNestedOnly && !isNested(call)) continue;
       const step = call.state === 'recorded' ? journal.steps.get(call.key) : undefined;
-      if (step?.phase === 'due') call.state = 'startable';
+      if (step?.phase === 'due' && !this.#block(call)) call.state = 'startable';
+      if (call.state === 'blocked') survey.stalled.push(call);
       if (call.state === 'startable') survey.startable.push(call);
       if (call.state !== 'recorded') continue;
-      if (step?.order === undefined || step.order > journal.lastOrder) survey.waiting.push(call);
-      else if (call.order.holds(step)) survey.held.push(call);
+      if (step?.order === undefined || step.order > journal.lastOrder) {
+        survey.waiting.push(call);
+        // The next run must know whether a deploy has added this wait.
+        if (call.place === 'unknown' && call.order.missing) survey.stalled.push(call);
+      } else if (call.order.holds(call, step)) survey.stalled.push(call);
       else if (step.order < orderMin) [survey.next, orderMin] = [call, step.order];
     }
     return survey;
   }
 
   /**
-   * Returns the call with the earliest held result, once that result has waited long enough for the calls that the handler
-   * has not repeated. Those calls are then skipped. Until then, this returns the time at which the waiting ends.
+   * Waits for the missing calls on which the `stalled` ones depend, and returns the time at which that wait ends. After that
+   * time, this ends the run, marks new calls as added, or returns a call that gets its result out of order.
    */
-  releaseHeld(journal: StepJournal, held: readonly StepCall[]): StepCall | number {
-    let first: (HeldResult & { readonly call: StepCall }) | undefined;
-    const results = held.flatMap((call) => {
-      const step = journal.steps.get(call.key);
-      if (step === undefined || call.order !== held[0]?.order) return [];
-      const result = {
-        call,
-        step,
-        isOld: call.isOld,
-        after: call.isOld ? afterOf(step) : call.after,
-      };
-      if ((step.order ?? 0) < (first?.step.order ?? Infinity)) first = result;
-      return result;
-    });
-    if (first === undefined) return Infinity;
-    const { call, step } = first;
-    const deadlineMs = call.order.deadlineOf(results);
+  endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | number | undefined {
+    const { host, recorder } = this.#run;
+    const order = stalled[0]?.order ?? this.#order;
+    const calls = stalled.filter((call) => call.order === order);
+    const deadlineMs = order.deadlineOf(calls, recorder.failures);
     if (performance.now() < deadlineMs) return deadlineMs;
-    call.order.skipFor(first);
-    // The result is newer than calls that the handler has yet to repeat, so a deploy has probably inserted this step
-    // before them. Marking it as optional lets later runs receive it without waiting for those calls.
-    if (call.order.holds(step)) this.#run.recorder.markOptional(call);
-    return call;
+    const blocked = calls.find(({ state }) => state === 'blocked');
+    if (blocked !== undefined || host.options.isStrict || calls.length === 0) {
+      for (const call of calls) call.state = 'stopped';
+      const error = describeMismatch(order, blocked ?? calls.at(-1));
+      return void this.#run.interrupt({ kind: 'threw', error });
+    }
+    const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
+    const unplaced = [...this.#open].filter(
+      (call) => call.order === order && call.place === 'unknown',
+    );
+    const next = order.findWayOut(held, unplaced);
+    for (const call of next === undefined ? unplaced : []) {
+      if (call.state === 'running') this.#recordStart(journal, call);
+      this.#differences.markAdded(journal, call);
+    }
+    return next;
   }
 
-  /** Records the skipped steps that the handler has never called, so that later runs do not wait for them. */
-  recordSkipped(): void {
-    for (const step of this.root.order?.skipped.splice(0) ?? [])
-      if (!this.#byKey.has(step.key)) this.#run.recorder.markOptional(step);
+  /** Records the skipped steps as removed, unless a rollback or a retry may still need their order. */
+  recordSkipped(journal: StepJournal): void {
+    if (this.#order.doubt === undefined) this.#differences.markRemoved(journal, this.#order);
+  }
+
+  /** Returns whether a handler that has returned may complete its job, and then records the steps that it left out. */
+  mayComplete(journal: StepJournal): boolean {
+    const order = this.#order;
+    // Other calls may be missing only because the losers of races no longer get their results.
+    if (order.doubt ? order.missing : this.#run.host.options.isStrict && order.isOverdue)
+      return false;
+    order.finish();
+    this.#differences.markRemoved(journal, order);
+    return true;
   }
 
   start(call: StepCall): void {
@@ -265,6 +323,9 @@ export class StepCalls {
       const text = `The child of ${call.key} completed, but its result cannot be recorded. ${step.reason ?? ''}`;
       return this.#stop(call, { kind: 'threw', error: new Reject(text) });
     }
+    // The run gave up on a result because it was waiting for this added step. The next run can keep the order.
+    if (call.place === 'added' && call.order.doubt && (step.order ?? 0) > this.#oldOrder)
+      return this.#stop(call, { kind: 'handed-back', delayMs: 0 });
     if (step.state === 'failed') {
       this.#receive(call, step);
       return call.reject(this.#run.failures.receive(call, step));
@@ -330,7 +391,7 @@ export class StepCalls {
 
   #expectWithin({ owner }: Scope): ReplayOrder {
     const order = new ReplayOrder(this.#byKey);
-    order.expect(this.#journal?.steps.values() ?? [], this.#run.host.parts.topic, owner?.name);
+    order.expect(this.#journal?.steps ?? new Map(), this.#run.host.parts.topic, owner?.name);
     return order;
   }
 
@@ -368,35 +429,65 @@ export class StepCalls {
     return { kind: 'threw', error: new Reject(text) };
   }
 
+  /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
+  #isGuarded({ doubt, missing }: ReplayOrder): boolean {
+    return missing !== undefined && (doubt !== undefined || this.#run.host.options.isStrict);
+  }
+
+  /** Postpones a call if its scope is guarded, and returns whether it did. */
+  #block(call: StepCall): boolean {
+    if (!this.#isGuarded(call.order)) return false;
+    call.state = 'blocked';
+    this.#blocked.push(call);
+    return true;
+  }
+
   /** Decides whether a call uses its recorded step, runs its step function, or records a new wait. */
   #matchOne(journal: StepJournal, call: StepCall): void {
     const { host, failures } = this.#run;
-    const { owner, calls } = call.scope;
+    const { order, scope } = call;
+    const step = journal.steps.get(call.key);
+    const isOld = step !== undefined && (step.phase !== 'kept' || journal.isLegacy);
+    const wasRedriven = step?.phase === 'exhausted' && step.failedIn?.id !== host.job.id;
+    const mustRun = call.kind === 'run' && (wasRedriven || RUNNABLE.has(step?.phase));
+    if (call.state === 'called' && isOld) {
+      [call.isOld, call.place] = [true, placeOf(step)];
+      this.#differences.noteRepeated(journal, call);
+      this.#run.onReplay();
+    }
+    if ((mustRun || !isOld) && this.#block(call)) return;
     // A redrive from a step forgets all later steps, which must include its nested steps. The enclosing step is therefore
     // recorded first. Nested step functions wait for that, because their first output would record them earlier.
-    if (owner !== undefined && calls[0] === call) this.#recordStart(journal, owner);
+    if (scope.owner !== undefined) this.#recordStart(journal, scope.owner);
     // This call may come from a `catch` block. The failure must be recorded as caught before the call has any effect.
-    failures.markCaught(call.scope);
-    const step = journal.steps.get(call.key);
-    call.isOld = step !== undefined && (step.phase !== 'kept' || journal.isLegacy);
-    if (call.isOld) this.#run.onReplay();
-    if (call.kind !== 'run') {
-      call.state = call.isOld ? 'recorded' : 'encoding';
-      if (!call.isOld) call.start();
-      return;
-    }
-    const wasRedriven = step?.phase === 'exhausted' && step.failedIn?.id !== host.job.id;
-    const mustRun = step === undefined || step.phase === 'running' || step.phase === 'failed';
-    call.state = mustRun || wasRedriven ? 'startable' : 'recorded';
-    if (call.mayDecideRace) this.#recordStart(journal, call);
+    failures.markCaught(scope);
+    if (!isOld) this.#differences.noteNew(journal, call);
+    // The first output of a step function can record its step without a place.
+    if (!isOld || (step.phase === 'running' && step.after === undefined))
+      this.#place(journal, call);
+    call.state = mustRun ? 'startable' : isOld ? 'recorded' : 'encoding';
+    if (call.state === 'encoding') call.start();
+    // A later run must also know the functions that this call may have competed with.
+    for (const each of call.followsWork && !isOld ? this.#open : [])
+      if (each.order === order && each.state === 'running') this.#recordStart(journal, each);
+    if (call.kind === 'run' && call.mayDecideRace) this.#recordStart(journal, call);
+  }
+
+  /** Gives a call its place among the recorded ones. */
+  #place(journal: StepJournal, call: StepCall): void {
+    if (call.order.missing === undefined) return this.#differences.markRemoved(journal, call.order);
+    call.place = 'unknown';
+    if (journal.keepsDifferences) call.context += ',"behind":true';
+    return undefined;
   }
 
   /** Records that a step function has been called, unless the cluster knows that. No step function starts until then. */
   #recordStart(journal: StepJournal, call: StepCall): void {
     const step = journal.steps.get(call.key);
     const needsPlace = step === undefined || (step.phase === 'running' && step.after === undefined);
-    if (journal.isLegacy || !needsPlace) return;
-    const extras = `,"started":true${encodePlace(call)}`;
+    if (journal.isLegacy || !needsPlace || call.isAnnounced) return;
+    call.isAnnounced = true;
+    const extras = `,"started":true${call.context}`;
     this.#run.recorder.add({
       name: call.name,
       kind: call.kind,
@@ -411,7 +502,7 @@ export class StepCalls {
     try {
       const members = await operation.encode();
       const { mayDecideRace: isBarrier } = call;
-      const update = { members, extras: encodePlace(call), isBarrier, advance: advanceOf(call) };
+      const update = { members, extras: call.context, isBarrier, advance: advanceOf(call) };
       this.#record(call, { ...update, childTopic: operation.child?.topic });
     } catch (error) {
       this.#close(call);
@@ -423,7 +514,7 @@ export class StepCalls {
   /** Runs one attempt of a step function, and queues its outcome. */
   async #perform(call: StepCall, operation: RunOperation): Promise<void> {
     if (call.inner !== undefined) this.#replace(call.inner);
-    const next = await this.#attempts.run(call, operation, this.#journal?.steps.get(call.key));
+    const next = await this.#attempts.run(call, operation, this.#journal as StepJournal);
     if (call.state !== 'running') return;
     if (this.#state === 'ended') this.#settleLate(call);
     else if ('kind' in next) this.#stop(call, next);
@@ -481,9 +572,11 @@ export class StepCalls {
   /** Notes that the application is about to receive a call's result. */
   #receive(call: StepCall, step: RecordedStep): void {
     this.#close(call);
-    call.order.receive(step);
-    if (call.scope === this.root) this.#run.failures.isLatestFatal = false;
+    call.order.receive(call, step);
     if (step.child !== undefined) this.#run.recorder.unblock(step.child.topic);
+    if (call.scope !== this.root) return;
+    this.#run.failures.isLatestFatal = false;
+    this.usage = Math.max(this.usage, step.usage ?? 0);
   }
 
   #stop(call: StepCall, interruption: Interruption): void {

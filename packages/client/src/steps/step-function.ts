@@ -24,6 +24,10 @@ interface Attempt {
   readonly name: string;
   readonly attempt: number;
   readonly clusterVersion: number;
+  readonly buildKey: () => string;
+  readonly emit: StepContext['emit'];
+  /** Called before the function learns of its timeout. */
+  readonly onTimeout: () => void;
 }
 
 /** Calls a step function and returns its outcome. Never rejects. */
@@ -67,10 +71,8 @@ function encodeOutcome({ name, clusterVersion }: Attempt, value: unknown): Funct
   }
 }
 
-async function callWithPolicy(
-  { work, policy }: RunOperation,
-  { job, name, attempt }: Attempt,
-): Promise<unknown> {
+async function callWithPolicy({ work, policy }: RunOperation, about: Attempt): Promise<unknown> {
+  const { job, name, attempt, emit, buildKey, onTimeout } = about;
   let controller: AbortController | undefined;
   const follow = (): void => controller?.abort(job.signal.reason);
   const open = (): AbortController => {
@@ -84,6 +86,8 @@ async function callWithPolicy(
   // The signal is created on demand, because it costs more than the rest of a small step.
   const context: StepContext = {
     attempt,
+    emit,
+    idempotencyKey: buildKey(),
     get signal() {
       return open().signal;
     },
@@ -96,6 +100,7 @@ async function callWithPolicy(
         timer = setTimeout(() => {
           const text = `Step ${JSON.stringify(name)} did not finish within its timeout of ${timeoutMs} ms.`;
           const error = new DOMException(text, 'TimeoutError');
+          onTimeout();
           reject(error);
           open().abort(error);
         }, timeoutMs);

@@ -11,6 +11,14 @@ export type StepName = Pick<JobStep, 'name' | 'kind'>;
 export const stepKey = ({ kind, name }: StepName): string =>
   `${kind === 'signal' ? 'signal' : 'step'} ${JSON.stringify(name)}`;
 
+export type Difference = NonNullable<JobStep['difference']>;
+
+/** A note about a recorded step. `isOptional` means that later runs do not wait for the handler to call it. */
+export interface StepMark extends StepName {
+  readonly isOptional?: true;
+  readonly difference?: Difference;
+}
+
 export interface LeasedJob {
   readonly id: string;
   readonly originalId: string;
@@ -39,7 +47,7 @@ export interface StepUpdate extends StepName {
 export interface RecordRequest {
   readonly token: string;
   readonly updates: readonly StepUpdate[];
-  readonly optional: readonly StepName[];
+  readonly marks: readonly StepMark[];
   readonly resetsFailures: boolean;
   /** Suspends the job, unless it has a result with a later order than this. */
   readonly suspendAt: number | undefined;
@@ -59,9 +67,17 @@ export class StepJournal {
   idleMsMin = 0;
   /** Whether the cluster lacks the `stepProtocol` feature. */
   readonly isLegacy: boolean = false;
+  /** Whether the cluster has the `stepDifferences` feature. */
+  keepsDifferences = false;
+  /** The keys of the steps that the handlers of other topics have completed. */
+  readonly completedElsewhere = new Set<string>();
+  /** Number of the job's redrives from a step. */
+  generation = 0;
+  /** Set if the job is in a dead-letter topic, whose handler has its own step names. */
+  deadLetterTopic: string | undefined;
   /** The cluster's counter of changes to the job's steps, as of this copy. */
-  #revision = 0;
-  /** Identifies the cluster history that `#revision` belongs to. Restoring a backup starts a new history. */
+  revision = 0;
+  /** Identifies the cluster history that `revision` belongs to. Restoring a backup starts a new history. */
   #history: string | undefined;
 
   constructor(parts: JobParts, id: string) {
@@ -80,21 +96,22 @@ export class StepJournal {
   /** Fetches the steps that this copy lacks. */
   async load(): Promise<void> {
     const isFull = this.#history === undefined;
-    const list = await this.list(isFull ? {} : { afterRevision: this.#revision });
-    const { history = '', revision = 0 } = list;
+    const list = await this.list(isFull ? {} : { afterRevision: this.revision });
+    const { history = '', revision = 0, generation = 0 } = list;
+    [this.generation, this.deadLetterTopic] = [generation, list.deadLetterTopic];
     if (isFull || history === this.#history) {
-      if (revision >= this.#revision) this.#apply({ ...list, history, revision }, list.steps);
+      if (revision >= this.revision) this.#apply({ ...list, history, revision }, list.steps);
       return;
     }
     // A restore has replaced the steps.
     this.steps.clear();
-    [this.#history, this.#revision] = [undefined, 0];
+    [this.#history, this.revision] = [undefined, 0];
     await this.load();
   }
 
   /** Waits up to a second for a change, and applies it. */
   async poll(): Promise<void> {
-    const changes = await pollChanges(this.parts, this.id, this.#revision);
+    const changes = await pollChanges(this.parts, this.id, this.revision);
     if (changes === 'unchanged') return;
     if (changes === undefined) await delay(LIST_PAUSE_MS);
     await this.#update(changes, []);
@@ -102,24 +119,22 @@ export class StepJournal {
 
   /** Records updates, and returns whether the job is suspended. */
   async record(request: RecordRequest): Promise<boolean> {
-    const { updates, optional, resetsFailures } = request;
-    const marks = optional.map(({ name, kind }) => ({ name, kind }));
-    const members = `,"ordered":true,"afterRevision":${this.#revision},"resetFailures":${resetsFailures}${marks.length === 0 ? '' : `,"optional":${JSON.stringify(marks)}`}`;
+    const { updates, marks, resetsFailures } = request;
+    const optional = marks.flatMap(({ name, kind, isOptional }) =>
+      isOptional ? { name, kind } : [],
+    );
+    const differences = marks.flatMap(({ name, kind, difference }) =>
+      difference && this.keepsDifferences ? { name, kind, difference } : [],
+    );
+    const members = `,"ordered":true,"afterRevision":${this.revision},"resetFailures":${resetsFailures}${encodeList('optional', optional)}${encodeList('differences', differences)}`;
     const { suspended, changes } = await this.send(request, members);
     // A failed read must not hide the suspension, and the next run reads the rest.
     if (!suspended || changes?.steps !== undefined) await this.#update(changes, updates);
     return suspended;
   }
 
-  /** Resumes the suspended job. Returns the new lease token, or `undefined` if that is not possible. */
-  async resume({ token }: LeasedJob, leaseMs: number): Promise<string | undefined> {
-    const { api, topic } = this.parts;
-    const request = { name: 'resumeJob', params: { topic }, body: { token, leaseMs } } as const;
-    const headers = api.withWorker({});
-    const { body } = await api.pending.runUncounted({}, (scope) =>
-      api.call({ ...request, headers }, scope),
-    );
-    return body.token;
+  resume({ token }: LeasedJob, leaseMs: number): Promise<string | undefined> {
+    return resumeJob(this.parts, token, leaseMs);
   }
 
   protected send(
@@ -151,6 +166,7 @@ export class StepJournal {
     // The handler of another topic has its own names, but its steps count toward the job's limit.
     const isOwn = recordedIn === this.parts.topic || kind === 'signal';
     const key = isOwn ? stepKey(step) : `${JSON.stringify(recordedIn)} ${stepKey(step)}`;
+    if (!isOwn && step.state === 'completed') this.completedElsewhere.add(stepKey(step));
     const json = result === undefined ? outcome?.json : JSON.stringify(result);
     const { phase = derivePhase(step), error = outcome?.error } = step;
     this.steps.set(key, Object.assign(step, { key, phase, json }, error && { error }));
@@ -163,7 +179,7 @@ export class StepJournal {
     if (changes?.steps === undefined || changes.history !== (this.#history ?? changes.history))
       return this.load();
     // The responses to a poll and to an update can arrive in either order.
-    if (changes.revision > this.#revision) this.#apply(changes, changes.steps, updates);
+    if (changes.revision > this.revision) this.#apply(changes, changes.steps, updates);
     return undefined;
   }
 
@@ -175,9 +191,26 @@ export class StepJournal {
     const results = new Map(updates.map(({ name, outcome }) => [name, outcome?.json]));
     for (const step of steps)
       this.put(step, step.kind === 'run' ? { json: results.get(step.name) } : undefined);
-    [this.#history, this.#revision, this.lastOrder] = [history, revision, lastOrder];
+    [this.#history, this.revision, this.lastOrder] = [history, revision, lastOrder];
   }
 }
+
+/** Takes back the job that was suspended with `token`. Returns the new lease token, or `undefined` if that is not possible. */
+export async function resumeJob(
+  { api, topic }: JobParts,
+  token: string,
+  leaseMs: number,
+): Promise<string | undefined> {
+  const request = { name: 'resumeJob', params: { topic }, body: { token, leaseMs } } as const;
+  const headers = api.withWorker({});
+  const { body } = await api.pending.runUncounted({}, (scope) =>
+    api.call({ ...request, headers }, scope),
+  );
+  return body.token;
+}
+
+const encodeList = (name: string, items: readonly object[]): string =>
+  items.length === 0 ? '' : `,"${name}":${JSON.stringify(items)}`;
 
 /** Returns the phase of a step that a node of an earlier release has described. */
 function derivePhase({ state, caught, timedOut }: JobStep): RecordedStep['phase'] {

@@ -3,7 +3,7 @@ import { RrmqError } from '../common/error.ts';
 import { isBlockedCode } from '../handlers/settle-errors.ts';
 import { performance } from '../platform/timers.ts';
 import type { ExecutionHost } from './execution-host.ts';
-import type { StepJournal, StepName, StepUpdate } from './step-journal.ts';
+import type { StepJournal, StepMark, StepName, StepUpdate } from './step-journal.ts';
 
 /** The size at which a request takes no further update. It keeps requests well below a node's limit. */
 const REQUEST_CHARS_MAX = 1_000_000;
@@ -31,7 +31,7 @@ interface Admission {
 export class StepRecorder {
   readonly #host: ExecutionHost;
   #updates: QueuedUpdate[] = [];
-  readonly #optional: StepName[] = [];
+  readonly #marks: StepMark[] = [];
   readonly #admissions = new Map<string, Admission>();
   /** The job's failure count. It is 0 as soon as a request that resets it is sent. */
   failures: number;
@@ -43,7 +43,7 @@ export class StepRecorder {
 
   /** Whether `flush` has anything to send now. */
   get hasWork(): boolean {
-    return this.#optional.length > 0 || this.#updates.some((each) => this.#isSendable(each));
+    return this.#marks.length > 0 || this.#updates.some((each) => this.#isSendable(each));
   }
 
   get hasBarrier(): boolean {
@@ -65,9 +65,8 @@ export class StepRecorder {
     this.#updates.push(update);
   }
 
-  /** Marks a step as optional, which means that later runs do not wait for the handler to call it. */
-  markOptional(step: StepName): void {
-    this.#optional.push(step);
+  mark({ name, kind }: StepName, mark: Omit<StepMark, keyof StepName>): void {
+    this.#marks.push({ name, kind, ...mark });
   }
 
   /** Lets refused children be sent again now, because a finished child may have made room. */
@@ -80,15 +79,15 @@ export class StepRecorder {
   discard(keepsOutcomes: boolean): void {
     const kept = this.#updates.filter(({ kind }) => keepsOutcomes && kind === 'run');
     this.#updates = kept.length < this.#updates.length ? kept : [];
-    this.#optional.length = 0;
+    this.#marks.length = 0;
   }
 
   /** Sends the oldest updates. With `suspendAt`, it asks for a suspension instead. Returns whether the job is suspended. */
   async flush(journal: StepJournal, suspendAt?: number): Promise<boolean> {
     const updates = suspendAt === undefined ? this.#nextBatch() : [];
-    // A step must be recorded before it can be marked as optional.
+    // A step must be recorded before it can be marked.
     const isLast = this.#updates.filter((each) => this.#isSendable(each)).length === updates.length;
-    const optional = isLast ? this.#optional.slice(0, RECORDED_STEPS_MAX) : [];
+    const marks = isLast ? this.#marks.slice(0, RECORDED_STEPS_MAX) : [];
     // A step's output must be stored before its result. The updates were chosen before this wait, because a step function
     // that finishes during it may have emitted more output.
     const stored = this.#host.output?.flush();
@@ -106,11 +105,11 @@ export class StepRecorder {
       const isSuspended = await journal.record({
         token,
         updates,
-        optional,
+        marks,
         resetsFailures,
         suspendAt,
       });
-      this.#confirm(updates, optional.length);
+      this.#confirm(updates, marks.length);
       this.#admit(children, true);
       return isSuspended;
     } catch (error) {
@@ -122,10 +121,10 @@ export class StepRecorder {
     }
   }
 
-  #confirm(updates: readonly QueuedUpdate[], optionalCount: number): void {
+  #confirm(updates: readonly QueuedUpdate[], markCount: number): void {
     const sent = new Set(updates);
     this.#updates = this.#updates.filter((each) => !sent.has(each));
-    this.#optional.splice(0, optionalCount);
+    this.#marks.splice(0, markCount);
     for (const { onRecorded } of updates) onRecorded?.();
   }
 

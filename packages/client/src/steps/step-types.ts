@@ -65,6 +65,10 @@ export interface StepContext {
   readonly signal: AbortSignal;
   /** Attempt number of this step, starting at 1. */
   readonly attempt: number;
+  /** Works like `job.emit`, but belongs to this attempt even in a callback of a limiter or a shared connection. */
+  readonly emit: (value: unknown) => void;
+  /** Identifies this step of this job for another service. It changes only when a redrive with `fromStep` forgets the step. */
+  readonly idempotencyKey: string;
 }
 
 /** A durable step of a job. */
