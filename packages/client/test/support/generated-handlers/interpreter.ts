@@ -7,6 +7,7 @@ import { Random } from './random.ts';
 export interface Attempt {
   readonly attempt: number;
   readonly signal: AbortSignal;
+  readonly idempotencyKey: string;
 }
 
 interface Policy {

@@ -20,6 +20,7 @@ export type ViolationKind =
   | 'gets a result late'
   | 'starts a step after its end'
   | 'counts a failure'
+  | 'reports a change'
   | 'ends wrongly'
   | 'stalls'
   | 'keeps its worker in a busy loop'

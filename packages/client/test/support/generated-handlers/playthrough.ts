@@ -56,7 +56,11 @@ export async function play(scenario: Scenario): Promise<Report> {
   const simulation = new Simulation(scenario.seed);
   let playthrough: Playthrough | undefined;
   const onRejection = (reason: unknown): void => playthrough?.onRejection(reason);
-  process.on('unhandledRejection', onRejection);
+  const onWarning = (warning: Error): void => playthrough?.onWarning(warning);
+  process
+    .on('unhandledRejection', onRejection)
+    .removeAllListeners('warning')
+    .on('warning', onWarning);
   try {
     return await simulation.run(async () => {
       playthrough = new Playthrough(scenario, await SimulatedCluster.start(simulation));
@@ -179,6 +183,12 @@ class Playthrough implements TrialHost {
     trial?.report('causes an unhandled rejection', String(reason));
   }
 
+  /** Passes a warning about changed steps to its job. */
+  onWarning({ message }: Error): void {
+    this.log(message);
+    this.#trials.find(({ job }) => message.includes(` of job ${job?.id} `))?.onWarning(message);
+  }
+
   async #awaitJobs(): Promise<void> {
     const redriven = new Set<Trial>();
     for (let pauseMs = 50; this.#trials.some(({ isFinished }) => !isFinished);) {
@@ -195,13 +205,14 @@ class Playthrough implements TrialHost {
     const { job, oracle } = trial;
     // Other jobs can hold the slot or the limiter that this job needs.
     const activeMs = Math.max(...this.#trials.map(({ activeUntilMs }) => activeUntilMs));
-    const isIdle = performance.now() - trial.activeUntilMs > LEASE_MS;
+    const isIdle = performance.now() - Math.max(trial.activeUntilMs, trial.checkedMs) > LEASE_MS;
     const isStalled = performance.now() - activeMs > STALL_MS || oracle.runs.length > RUNS_MAX;
     const hasEnded = oracle.runs.at(-1)?.outcome !== undefined;
     if (job === undefined || !(hasEnded || isIdle || isStalled)) return;
-    const { state, result } = await job.topic.message(job.id);
+    trial.checkedMs = performance.now();
+    const { state, result, death } = await job.topic.message(job.id);
     if (state === 'completed') await trial.checkCompleted(result);
-    else if (state === 'dead') trial.checkDead();
+    else if (state === 'dead') trial.checkDead(JSON.stringify(death));
     else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
     if (state === 'completed' || this.scenario.redrive === undefined || redriven.has(trial)) {
       trial.isFinished = true;
@@ -230,11 +241,7 @@ class Playthrough implements TrialHost {
     // The handlers of a job that has broken a rule may never end.
     if (this.#trials.some(({ violation }) => violation !== undefined)) return;
     const running = this.#workers.filter(({ process }) => !process.hasExited);
-    const stopped = running.map(async (worker) => {
-      const isFinal = worker.stopped === undefined;
-      await this.#stop(worker, {});
-      if (isFinal) for (const trial of this.#trials) trial.checkResources(worker);
-    });
+    const stopped = running.map((worker) => this.#stop(worker, {}));
     const activeMs = Math.max(...this.#trials.map(({ activeUntilMs }) => activeUntilMs));
     const limit = this.main.sleep(Math.max(0, activeMs - performance.now()) + STALL_MS);
     if (!(await Promise.race([Promise.all(stopped).then(() => true), limit])))
@@ -279,6 +286,7 @@ class Playthrough implements TrialHost {
         .topic<number>(name)
         .consume((job) => this.#trials[job.body]?.handle(job, worker), {
           ...this.scenario.options,
+          strictSteps: this.scenario.strictSteps,
           ...QUIET,
         });
       worker.consumers.push(consumer);
@@ -351,7 +359,11 @@ class Playthrough implements TrialHost {
     // A call from the async context of a handler would not wait for that handler.
     process.after(0, () => {
       const stopped = Promise.all(consumers.map((consumer) => consumer.stop(options)));
-      void stopped.then(() => process.after(0, () => process.exit()));
+      const exit = (): void => {
+        for (const trial of this.#trials) trial.checkResources(worker);
+        process.exit();
+      };
+      void stopped.then(() => process.after(0, exit));
     });
     return (worker.stopped ??= new Promise((resolve) => void process.onExit.add(resolve)));
   }

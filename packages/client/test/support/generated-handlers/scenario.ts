@@ -46,6 +46,7 @@ export interface Scenario {
   readonly faults: readonly Fault[];
   readonly workers: number;
   readonly options: Readonly<Record<'concurrency' | 'idleMs' | 'drainMs', number>>;
+  readonly strictSteps: boolean;
   readonly change: Change | undefined;
   readonly sharedLimiter: Features['sharedLimiter'];
   /** Whether ordinary work and step functions sometimes take minutes. */
@@ -54,20 +55,15 @@ export interface Scenario {
   readonly redrive: 'same-topic' | 'other-topic' | undefined;
 }
 
-/** The unusual situations, each with a test of whether it can arise in a scenario. */
-export const SITUATIONS = {
-  'a deploy': ({ change }) => change !== undefined,
-  'slow ordinary work': ({ isSlow, sharedLimiter }) => isSlow || sharedLimiter === 'around',
-  'a redrive to another topic': ({ redrive }) => redrive === 'other-topic',
-  'a full disk': ({ faults }) => faults.some(({ kind }) => kind === 'disk-full'),
-  'an outage': ({ faults }) => faults.some(({ kind, isLong }) => kind === 'overloaded' && isLong),
-  'a graceful stop': ({ faults }) => faults.some(({ kind, deploys }) => kind === 'stop' || deploys),
-  'a run that was replaced': () => true,
-  'a limiter around steps': ({ sharedLimiter }) => sharedLimiter === 'around',
-  'an unawaited wait': ({ programs }) => programs.some(({ listens }) => listens),
-} satisfies Record<string, (scenario: Scenario) => boolean>;
-
-export type Situation = keyof typeof SITUATIONS;
+/** The unusual situations that a job can be in. */
+export type Situation =
+  | 'a deploy'
+  | 'slow ordinary work'
+  | 'a redrive to another topic'
+  | 'a full disk'
+  | 'an outage'
+  | 'a graceful stop'
+  | 'a limiter around steps';
 
 /** The approximate number of points in a job. A fault whose point lies beyond the last job's end does not happen. */
 const POINTS_PER_JOB = 70;
@@ -84,7 +80,7 @@ export function generateScenario(seed: number): Scenario {
     failsOften: redrive !== undefined,
   };
   const { change, sharedLimiter } = features;
-  const length = random.integer(6, 16);
+  const length = random.pick([8, 24, 48]);
   const count = random.pick([change === undefined ? 0 : 1, 1, 1, 2, 2, 3, 4]);
   const deployIndex = change === undefined ? -1 : random.integer(0, count - 1);
   const faults = Array.from({ length: count }, (_, index) => ({
@@ -113,6 +109,7 @@ export function generateScenario(seed: number): Scenario {
     faults,
     workers,
     options,
+    strictSteps: random.chance(racesOften ? 0.3 : 0.15),
     change,
     sharedLimiter,
     isSlow,

@@ -92,6 +92,8 @@ export class Trial {
   activeUntilMs = 0;
   /** The latest time at which a handler did something. */
   notedMs = 0;
+  /** When the job's state was last read. */
+  checkedMs = 0;
   readonly #host: TrialHost;
   readonly #sender: Sender;
   #isRepaired = false;
@@ -105,6 +107,7 @@ export class Trial {
   readonly #timers = new Map<string, number | boolean>();
   /** The runs that hold a resource. */
   readonly #holders = new Map<Run, TrialWorker>();
+  readonly #idempotencyKeys = new Map<string, string>();
   /** Until when ordinary work runs. */
   #workingUntilMs = 0;
   #throws = 0;
@@ -132,7 +135,6 @@ export class Trial {
         if (this.oracle.activities.has(wait)) this.oracle.complete(wait, payload);
       },
     });
-    if (program.listens) this.situations.add('an unawaited wait');
   }
 
   /** Notes that the job has been published, and starts to send its early signals. */
@@ -153,8 +155,6 @@ export class Trial {
   async handle(delivery: Delivery<number>, worker: TrialWorker): Promise<string> {
     if (this.violation !== undefined) throw new Reject('The job has broken a rule.');
     if (worker.process.hasExited) return never();
-    if (this.oracle.runs.some(({ outcome }) => outcome === undefined))
-      this.situations.add('a run that was replaced');
     const run = this.oracle.start(worker, delivery.signal);
     this.#checkFailures(delivery);
     const release = (): void => void this.#holders.delete(run);
@@ -163,7 +163,12 @@ export class Trial {
       delivery.signal.addEventListener('abort', release);
     }
     this.#note(run, worker, 'starts');
-    if (this.program.listens) void delivery.waitForSignal('stop').then(() => undefined);
+    // A run waits longer for missing calls after each failure.
+    this.activeUntilMs = Math.max(
+      this.activeUntilMs,
+      performance.now() + 3000 * (2 ** delivery.failures - 1),
+    );
+    if (this.program.listens) void (async () => void (await delivery.waitForSignal('stop')))();
     const job = this.#jobOf(delivery, run, worker);
     try {
       const value = await runProgram(this.program, job, this.#worldOf(run, worker));
@@ -209,13 +214,21 @@ export class Trial {
       void this.#sender.send('stop', 0);
   }
 
-  /** Checks a dead letter. Its handler must have thrown, unless a deploy has changed the order or the names of steps. */
-  checkDead(): void {
+  /** Checks a dead letter. Its handler must have thrown, unless the engine has refused the changes of a deploy. */
+  checkDead(death: string): void {
     const { scenario, situations } = this.#host;
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
     if (this.oracle.runs.at(-1)?.outcome?.startsWith('threw') === true) return;
-    if (!isChanged || !situations.has('a deploy'))
-      this.report('ends wrongly', 'The job is a dead letter, but its last run did not throw.');
+    if (!(isChanged || scenario.strictSteps) || !situations.has('a deploy'))
+      this.report(
+        'ends wrongly',
+        `The job is a dead letter, but its last run did not throw. ${death}`,
+      );
+  }
+
+  /** Checks that only a deploy or slow work causes a warning about changed steps. */
+  onWarning(text: string): void {
+    if (!this.#mayGiveUp) this.report('reports a change', text);
   }
 
   async checkCompleted(result: unknown): Promise<void> {
@@ -245,12 +258,19 @@ export class Trial {
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
   #checkFailures({ failures }: Delivery<number>): void {
-    const { disturbances, situations } = this.#host;
+    const { disturbances } = this.#host;
     const isHarmless = ({ kind }: Disturbance): boolean =>
       kind === 'stop' || kind === 'abort' || kind === 'disk-full' || kind === 'crowding';
     const excused = this.#throws + disturbances.filter((each) => !isHarmless(each)).length;
-    if (failures > excused && (!this.#mayGiveUp || situations.has('a full disk')))
+    if (failures > excused && !this.#mayGiveUp)
       this.report('counts a failure', `It has ${failures} failures after ${this.#throws} errors.`);
+  }
+
+  #checkKey(name: string, key: string): void {
+    const owner = [...this.#idempotencyKeys].find((each) => each[0] === name || each[1] === key);
+    if (owner !== undefined && owner.join() !== [name, key].join())
+      this.report('repeats work', `${name} has the key ${key}, but ${owner.join(' had ')}.`);
+    this.#idempotencyKeys.set(name, key);
   }
 
   #durationOf(name: string): number {
@@ -417,6 +437,7 @@ export class Trial {
             this.#note(run, worker, `ends ${call.name}: ${outcome}`);
           };
           executions.set(call.name, execution);
+          if (context !== undefined) this.#checkKey(call.name, context.idempotencyKey);
           this.#note(run, worker, `performs ${call.name}, attempt ${attempt}`);
           const signal = policy?.timeoutMs === undefined ? undefined : context?.signal;
           signal?.addEventListener('abort', () => end(`threw ${describeError(signal.reason)}`));
