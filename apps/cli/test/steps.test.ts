@@ -53,6 +53,22 @@ async function failOrder(orders: Topic) {
 }
 
 describe('rrmq dead redrive --from-step', () => {
+  it('keeps the earlier steps of a job that changes topics', async () => {
+    const [orders, other] = [await create(), await create()];
+    const { id } = await failOrder(orders);
+    const line = `dead redrive ${orders.name} ${id} --to ${other.name} --from-step ship --yes`;
+    expect((await run(line, onTerminal)).out).toMatch(/^\S+ +ship +run .*\n\S+ +refund +run /m);
+    const [delivery] = await other.receive();
+    await delivery?.reject('Still offline');
+    const { out } = await run(
+      `dead redrive ${other.name} ${id} --from-step charge --yes`,
+      onTerminal,
+    );
+    expect(out).toMatch(new RegExp(String.raw`^\S+ +charge +run +${other.name}$`, 'm'));
+    expect(await other.steps(id)).toMatchObject([{ name: 'reserve', recordedIn: other.name }]);
+    expect(await stats(other)).toMatchObject({ ready: 1 });
+  });
+
   it.each(['its dead-letter queue', 'a dead-letter topic'])('reruns a job in %s', async (place) => {
     const failed = place === 'a dead-letter topic' ? await create() : undefined;
     const orders = await create(failed && { deadLetterTo: { topic: failed.name } });
@@ -161,6 +177,32 @@ describe('the timeline of rrmq show', () => {
     const plain = (await run(`show ${orders.name} ${id}`)).out;
     expect(plain).toMatch(/^attempt ship\tattempt 2 failed at /m);
     expect(out + plain).not.toContain('\u001b');
+  });
+
+  it.each([
+    ['added', 'the handler called this step where an earlier run had called other steps'],
+    ['removed', 'the handler no longer called this step'],
+    ['moved', 'the handler called this step later than an earlier run had'],
+  ])('explains that a step was %s', async (difference, explanation) => {
+    const topic = await create();
+    const { id } = await topic.publish(1);
+    const [delivery] = await topic.receive();
+    const response = await fetch(`${real.url}/v1/topics/${topic.name}/steps`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify({
+        token: delivery?.token,
+        steps: ['charge', 'ship'].map((name) => ({ name, kind: 'run', result: 1 })),
+        differences: [{ name: 'ship', kind: 'run', difference }],
+      }),
+    });
+    expect(response.status).toBe(200);
+    const { out } = await run(`show ${topic.name} ${id}`, onTerminal);
+    expect(out).toMatch(new RegExp(`^ship +run .*\\n +│ ${difference}: ${explanation}$`, 'm'));
+    const plain = (await run(`show ${topic.name} ${id}`)).out;
+    expect(plain.match(/^difference .*/gm)).toEqual([
+      `difference ship\t${difference}: ${explanation}`,
+    ]);
   });
 
   it('shows the next retry, an invalid signal and a kept signal', async () => {

@@ -29,6 +29,15 @@ const PHASES = {
   caught: ['failed (caught)', 'red'],
 } as const;
 
+const DIFFERENCES = {
+  added: 'the handler called this step where an earlier run had called other steps',
+  removed: 'the handler no longer called this step',
+  moved: 'the handler called this step later than an earlier run had',
+} as const;
+
+const describeDifference = ({ difference }: JobStep): string | undefined =>
+  difference && `${difference}: ${DIFFERENCES[difference]}`;
+
 const describePhase = (step: JobStep): string => PHASES[resolveStepPhase(step)][0];
 
 /** Says what a step is waiting for, or which child it has called. */
@@ -73,7 +82,7 @@ function describeAttempts(step: JobStep): string[] {
   });
 }
 
-/** Returns one row of plain output for each step of a job in `topic`, followed by a row for each of its attempts. */
+/** Returns one row of plain output for each step of a job in `topic`, followed by rows for its attempts and its difference. */
 export function stepFacts(steps: readonly JobStep[], topic: string): Facts {
   const showsTopics = hasForeignSteps(steps, topic);
   return steps.flatMap((step): Facts => {
@@ -91,6 +100,7 @@ export function stepFacts(steps: readonly JobStep[], topic: string): Facts {
     return [
       [`step ${step.name}`, parts.filter(Boolean).join(', ')],
       ...describeAttempts(step).map((text) => [`attempt ${step.name}`, text] as const),
+      [`difference ${step.name}`, describeDifference(step)],
     ];
   });
 }
@@ -135,9 +145,11 @@ export function timelineText(
   ]);
   const colors = colorsOf(io);
   const lines = steps.flatMap((step, index) => {
-    const notes = [describeWait(step), describeOmittedResult(step)].filter(
-      (note) => note !== undefined,
-    );
+    const notes = [
+      describeDifference(step),
+      describeWait(step),
+      describeOmittedResult(step),
+    ].filter((note) => note !== undefined);
     const attempts = describeAttempts(step);
     return [
       rows[index],

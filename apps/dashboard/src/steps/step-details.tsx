@@ -1,4 +1,4 @@
-// What a timeline shows below a step: its child, its attempts, its outcome and what it is waiting for.
+// What a timeline shows below a step: a change of the handler, its child, its attempts, its outcome and what it is waiting for.
 import { type StepAttempt, listStepAttempts } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { formatDuration } from '../format.ts';
@@ -8,6 +8,12 @@ import { messageHref } from '../route.ts';
 import { may } from '../session.ts';
 import type { Job, JobStep } from './job-steps.ts';
 import { StepResult } from './step-result.tsx';
+
+const DIFFERENCES = {
+  added: ['Added', 'The handler called this step where an earlier run had called other steps.'],
+  removed: ['Removed', 'The handler no longer called this step.'],
+  moved: ['Moved', 'The handler called this step later than an earlier run had.'],
+} as const;
 
 interface Props {
   readonly job: Job;
@@ -22,6 +28,7 @@ export function StepDetails({ job, step, isOver, onSignal }: Props) {
   const failure = describeFailure(step);
   return (
     <div class="outcome">
+      {step.difference && <Difference difference={step.difference} />}
       {step.child && <Child {...step.child} />}
       {attempts.map((attempt, index) => (
         <Attempt
@@ -36,6 +43,15 @@ export function StepDetails({ job, step, isOver, onSignal }: Props) {
       {step.state === 'completed' && <StepResult key={step.order} job={job} step={step} />}
       {!isOver && <Wait step={step} onSignal={onSignal} />}
     </div>
+  );
+}
+
+function Difference({ difference }: { readonly difference: keyof typeof DIFFERENCES }) {
+  const [label, explanation] = DIFFERENCES[difference];
+  return (
+    <p>
+      <span class="pill warn">{label}</span> {explanation}
+    </p>
   );
 }
 

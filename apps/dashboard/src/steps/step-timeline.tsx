@@ -8,7 +8,7 @@ import { type Rerun, RerunDialog, findRerun } from './rerun-dialog.tsx';
 import { SignalDialog } from './signal-dialog.tsx';
 import { StepDetails } from './step-details.tsx';
 
-/** A long timeline starts with this many steps of each kind and phase, so that a fan-out hides no failure or wait. */
+/** A long timeline starts with this many steps of each kind and phase, so that a fan-out hides no failure, wait or difference. */
 const SIMILAR_STEPS_MAX = 15;
 
 /** The label of each phase, and the class that gives its color. */
@@ -28,7 +28,7 @@ const PHASES = {
 function omitSimilar(steps: readonly JobStep[]): JobStep[] {
   const counts = new Map<string, number>();
   const isRecent = (step: JobStep): boolean => {
-    const group = `${step.kind} ${resolveStepPhase(step)} ${step.attempts === undefined}`;
+    const group = `${step.kind} ${resolveStepPhase(step)} ${step.attempts === undefined} ${step.difference}`;
     const count = (counts.get(group) ?? 0) + 1;
     counts.set(group, count);
     return count <= SIMILAR_STEPS_MAX;

@@ -31,6 +31,8 @@ withBrowser('The steps of a durable job in a browser', () => {
       id,
       record: (...steps: object[]) =>
         send('POST', `${topic}/steps`, { token, steps, ordered: true }),
+      differ: (...differences: object[]) =>
+        send('POST', `${topic}/steps`, { token, steps: [], differences, ordered: true }),
       reject: () => send('POST', `${topic}/reject`, { tokens: [token], reason: 'Not shipped' }),
     };
   }
@@ -86,6 +88,22 @@ withBrowser('The steps of a durable job in a browser', () => {
     expect(await tab.accessibilityIssues()).toEqual([]);
   });
 
+  it('explains the steps at which the handler has changed, even in a long timeline', async () => {
+    const { id, record, differ } = await start('deploys');
+    const names = ['added', 'removed', 'moved'];
+    await record(...names.map((name) => run(name)));
+    await record(...Array.from({ length: 20 }, (_, index) => run(`page-${index}`)));
+    await differ(...names.map((name) => ({ name, kind: 'run', difference: name })));
+    await visit('deploys', id);
+    await tab.sees('Show all 23 steps');
+    expect(await rows().filter({ hasText: 'The handler' }).allTextContents()).toEqual([
+      expect.stringMatching(/^added run.*Added The handler called this step where an earlier run/),
+      expect.stringMatching(/^removed run.*Removed The handler no longer called this step/),
+      expect.stringMatching(/^moved run.*Moved The handler called this step later than/),
+    ]);
+    expect(await tab.accessibilityIssues()).toEqual([]);
+  });
+
   it('reruns a dead letter from a step, after it lists what the job forgets', async () => {
     await send('PUT', 'labels', {});
     const { id, record, reject } = await start('orders');
@@ -136,6 +154,23 @@ withBrowser('The steps of a durable job in a browser', () => {
     await tab.confirm('Rerun');
     await tab.sees(/^1 step in/);
     expect(await send('GET', topic)).toMatchObject({ stats: { ready: 1 } });
+  });
+
+  it('reruns a job in the topic to which an operator has redriven it', async () => {
+    await send('PUT', 'new-refunds', {});
+    const { id, record, reject } = await start('refunds');
+    await record(run('check'));
+    await record(run('pay'));
+    await reject();
+    await send('POST', 'refunds/dead/redrive', { ids: [id], to: 'new-refunds' });
+    await (await lease('new-refunds')).reject();
+    await visit('refunds', id);
+    await tab.press('Rerun from here: pay');
+    await tab.sees('The job is redriven to new-refunds');
+    expect(await forgotten().allTextContents()).toEqual(['pay run']);
+    await tab.confirm('Rerun');
+    await tab.sees(/^1 step in/);
+    expect(await send('GET', 'new-refunds')).toMatchObject({ stats: { ready: 1 } });
   });
 
   it('says why a job cannot be rerun', async () => {
