@@ -11,9 +11,22 @@ import {
 } from '@nestjs/common';
 import { InjectTopic, type TopicOf } from '@rrmq/nestjs';
 import { enqueue } from '@rrmq/outbox';
-import { type Observable, defer, finalize, map, retry } from 'rxjs';
+import {
+  type Observable,
+  defer,
+  finalize,
+  fromEvent,
+  interval,
+  map,
+  mergeWith,
+  retry,
+  takeUntil,
+} from 'rxjs';
 import { approvalSchema, documents, uploadSchema } from '../documents/pipeline.ts';
 import { Database } from './database.ts';
+
+/** By default, nginx closes a response that has been quiet for 60 seconds. */
+const KEEP_ALIVE_MS = 15_000;
 
 @Controller('documents')
 export class DocumentsController {
@@ -44,9 +57,11 @@ export class DocumentsController {
   @Sse(':id/events')
   watch(@Param('id') id: string): Observable<MessageEvent> {
     const viewer = new AbortController();
+    const ticks = interval(KEEP_ALIVE_MS).pipe(takeUntil(fromEvent(viewer.signal, 'abort')));
     return defer(() => this.topic.watch({ dedupId: id }, { signal: viewer.signal }))
       .pipe(retry({ count: 20, delay: 250 }))
       .pipe(map((data) => ({ data })))
-      .pipe(finalize(() => viewer.abort()));
+      .pipe(finalize(() => viewer.abort()))
+      .pipe(mergeWith(ticks.pipe(map(() => ({ comment: 'keep-alive' })))));
   }
 }

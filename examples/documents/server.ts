@@ -7,6 +7,9 @@ import express, { type ErrorRequestHandler } from 'express';
 import { toClientError } from './client-error.ts';
 import { approvalSchema, documents, pages, processDocument, uploadSchema } from './pipeline.ts';
 
+/** By default, nginx closes a response that has been quiet for 60 seconds. */
+const KEEP_ALIVE_MS = 15_000;
+
 const client = connect(process.env['RRMQ_URL'] ?? 'http://127.0.0.1:7001');
 await client.topics.ensure([documents, pages]);
 const topic = client.topic(documents);
@@ -39,14 +42,20 @@ app.post('/documents/:id/approval', async ({ params, body }, response) => {
 app.get('/documents/:id/events', async ({ params }, response) => {
   const viewer = new AbortController();
   response.once('close', () => viewer.abort());
+  const keepAlive = setInterval(() => {
+    if (response.headersSent) response.write(':\n\n');
+  }, KEEP_ALIVE_MS);
   try {
     for await (const status of topic.watch({ dedupId: params.id }, { signal: viewer.signal })) {
-      if (!response.headersSent) response.type('text/event-stream');
+      // Without this header, nginx holds events back until its buffer is full.
+      if (!response.headersSent) response.type('text/event-stream').set('X-Accel-Buffering', 'no');
       response.write(`data: ${JSON.stringify(status)}\n\n`);
     }
     response.end();
   } catch (error) {
     if (!response.socket?.destroyed) throw error;
+  } finally {
+    clearInterval(keepAlive);
   }
 });
 

@@ -1,5 +1,7 @@
 /** @typedef {import('@rrmq/client').JobStatus<import('../pipeline.ts').Outcome>} Status */
 
+const RECONNECT_MS = 1000;
+
 // The document's ID is in the URL, so you can reload the page or send its link to an approver.
 const id = new URLSearchParams(location.search).get('id');
 const path = `/documents/${encodeURIComponent(id ?? '')}`;
@@ -86,7 +88,7 @@ onSubmit('upload', async (fields) => {
 
 onSubmit('approval', (fields) => post(`${path}/approval`, { by: fields.get('by') }));
 
-if (id !== null) {
+function listen() {
   const events = new EventSource(`${path}/events`);
   events.addEventListener('message', ({ data }) => {
     const status = /** @type {Status} */ (parseJson(String(data)));
@@ -96,10 +98,12 @@ if (id !== null) {
   });
   events.addEventListener('error', () => {
     const isClosed = events.readyState === EventSource.CLOSED;
-    showError(
-      isClosed
-        ? 'The document could not be loaded. Check the link and reload the page.'
-        : 'Reconnecting…',
-    );
+    if (isClosed && element('document').hidden)
+      return showError('The document could not be loaded. Check the link and reload the page.');
+    showError('Reconnecting…');
+    // A browser gives up after an error response, such as a proxy's 502 while the server restarts.
+    if (isClosed) setTimeout(listen, RECONNECT_MS);
   });
 }
+
+if (id !== null) listen();

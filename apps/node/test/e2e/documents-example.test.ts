@@ -1,7 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { type JobStatus, connect } from '@rrmq/client';
 import { findBrowser, startBrowser } from '../support/browser.ts';
-import { startExample } from '../support/example-process.ts';
+import {
+  FAST_KEEP_ALIVES,
+  expectProxyableStream,
+  startExample,
+} from '../support/example-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { hasPostgres, startPostgres } from '../support/postgres.ts';
 import { TestCluster } from '../support/test-cluster.ts';
@@ -12,7 +16,7 @@ const SUMMARY = 'Pages: 3. Words: 6.';
 const STEPS = ['split', 'page-1', 'page-2', 'page-3', 'summarize', 'approved', 'cooling-off'];
 
 const startServer = (file: string, port: number, env: NodeJS.ProcessEnv) =>
-  startExample(process.execPath, ['--import', 'tsx', file], {
+  startExample(process.execPath, ['--import', 'tsx', ...FAST_KEEP_ALIVES, file], {
     ...env,
     PORT: String(port),
     COOLING_OFF_MS: '50',
@@ -62,6 +66,8 @@ if (browserPath === undefined)
     await page.reload();
     await page.getByText('Waiting for approval').waitFor();
     expect(await page.locator('#summary').textContent()).toBe(SUMMARY);
+    const id = new URL(page.url()).searchParams.get('id') ?? '';
+    await expectProxyableStream(`http://127.0.0.1:${port}/documents/${id}/events`);
     await page.getByLabel('Your name').fill('<b>Legal</b>');
     await page.getByRole('button', { name: 'Approve' }).click();
     await page.getByText('Approved by <b>Legal</b>').waitFor();
@@ -146,11 +152,12 @@ if (!hasStack)
     await upload(newPort);
     await newWorker.prints('Reading');
     await untilRelayed();
+    await expectProxyableStream(`http://127.0.0.1:${newPort}/documents/${second}/events`);
     const streams = await Promise.all(ids.map((id) => watch(newPort, id)));
     for (const id of ids.slice(1)) expect(await approve(newPort, id)).toBe(204);
     for (const stream of streams) {
       const { result, steps } = JSON.parse(
-        (await stream.text()).split('data: ').at(-1) ?? '',
+        (await stream.text()).match(/(?<=^data: ).*/gm)?.at(-1) ?? '',
       ) as JobStatus;
       expect(result).toEqual({ status: 'approved', by: 'Legal', summary: SUMMARY });
       expect(steps.map(({ name }) => name).toSorted()).toEqual([...STEPS, 'save'].toSorted());

@@ -1,9 +1,32 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { until } from './until.ts';
+import { expect } from '@jest/globals';
+import { PATIENCE_MS, until } from './until.ts';
 
 const examples = fileURLToPath(new URL('../../../../examples', import.meta.url));
+
+/** Returns the arguments that make Node.js run this code before the program. */
+export const preload = (code: string): string[] => [
+  '--import',
+  `data:text/javascript,${encodeURIComponent(code)}`,
+];
+
+/** Makes an example's server send a keep-alive every 20 ms instead of every 15 seconds. */
+export const FAST_KEEP_ALIVES = preload(`
+const start = setInterval;
+globalThis.setInterval = (tick, ms, ...args) => start(tick, ms === 15_000 ? 20 : ms, ...args);
+`);
+
+/** Checks that nginx, with its default settings, would neither buffer an event stream nor close it while it is quiet. */
+export async function expectProxyableStream(url: string): Promise<void> {
+  const { headers, body } = await fetch(url, { signal: AbortSignal.timeout(PATIENCE_MS) });
+  expect(headers.get('X-Accel-Buffering')).toBe('no');
+  let text = '';
+  for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? [])
+    if (/^:/m.test((text += chunk))) return;
+  throw new Error(`The stream ended without a keep-alive: ${text}`);
+}
 
 /** Starts a program in the `examples` folder. */
 export function startExample(command: string, args: readonly string[], env: NodeJS.ProcessEnv) {
