@@ -1,10 +1,14 @@
 // Serves the chat page. The server keeps no state of its own. See ../README.md for how to run it.
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { RrmqError, connect } from '@rrmq/client';
+import { type JobRef, RrmqError, type StoredMessage, connect } from '@rrmq/client';
 import express, { type ErrorRequestHandler } from 'express';
 import * as z from 'zod';
-import { chats, textSchema } from './agent.ts';
+import { type Handover, chats, textSchema } from './agent.ts';
+
+/** By default, nginx closes a response that has been quiet for 60 seconds. */
+const KEEP_ALIVE_MS = 15_000;
 
 const client = connect(process.env['RRMQ_URL'] ?? 'http://127.0.0.1:7001');
 await client.topics.ensure(chats);
@@ -23,9 +27,26 @@ async function send(chat: string, text: string): Promise<string> {
       return id;
     } catch (error) {
       if (!hasEnded(error) || attempt === 50) throw error;
-      await sleep(10 * attempt); // A job that has timed out keeps its ID until a worker completes it.
+      await sleep(10 * attempt); // A job that is ending keeps its ID until a worker completes it.
     }
   }
+}
+
+/** Lists the jobs that follow the job `last` in a chat, oldest first. Without `last`, it lists all retained jobs. */
+async function listJobs(chat: string, last?: string): Promise<string[]> {
+  const ids: string[] = [];
+  try {
+    for (let ref: JobRef | undefined = { dedupId: chat }; ref !== undefined;) {
+      const job: StoredMessage<Handover> = await topic.message(ref);
+      const id = job.originalId ?? job.id;
+      if (id === last) return ids;
+      ids.unshift(id);
+      ref = job.body.previous;
+    }
+  } catch (error) {
+    if (!hasEnded(error)) throw error;
+  }
+  return last === undefined ? ids : [];
 }
 
 const app = express().use(express.json());
@@ -36,8 +57,13 @@ app.post('/chats/:chat/messages', async ({ params, body }, response) => {
   response.json({ job: await send(params.chat, text) });
 });
 
+const approvalSchema = z.object({
+  call: z.string().regex(/^[\d-]{1,60}$/),
+  isAllowed: z.boolean(),
+});
+
 app.post('/chats/:chat/approvals', async ({ params, body }, response) => {
-  const { call, isAllowed } = z.object({ call: z.int(), isAllowed: z.boolean() }).parse(body);
+  const { call, isAllowed } = approvalSchema.parse(body);
   await topic.signal({ dedupId: params.chat }, `approval-${call}`, isAllowed);
   response.status(204).end();
 });
@@ -45,22 +71,41 @@ app.post('/chats/:chat/approvals', async ({ params, body }, response) => {
 // The server relays the output, so the browser needs neither a token nor access to the cluster.
 app.get('/chats/:chat/output', async (request, response) => {
   const viewer = new AbortController();
+  const { signal } = viewer;
+  const keepAlive = setInterval(() => response.write(':\n\n'), KEEP_ALIVE_MS);
   response.once('close', () => viewer.abort());
-  response.type('text/event-stream').flushHeaders();
-  const relay = (event: string, data: { cursor: string }) =>
-    void response.write(`event: ${event}\nid: ${data.cursor}\ndata: ${JSON.stringify(data)}\n\n`);
-  const ref = { dedupId: request.params.chat };
-  const output = topic.output(ref, {
-    after: request.get('Last-Event-ID'), // A browser sends its last cursor when it reconnects.
-    signal: viewer.signal,
-    onSuperseded: (notice) => relay('superseded', notice),
-    onTruncated: (notice) => relay('truncated', notice),
-  });
+  // Without this header, nginx holds events back until its buffer is full.
+  response.type('text/event-stream').set('X-Accel-Buffering', 'no').flushHeaders();
+
+  async function relayJob(job: string, after: string | undefined): Promise<void> {
+    // Cursors and sections belong to one job, so each event names its job.
+    const relay = async (event: string, data: { cursor: string }) => {
+      const text = `event: ${event}\nid: ${job}/${data.cursor}\ndata: ${JSON.stringify({ ...data, job })}\n\n`;
+      if (!response.write(text)) await once(response, 'drain', { signal });
+    };
+    const output = topic.output(job, {
+      after,
+      signal,
+      onSuperseded: (notice) => relay('superseded', notice),
+      onTruncated: (notice) => relay('truncated', notice),
+    });
+    for await (const event of output) await relay('output', event);
+  }
+
   try {
-    for await (const event of output) relay('output', event);
+    // A browser that reconnects sends the ID of its last event.
+    const position = request.get('Last-Event-ID') ?? request.query['after'];
+    const [last, after] = typeof position === 'string' ? position.split('/') : [];
+    const jobs = last ? [last] : await listJobs(request.params.chat);
+    for (const job of jobs) {
+      await relayJob(job, job === last ? after : undefined);
+      if (job === jobs.at(-1)) jobs.push(...(await listJobs(request.params.chat, job)));
+    }
   } catch (error) {
     if (request.socket.destroyed) return;
     if (!hasEnded(error)) throw error;
+  } finally {
+    clearInterval(keepAlive);
   }
   response.end('event: done\ndata: {}\n\n');
 });
@@ -69,6 +114,8 @@ const handleError: ErrorRequestHandler = (error, _request, response, next) => {
   if (error instanceof z.ZodError) response.status(400).json({ message: error.issues[0]?.message });
   else if (hasEnded(error))
     response.status(409).json({ message: 'The agent has stopped waiting.' });
+  else if (error instanceof RrmqError && error.code === 'too-many-steps')
+    response.status(429).json({ message: 'The agent has too many unanswered messages.' });
   else next(error);
 };
 app.use(handleError);

@@ -1,13 +1,14 @@
-/** @typedef {import('@rrmq/client').OutputEvent<import('../agent.ts').ChatEvent>} Output */
+/** @typedef {import('@rrmq/client').OutputEvent<import('../agent.ts').ChatEvent> & { job: string }} Output */
+
+const RECONNECT_MS = 1000;
 
 // The chat's ID is in the URL, so you can reload the page or open it in a second tab.
 const savedChat = new URLSearchParams(location.search).get('chat');
 const chat = encodeURIComponent(savedChat ?? crypto.randomUUID());
 
-/** @type {EventSource | undefined} */
-let events;
-/** @type {string | undefined} */
-let followedJob;
+let isFollowing = false;
+/** @type {string | undefined} The job that accepted the latest message. */
+let recipient;
 
 /** @param {string} name */
 const element = (name) => /** @type {HTMLElement} */ (document.getElementById(name));
@@ -39,21 +40,22 @@ async function post(path, body) {
   return reply;
 }
 
-/** @param {number} section */
-const findBubbles = (section) => document.querySelectorAll(`[data-section="${section}"]`);
+/** @param {Output} output */
+const findBubbles = ({ job, section }) =>
+  document.querySelectorAll(`[data-job="${job}"][data-section="${section}"]`);
 
 /**
- * @param {number} section
+ * @param {Output} output
  * @param {string} className
  */
-function addBubble(section, className) {
+function addBubble({ job, section }, className) {
   const bubble = Object.assign(document.createElement('p'), { className });
-  bubble.dataset['section'] = String(section);
+  Object.assign(bubble.dataset, { job, section });
   element('chat').append(bubble);
   return bubble;
 }
 
-/** @param {number} call */
+/** @param {string} call */
 const createButtons = (call) =>
   [true, false].map((isAllowed) => {
     const button = document.createElement('button');
@@ -65,35 +67,51 @@ const createButtons = (call) =>
   });
 
 /** @param {Output} output */
-function render({ value, section }) {
+function render(output) {
+  const { value } = output;
   if (typeof value === 'string') {
     // All tokens from one run of a step have the same section.
-    (findBubbles(section)[0] ?? addBubble(section, 'assistant')).append(value);
+    (findBubbles(output)[0] ?? addBubble(output, 'assistant')).append(value);
   } else {
     const buttons = value.kind === 'approval' ? createButtons(value.call) : [];
-    addBubble(section, value.kind).append(value.text, ...buttons);
+    addBubble(output, value.kind).append(value.text, ...buttons);
   }
   element('form').scrollIntoView({ block: 'nearest' });
 }
 
-/** Shows the output of the chat's newest job from the start. */
+/** Shows the chat from the start. The server continues the stream when a job rolls over. */
 function follow() {
-  events?.close();
+  [isFollowing, recipient] = [true, undefined];
   element('chat').replaceChildren();
-  events = new EventSource(`/chats/${chat}/output`);
+  listen('');
+}
+
+/** @param {string} after The ID of the last event that the page has received. */
+function listen(after) {
+  const events = new EventSource(`/chats/${chat}/output?after=${encodeURIComponent(after)}`);
   /** @param {MessageEvent} event */
-  const parse = ({ data }) => /** @type {Output} */ (parseJson(String(data)));
+  const parse = ({ data, lastEventId }) => {
+    after = lastEventId;
+    return /** @type {Output} */ (parseJson(String(data)));
+  };
   events.addEventListener('output', (event) => render(parse(event)));
   // A retry writes its reply again, so the partial reply must go.
   events.addEventListener('superseded', (event) => {
-    for (const bubble of findBubbles(parse(event).section)) bubble.remove();
+    for (const bubble of findBubbles(parse(event))) bubble.remove();
   });
   events.addEventListener('truncated', () => showError('Part of this conversation is missing.'));
   events.addEventListener('done', () => {
-    events?.close();
-    showError('This conversation has ended. Send a message to start a new one.');
+    events.close();
+    isFollowing = false;
+    // A message that arrived just as the conversation ended has started a new one.
+    if (recipient && !document.querySelector(`[data-job="${recipient}"]`)) follow();
+    else showError('This conversation has ended. Send a message to start a new one.');
   });
-  events.addEventListener('error', () => showError('Reconnecting…'));
+  events.addEventListener('error', () => {
+    showError('Reconnecting…');
+    // A browser gives up after an error response, such as a proxy's 502 while the server restarts.
+    if (events.readyState === EventSource.CLOSED) setTimeout(() => listen(after), RECONNECT_MS);
+  });
   events.addEventListener('open', () => showError(''));
 }
 
@@ -106,8 +124,8 @@ async function send() {
     throw error;
   });
   history.replaceState(null, '', `?chat=${chat}`);
-  if (job !== followedJob) follow();
-  followedJob = job;
+  if (isFollowing) recipient = job;
+  else follow();
 }
 
 element('form').addEventListener('submit', (event) => {

@@ -1,7 +1,14 @@
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { findBrowser, startBrowser } from '../support/browser.ts';
-import { startExample } from '../support/example-process.ts';
+import {
+  FAST_KEEP_ALIVES,
+  expectProxyableStream,
+  preload,
+  startExample,
+} from '../support/example-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { TestCluster } from '../support/test-cluster.ts';
 import { PATIENCE_MS, until } from '../support/until.ts';
@@ -9,6 +16,7 @@ import { PATIENCE_MS, until } from '../support/until.ts';
 /**
  * Replaces the model's delay. The model repeats each message, and stops before a word such as `#reload` until the test
  * writes that word to the worker's standard input. So every fault hits the middle of a reply, on any machine.
+ * The word `#large` becomes an invisible value of 900 KB, so five of them make the job roll over.
  */
 const GATE = `
 import { syncBuiltinESMExports } from 'node:module';
@@ -19,6 +27,7 @@ process.stdin.on('data', (text) => (released += text)).unref?.();
 timers.setTimeout = async (ms, token, options) => {
   if (typeof token !== 'string') return delay(ms, token, options);
   const word = /#[a-z]+/.exec(token)?.[0] ?? '';
+  if (word === '#large') return { kind: 'padding', text: '', padding: 'x'.repeat(900_000) };
   do await delay(5, undefined, options);
   while (!released.includes(word));
   return token;
@@ -29,21 +38,132 @@ syncBuiltinESMExports();
 const ENDING =
   'I only follow a script, but you can reload this page or kill my worker while I write. Ask about orders to see a tool call.';
 
+async function prepare(cluster: TestCluster) {
+  const [port = 0] = await freePorts(1);
+  const env = { RRMQ_URL: cluster.urls.join(','), PORT: String(port) };
+  const start = (...args: string[]) =>
+    startExample(process.execPath, ['--import', 'tsx', ...args], env);
+  return {
+    url: `http://127.0.0.1:${port}`,
+    startServer: () => start(...FAST_KEEP_ALIVES, 'agent/server.ts'),
+    startWorker: () => start(...preload(GATE), 'agent/worker.ts'),
+  };
+}
+
+interface Relayed {
+  readonly job: string;
+  readonly section: number;
+  readonly value?: string | { kind: string; text: string; call?: string };
+}
+
+/** Reads a chat's events like a browser, but reconnects after every large value. */
+async function* readChat(url: string): AsyncGenerator<Relayed> {
+  for (let lastId = ''; ;) {
+    const headers = { 'Last-Event-ID': lastId };
+    const { body } = await fetch(url, { headers, signal: AbortSignal.timeout(PATIENCE_MS) });
+    const input = Readable.from(body ?? []);
+    try {
+      for await (const line of createInterface({ input })) {
+        expect(line).not.toBe('event: done');
+        if (line.startsWith('id: ')) lastId = line.slice('id: '.length);
+        if (line.startsWith('data: ')) yield JSON.parse(line.slice('data: '.length)) as Relayed;
+        if (line.length > 900_000) break;
+      }
+    } finally {
+      input.on('error', () => undefined).destroy();
+    }
+  }
+}
+
+describe("the agent's server and worker in examples", () => {
+  it('answer each message of concurrent senders once, through rollovers and a worker kill', async () => {
+    await using cluster = await TestCluster.start(1);
+    const { url, startServer, startWorker } = await prepare(cluster);
+    using server = startServer();
+    let worker = startWorker();
+    using _ = { [Symbol.dispose]: () => worker[Symbol.dispose]() };
+    await server.prints('Listening');
+    const post = (path: string, body: unknown) =>
+      fetch(`${url}/chats/ada/${path}`, {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json' },
+        body: JSON.stringify(body),
+      });
+    // On a very slow machine, a rollover can outlast the server's retries. It then refuses the message.
+    const send = (text: string) =>
+      until(
+        `"${text}" is accepted`,
+        async () => (await post('messages', { text })).ok || undefined,
+      );
+    const large = '#large #large #large';
+    const senders = [
+      [`a1 ${large}`, 'a2 #kill', `a3 ${large}`],
+      [`b1 ${large}`, `b2 ${large}`, 'b3'],
+    ];
+    await send('Orders?');
+    await expectProxyableStream(`${url}/chats/ada/output`);
+    const sent = Promise.all(
+      senders.map(async (texts) => {
+        for (const text of texts) await send(text);
+      }),
+    ).then(() => send('More orders?'));
+
+    const sections = new Map<string, string>();
+    const jobs = new Set<string>();
+    let questions: { key: string; text: string }[] = [];
+    const calls: string[] = [];
+    let isKilled = false;
+    for await (const { job, section, value } of readChat(`${url}/chats/ada/output`)) {
+      const key = `${job} ${section}`;
+      jobs.add(job);
+      if (value === undefined) {
+        sections.delete(key);
+        questions = questions.filter((question) => question.key !== key);
+      } else if (typeof value === 'string') sections.set(key, (sections.get(key) ?? '') + value);
+      else if (value.kind === 'user') questions.push({ key, text: value.text });
+      else if (value.call !== undefined) {
+        // A late click on the first job's button must not decide the second call.
+        for (const call of calls) await post('approvals', { call, isAllowed: false });
+        calls.push(value.call);
+        await post('approvals', { call: value.call, isAllowed: true });
+      }
+      if (value === ' “a2' && !isKilled) {
+        isKilled = true;
+        await worker.stop('SIGKILL');
+        worker = startWorker();
+        worker.write('#kill');
+      }
+      if (calls.length === 2 && /(late|export)\.$/.test(sections.get(key) ?? '')) break;
+    }
+    await sent;
+
+    expect(jobs.size).toBe(3);
+    const middle = questions.slice(1, -1).map(({ text }) => text);
+    expect(['a', 'b'].map((name) => middle.filter((text) => text.startsWith(name)))).toEqual(
+      senders,
+    );
+    const toolReplies = [
+      'I need to export the orders.',
+      'I have read all 5000 orders, and 125 of them are late.',
+    ];
+    // The number of each message shows that the history has been passed on.
+    const replies = middle.map((text, index) =>
+      `Message ${index + 2} was “${text}”. ${ENDING}`.replace(` ${large}”.`, ''),
+    );
+    expect([...sections.values()]).toEqual([...toolReplies, ...replies, ...toolReplies]);
+  });
+});
+
 const browserPath = findBrowser();
 if (browserPath === undefined)
   process.stderr.write('The chat page is not tested without Chromium.\n');
 
 (browserPath === undefined ? describe.skip : describe)('the agent in examples', () => {
-  it('shows the exact text after a reload and after kills of the worker, the leader and the server', async () => {
+  it('shows the exact text after a reload, a rollover and kills of the worker, the leader and the server', async () => {
     await using cluster = await TestCluster.start(3);
     await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
-    const [port = 0] = await freePorts(1);
-    const env = { RRMQ_URL: cluster.urls.join(','), PORT: String(port) };
-    const start = (...args: string[]) =>
-      startExample(process.execPath, ['--import', 'tsx', ...args], env);
-    const startWorker = () =>
-      start('--import', `data:text/javascript,${encodeURIComponent(GATE)}`, 'agent/worker.ts');
-    using firstServer = start('agent/server.ts');
+    const { url, startServer, startWorker } = await prepare(cluster);
+    using firstServer = startServer();
     using firstWorker = startWorker();
     await using browser = await startBrowser(browserPath ?? '');
     const page = await browser.newPage();
@@ -58,7 +178,9 @@ if (browserPath === undefined)
       await until(
         () => `the page shows ${expected} instead of ${shown}`,
         async () => {
-          shown = JSON.stringify(await page.locator('#chat p:visible').allTextContents());
+          shown = JSON.stringify(
+            await page.locator('#chat p:visible:not(.padding)').allTextContents(),
+          );
           return shown === expected || undefined;
         },
       );
@@ -87,7 +209,7 @@ if (browserPath === undefined)
 
     await firstServer.prints('Listening');
     await firstWorker.prints('running');
-    await page.goto(`http://127.0.0.1:${port}/`);
+    await page.goto(url);
     await send(' ');
     await page.getByText('The message is empty.').waitFor();
 
@@ -114,15 +236,22 @@ if (browserPath === undefined)
     worker.write('#worker');
     await afterWorkerKill();
 
-    const afterLeaderKill = await startReply(5, '#leader');
+    const large = `Roll over${' #large'.repeat(5)}`;
+    await send(large);
+    chat.push(large, `Message 5 was “Roll over ${ENDING}`);
+    await showsChat();
+
+    const afterLeaderKill = await startReply(6, '#leader');
     await cluster.node((await cluster.leader()).index).kill();
     worker.write('#leader');
     await afterLeaderKill();
 
-    const afterServerKill = await startReply(6, '#server');
+    const afterServerKill = await startReply(7, '#server');
+    // A proxy responds with an error while the server is down.
+    await page.route('**/output*', (route) => route.fulfill({ status: 502 }), { times: 1 });
     await firstServer.stop('SIGKILL');
     worker.write('#server');
-    using server = start('agent/server.ts');
+    using server = startServer();
     await afterServerKill();
 
     // A new reader also gets the superseded reply, and must discard it too.
@@ -130,6 +259,7 @@ if (browserPath === undefined)
     await showsChat();
 
     const dedupId = new URL(page.url()).searchParams.get('chat') ?? '';
+    expect((await client.topics.get('chats')).stats.completed).toBe(1);
     await client.topic('chats').cancel({ dedupId });
     await page.getByText('This conversation has ended.').waitFor();
     await send('Hello');
