@@ -8,6 +8,7 @@ import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type PublishOptions, type RrmqClient, type Topic, connect } from '@rrmq/client';
 import { findBrowser, startBrowser } from '../support/browser.ts';
+import { startExample } from '../support/example-process.ts';
 import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { PATIENCE_MS, until } from '../support/until.ts';
 
@@ -49,15 +50,17 @@ async function serve(listener: http.RequestListener) {
   };
 }
 
-/** Calls the guide's `send` function, and returns the ID of the job that accepted the message. */
-function send(chats: object, text: string): Promise<string> {
-  const source = /^async function send\(.*?^\}$/ms.exec(guide)?.[0] ?? '';
-  return runInNewContext(`(${source})('chat', text)`, {
-    chats,
-    text,
-    setTimeout,
-  }) as Promise<string>;
+/** Calls one of the guide's functions for the chat with the ID `chat`. */
+function callRecipe(name: string, chats: object, argument: string): unknown {
+  const source = new RegExp(String.raw`^async function ${name}\(.*?^\}$`, 'ms').exec(guide)?.[0];
+  return runInNewContext(`(${source})('chat', argument)`, { chats, argument, setTimeout });
 }
+
+/** Returns the ID of the job that accepted the message. */
+const send = (chats: object, text: string) => callRecipe('send', chats, text) as Promise<string>;
+
+const findNext = (chats: object, id: string) =>
+  callRecipe('findNext', chats, id) as Promise<string | undefined>;
 
 /** Starts a worker, and returns the list to which it adds each answer. */
 function answerMessages(topic: Topic, idleMs = 1000): string[] {
@@ -157,6 +160,156 @@ describe.each([
     await untilDrained(topic);
     expect(answers).toEqual([`hello in ${id}`]);
   });
+});
+
+const findRecipe = (language: string): string =>
+  guide
+    .split(`\`\`\`${language}\n`)
+    .map((text) => text.split('```')[0] ?? '')
+    .find((code) => code.includes('job.signals(')) ?? '';
+
+// Each answer emits 900 KB, so five of them fill a job. With CRASH, the worker dies between a rollover and its ack.
+const WORKERS = {
+  typescript: [
+    process.execPath,
+    '--input-type=module',
+    '-e',
+    `import { Reject, connect } from '@rrmq/client';
+const DAY = 86_400_000;
+function askModel(history, question, emit) {
+  if (question === 'fail') throw new Reject('The model refused.');
+  emit({ question, previous: history.at(-1)?.question ?? '', padding: 'x'.repeat(900_000) });
+  return 'y'.repeat(120_000);
+}
+const chats = connect(process.env.RRMQ_URL).topic(process.env.TOPIC);
+const consume = (handler) => chats.consume(async (job) => {
+  await handler(job);
+  if (!process.env.CRASH) return;
+  console.log('Crashing');
+  process.kill(process.pid, 'SIGKILL');
+}, { idleMs: 0 });
+${findRecipe('ts').replace('chats.consume', 'consume')}`,
+  ],
+  python: [
+    'python3',
+    '-c',
+    `import itertools, json, os, signal, rrmq
+from datetime import timedelta
+def ask_model(history, question, emit):
+    if question == "fail":
+        raise rrmq.Reject("The model refused.")
+    emit({"question": question, "previous": history[-1]["question"] if history else "", "padding": "x" * 900_000})
+    return "y" * 120_000
+chats = rrmq.connect(os.environ["RRMQ_URL"]).topic(os.environ["TOPIC"])
+${findRecipe('py')}
+def handle(job):
+    chat(job)
+    if os.environ["CRASH"]:
+        print("Crashing", flush=True)
+        os.kill(os.getpid(), signal.SIGKILL)
+chats.consume(handle)`,
+  ],
+} as const;
+
+type Answer = string | { question: string; previous: string };
+
+/** Reads a chat's output as the guide describes, and reconnects with the cursor after each value. */
+async function* readAnswers(chats: Topic, firstId: string) {
+  let after: string | undefined;
+  for (let id: string | undefined = firstId; id !== undefined;) {
+    const output = chats.output<Answer>(id, { after, timeoutMs: PATIENCE_MS });
+    const { value: event } = await output.next();
+    await output.return?.();
+    after = event?.cursor;
+    if (event) yield { id, value: event.value };
+    else id = await findNext(chats, id);
+  }
+}
+
+describe('the handler that rolls over', () => {
+  it('lets a reader find each job after the conversation has ended', async () => {
+    await client.topics.create('ended', { dedupMs: 1, retention: { completedMs: 3_600_000 } });
+    const chats = client.topic('ended');
+    const ids: (string | undefined)[] = [];
+    for (let count = 0; count < 3; count++) {
+      const unique = { dedupId: 'chat', dedupUntil: 'finished' } as const;
+      ids.push((await chats.publish({ previous: ids.at(-1) }, unique)).id);
+      await (await chats.receive())[0]?.ack();
+    }
+    const found = await Promise.all(ids.map((id = '') => findNext(chats, id)));
+    expect(found).toEqual([ids[1], ids[2], undefined]);
+  });
+
+  const hasPython = process.env['RRMQ_TEST_PYTHON'] === '1';
+
+  it.each(hasPython ? (['typescript', 'python'] as const) : (['typescript'] as const))(
+    'answers each message once and in order, through a crash before the ack, in %s',
+    async (language) => {
+      await client.topics.create(language, {
+        leaseMs: 1500,
+        retention: { completedMs: 3_600_000 },
+      });
+      const chats = client.topic(language);
+      const [command, ...args] = WORKERS[language];
+      const env = {
+        RRMQ_URL: cluster.url(0),
+        TOPIC: language,
+        PYTHONPATH: '../packages/python/src',
+      };
+      // On a very slow machine, a rollover can outlast the retries of `send`, which has then sent nothing.
+      const insist = (text: string) =>
+        until(`"${text}" is accepted`, () =>
+          send(chats, text).catch((error: Error & { code: string }) => {
+            if (error.code !== 'signal-too-late') throw error;
+            return undefined;
+          }),
+        );
+      // This backlog is too long for the second job too.
+      const backlog = ['fail', ...Array.from({ length: 11 }, (_, index) => `a${index}`)];
+      let firstId = '';
+      for (const text of backlog) firstId = await insist(text);
+      using crashing = startExample(command, args, { ...env, CRASH: '1' });
+      await crashing.prints('Crashing');
+      using _ = startExample(command, args, { ...env, CRASH: '' });
+      const senders = [
+        ['b0', 'b1'],
+        ['c0', 'c1'],
+      ];
+      await Promise.all(
+        senders.map(async (texts) => {
+          for (const text of texts) await insist(text);
+        }),
+      );
+      await insist('last');
+
+      const answers: Answer[] = [];
+      const ids = new Set<string>();
+      for await (const { id, value } of readAnswers(chats, firstId)) {
+        ids.add(id);
+        answers.push(value);
+        if (typeof value !== 'string' && value.question === 'last') break;
+      }
+      const replies = answers.filter((answer) => typeof answer !== 'string');
+      const questions = replies.map(({ question }) => question);
+      expect(answers.filter((answer) => typeof answer === 'string')).toEqual([
+        'Sorry, I could not answer that.',
+      ]);
+      expect(questions.slice(0, 11)).toEqual(backlog.slice(1));
+      expect(['b', 'c'].map((name) => questions.filter((text) => text.startsWith(name)))).toEqual(
+        senders,
+      );
+      expect(replies.map(({ previous }) => previous)).toEqual(['', ...questions.slice(0, -1)]);
+      expect([questions.length, ids.size]).toEqual([16, 4]);
+
+      // A reader that was away finds each job in turn.
+      expect(await Promise.all([...ids].map((id) => findNext(chats, id)))).toEqual([
+        ...[...ids].slice(1),
+        undefined,
+      ]);
+      const { body } = await chats.message({ dedupId: 'chat' });
+      expect(JSON.stringify(body).length).toBeLessThan(1_001_000);
+    },
+  );
 });
 
 const browserPath = findBrowser();
