@@ -1,3 +1,4 @@
+/// <reference types="node" />
 /**
  * Runs generated durable handlers in the worker simulator. `--help` lists the options. The campaign runs as a bundle of
  * the sources, so it needs no build, and later edits do not affect it.
