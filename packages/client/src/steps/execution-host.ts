@@ -48,6 +48,8 @@ export interface ExecutionHost {
   isLimited(): boolean;
   /** Returns whether the handler has been told that this is the job's last attempt. */
   hasPromisedLastAttempt(): boolean;
+  /** Returns whether the job has not failed yet, and would be retried after a failure. */
+  hasFreeRetry(): boolean;
   /** Returns whether the handler may have stopped early because `job.signal` was aborted. */
   wasInterrupted(): boolean;
   /** `unconfirmed` means that the lease may have run out, and `settled` that the handler has settled the job itself. */

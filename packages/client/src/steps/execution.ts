@@ -372,6 +372,7 @@ export class Execution {
     else if (lease === 'settled' || (host.isStopping() && (mustYield || lease !== 'held'))) {
       for (const call of calls) if (lease !== 'held' || !isNested(call)) call.state = 'stopped';
       this.#handBack(0);
+      this.wake();
     } else if (lease === 'unconfirmed') this.#request(() => host.confirmLease());
     else if (this.#refusedSinceMs === undefined || !this.#recorder.hasWork)
       return !this.#recorder.hasBarrier && this.#takeSlot();
@@ -519,7 +520,8 @@ export class Execution {
 
   /** Ends the run and releases the job without counting a failure, so that another run continues it. */
   #handBack(delayMs: number): void {
-    this.#interrupt({ kind: 'handed-back', delayMs });
+    if (this.#ending === undefined || this.#ending.kind === 'returned')
+      this.#interrupt({ kind: 'handed-back', delayMs });
   }
 
   /**

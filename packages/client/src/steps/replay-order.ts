@@ -14,12 +14,26 @@ const GAP_MS_MAX = 60_000;
 /** Each failure of the job doubles the patience, so that a slow run succeeds on a retry. This limits it to six minutes. */
 const DOUBLINGS_MAX = 7;
 
+/** A result that was not received, and a later one that was received although both were pending at the same time. */
+interface Doubt {
+  readonly overtaken: RecordedStep;
+  readonly by: RecordedStep;
+  /** Whether the earlier run made a call between the two results, as it would after a race. */
+  readonly wasActedOn: boolean;
+}
+
 /** Returns the highest order that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
 const afterOf = ({ after, order = Infinity }: RecordedStep): number => after ?? order - 1;
 
 /** Returns whether a step is a signal that arrived before its wait. An older cluster shows that only as a duration of zero. */
 const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): boolean =>
   phase === 'kept' || (kind === 'signal' && after === undefined && startedAt === finishedAt);
+
+const byOrder = (a: RecordedStep, b: RecordedStep): number => (a.order ?? 0) - (b.order ?? 0);
+
+/** Returns whether `other` finished while `step` was pending, so that receiving `step` first could change a race. */
+const overtakes = (step: RecordedStep, { order = Infinity }: RecordedStep): boolean =>
+  afterOf(step) < order && order < (step.order ?? 0);
 
 /** Returns the place that a recorded step has in the order. */
 export const placeOf = ({ behind, optional }: RecordedStep): StepCall['place'] =>
@@ -44,8 +58,7 @@ export class ReplayOrder {
   latest = 0;
   /** The steps of the missing calls that were skipped, until they are called or recorded as removed. */
   readonly #skipped = new Map<string, RecordedStep>();
-  /** A result that was not received, and a later one that was received although both were pending at the same time. */
-  doubt: { readonly overtaken: RecordedStep; readonly by: RecordedStep } | undefined;
+  doubt: Doubt | undefined;
   readonly #called: ReadonlyMap<string, unknown>;
   #steps: ReadonlyMap<string, RecordedStep> = new Map();
   /** The recorded steps that this run is expected to call, with the earliest one last. */
@@ -101,7 +114,7 @@ export class ReplayOrder {
     const { order = 0, finishedAt } = step;
     [this.latest, this.#stalledSinceMs] = [Math.max(this.latest, order), undefined];
     if (place === 'added') this.#differences++;
-    else if (this.#skipped.size > 0) this.doubt ??= this.#findDoubt(step, this.#skipped.values());
+    else if (this.#skipped.size > 0) this.#noteDoubt(step, [...this.#skipped.values()]);
     if (order <= this.#position || this.#isEarly(order, this.#expected)) return;
     [this.#position, this.#finishedAt] = [order, finishedAt];
   }
@@ -115,13 +128,14 @@ export class ReplayOrder {
     const stalledAt = Math.min(...times.map(Date.parse));
     const gapMs = Math.min(Math.max(2 * (calledAt - stalledAt), 0), GAP_MS_MAX);
     // The step that would put the run in doubt is worth the full wait.
-    const isRisky = !this.doubt && starts.some((step) => this.#findDoubt(step, due));
+    const isRisky = !this.doubt && starts.some((step) => due.some((each) => overtakes(step, each)));
     const patienceMs = Math.max(
       PATIENCE_MS / 2 ** (isRisky ? 0 : this.#differences),
       PATIENCE_MS_MIN,
     );
+    const doublings = this.doubt ? 0 : Math.min(failures, DOUBLINGS_MAX);
     this.#stalledSinceMs ??= performance.now();
-    return this.#stalledSinceMs + patienceMs * 2 ** Math.min(failures, DOUBLINGS_MAX) + gapMs;
+    return this.#stalledSinceMs + patienceMs * 2 ** doublings + gapMs;
   }
 
   /**
@@ -133,28 +147,36 @@ export class ReplayOrder {
     const results = held
       .filter(({ place }) => place !== 'unknown')
       .flatMap((call) => [this.#steps.get(call.key) ?? []].flat().map((step) => ({ call, step })));
-    const [first] = results.toSorted((a, b) => (a.step.order ?? 0) - (b.step.order ?? 0));
+    const [first] = results.toSorted((a, b) => byOrder(a.step, b.step));
     if (first === undefined) return undefined;
     const { call, step } = first;
-    const missing = this.#listMissing();
     // A call that is made before the results that used to precede it shows that steps were removed.
     const hasPassed = results.some(
       (each) => each.call.isOld && !each.call.followsWork && afterOf(each.step) > this.latest,
     );
-    if (unplaced.length > 0 && !hasPassed) {
-      const overtakes = missing.some(({ order = Infinity }) => order < (step.order ?? 0));
-      return overtakes ? undefined : call;
-    }
+    if (unplaced.length > 0 && !hasPassed) return undefined;
     const isAdded = call.place === 'added';
-    const candidates = missing.filter((each) => !isAdded || placeOf(each) === 'added');
+    const candidates = this.#listMissing().filter((each) => !isAdded || placeOf(each) === 'added');
     const after = Math.max(afterOf(step), isAdded ? this.latest : this.#position);
     for (const each of candidates) if (afterOf(each) <= after) this.#skipped.set(each.key, each);
     if (!isAdded) this.#position = after;
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
     this.#added = this.#added.filter(({ key }) => !this.#skipped.has(key));
-    this.doubt ??= this.#findDoubt(step, candidates);
+    this.#noteDoubt(step, candidates);
     this.#differences++;
     return call;
+  }
+
+  /** Returns the earliest `stalled` call whose result precedes both an added step's `order` and every missing result. */
+  findEarlier(stalled: readonly StepCall[], order: number): StepCall | undefined {
+    let first = Math.min(order, ...this.#listMissing().map((step) => step.order ?? Infinity));
+    let found: StepCall | undefined;
+    for (const call of stalled) {
+      const own = this.#steps.get(call.key)?.order ?? Infinity;
+      if (call.order === this && call.state === 'recorded' && own < first)
+        [found, first] = [call, own];
+    }
+    return found;
   }
 
   /** Returns whether a call had been skipped before the handler made it. */
@@ -175,13 +197,15 @@ export class ReplayOrder {
     [this.#expected, this.#added] = [[], []];
   }
 
-  #findDoubt(by: RecordedStep, others: Iterable<RecordedStep>): ReplayOrder['doubt'] {
-    for (const { key } of others) {
-      const overtaken = this.#steps.get(key);
-      const order = overtaken?.order ?? Infinity;
-      if (overtaken && afterOf(by) < order && order < (by.order ?? 0)) return { overtaken, by };
-    }
-    return undefined;
+  #noteDoubt(by: RecordedStep, others: readonly RecordedStep[]): void {
+    if (this.doubt?.wasActedOn === true) return;
+    const current = others.flatMap(({ key }) => this.#steps.get(key) ?? []);
+    const [overtaken] = current.filter((each) => overtakes(by, each)).toSorted(byOrder);
+    if (overtaken === undefined) return;
+    const isBetween = (step: RecordedStep): boolean =>
+      afterOf(step) >= (overtaken.order ?? 0) && afterOf(step) < (by.order ?? 0);
+    const calls = [...this.#steps.values()].filter(({ within }) => within === by.within);
+    this.doubt = { overtaken, by, wasActedOn: calls.some(isBetween) };
   }
 
   /** Returns whether the earlier run made one of these missing calls before it received the result with this order. */

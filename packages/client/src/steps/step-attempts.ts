@@ -11,7 +11,7 @@ import type { StepJournal } from './step-journal.ts';
 import { planRetry } from './step-policy.ts';
 import type { QueuedUpdate } from './step-recorder.ts';
 
-export type CallUpdate = Omit<QueuedUpdate, 'name' | 'kind' | 'onRecorded'>;
+export type CallUpdate = Omit<QueuedUpdate, 'name' | 'kind' | 'onDone'>;
 
 /**
  * The step function that the current code belongs to. Every promise and timer that the function creates keeps this

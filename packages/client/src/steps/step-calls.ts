@@ -87,6 +87,7 @@ export class StepCalls {
   readonly #called: StepCall[] = [];
   /** The calls that have been compared with the journal and are not settled. */
   readonly #open = new Set<StepCall>();
+  readonly #running = new Set<StepCall>();
   readonly #blocked: StepCall[] = [];
   /** The keys of new steps, which may not be in the journal yet. */
   readonly #added = new Set<string>();
@@ -114,7 +115,7 @@ export class StepCalls {
   }
 
   get hasRunning(): boolean {
-    return [...this.#open].some(({ state }) => state === 'running');
+    return this.#running.size > 0;
   }
 
   /** The scope of the calling code. */
@@ -262,6 +263,8 @@ export class StepCalls {
       } else if (call.order.holds(call, step)) survey.stalled.push(call);
       else if (step.order < orderMin) [survey.next, orderMin] = [call, step.order];
     }
+    const { next, stalled } = survey;
+    if (next?.place === 'added') survey.next = next.order.findEarlier(stalled, orderMin) ?? next;
     return survey;
   }
 
@@ -295,15 +298,15 @@ export class StepCalls {
 
   /** Records the skipped steps as removed, unless a rollback or a retry may still need their order. */
   recordSkipped(journal: StepJournal): void {
-    if (this.#order.doubt === undefined) this.#differences.markRemoved(journal, this.#order);
+    const order = this.#order;
+    if ((order.doubt ?? order.missing) === undefined) this.#differences.markRemoved(journal, order);
   }
 
   /** Returns whether a handler that has returned may complete its job, and then records the steps that it left out. */
   mayComplete(journal: StepJournal): boolean {
     const order = this.#order;
     // Other calls may be missing only because the losers of races no longer get their results.
-    if (order.doubt ? order.missing : this.#run.host.options.isStrict && order.isOverdue)
-      return false;
+    if (this.#isGuarded(order) && (order.doubt !== undefined || order.isOverdue)) return false;
     order.finish();
     this.#differences.markRemoved(journal, order);
     return true;
@@ -326,6 +329,9 @@ export class StepCalls {
     // The run gave up on a result because it was waiting for this added step. The next run can keep the order.
     if (call.place === 'added' && call.order.doubt && (step.order ?? 0) > this.#oldOrder)
       return this.#stop(call, { kind: 'handed-back', delayMs: 0 });
+    // A signal or a sleep fails only because its job has ended without this run.
+    if (step.state === 'failed' && (step.kind === 'signal' || step.kind === 'sleep'))
+      return this.#stop(call, { kind: 'lost' });
     if (step.state === 'failed') {
       this.#receive(call, step);
       return call.reject(this.#run.failures.receive(call, step));
@@ -431,7 +437,10 @@ export class StepCalls {
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
   #isGuarded({ doubt, missing }: ReplayOrder): boolean {
-    return missing !== undefined && (doubt !== undefined || this.#run.host.options.isStrict);
+    const { host } = this.#run;
+    // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
+    if (doubt?.wasActedOn === true && host.hasFreeRetry()) return true;
+    return missing !== undefined && (doubt !== undefined || host.options.isStrict);
   }
 
   /** Postpones a call if its scope is guarded, and returns whether it did. */
@@ -468,8 +477,9 @@ export class StepCalls {
     call.state = mustRun ? 'startable' : isOld ? 'recorded' : 'encoding';
     if (call.state === 'encoding') call.start();
     // A later run must also know the functions that this call may have competed with.
-    for (const each of call.followsWork && !isOld ? this.#open : [])
-      if (each.order === order && each.state === 'running') this.#recordStart(journal, each);
+    for (const each of isOld ? [] : this.#running)
+      if (each.order === order && (call.followsWork || each.after < call.after))
+        this.#recordStart(journal, each, false);
     if (call.kind === 'run' && call.mayDecideRace) this.#recordStart(journal, call);
   }
 
@@ -481,8 +491,8 @@ export class StepCalls {
     return undefined;
   }
 
-  /** Records that a step function has been called, unless the cluster knows that. No step function starts until then. */
-  #recordStart(journal: StepJournal, call: StepCall): void {
+  /** Records that a step function has been called, unless the cluster knows that. A barrier delays all step functions. */
+  #recordStart(journal: StepJournal, call: StepCall, isBarrier = true): void {
     const step = journal.steps.get(call.key);
     const needsPlace = step === undefined || (step.phase === 'running' && step.after === undefined);
     if (journal.isLegacy || !needsPlace || call.isAnnounced) return;
@@ -493,7 +503,7 @@ export class StepCalls {
       kind: call.kind,
       members: '',
       extras,
-      isBarrier: true,
+      isBarrier,
     });
   }
 
@@ -514,7 +524,9 @@ export class StepCalls {
   /** Runs one attempt of a step function, and queues its outcome. */
   async #perform(call: StepCall, operation: RunOperation): Promise<void> {
     if (call.inner !== undefined) this.#replace(call.inner);
+    this.#running.add(call);
     const next = await this.#attempts.run(call, operation, this.#journal as StepJournal);
+    this.#running.delete(call);
     if (call.state !== 'running') return;
     if (this.#state === 'ended') this.#settleLate(call);
     else if ('kind' in next) this.#stop(call, next);
@@ -563,10 +575,10 @@ export class StepCalls {
   #record(call: StepCall, update: CallUpdate): void {
     if (call.state === 'settled') return;
     call.state = 'recording';
-    const onRecorded = (): void => {
-      if (call.state === 'recording') call.state = 'recorded';
+    const onDone = (isRecorded: boolean): void => {
+      if (call.state === 'recording') call.state = isRecorded ? 'recorded' : 'stopped';
     };
-    this.#run.recorder.add({ name: call.name, kind: call.kind, onRecorded, ...update });
+    this.#run.recorder.add({ name: call.name, kind: call.kind, onDone, ...update });
   }
 
   /** Notes that the application is about to receive a call's result. */

@@ -18,7 +18,8 @@ export interface QueuedUpdate extends StepUpdate {
   readonly advance?: 'progress' | 'cleanup';
   /** Whether no step function may start until the update is recorded, because it shows which branch the handler took. */
   readonly isBarrier?: boolean;
-  readonly onRecorded?: () => void;
+  /** Called when the update has been recorded, or has been dropped. */
+  readonly onDone?: (isRecorded: boolean) => void;
 }
 
 /** Limits the requests to a topic that has refused children: how many children each may have, and when it may be sent. */
@@ -78,7 +79,9 @@ export class StepRecorder {
   /** Drops the updates that cannot be recorded. With `keepsOutcomes`, only new children, signals and sleeps are dropped. */
   discard(keepsOutcomes: boolean): void {
     const kept = this.#updates.filter(({ kind }) => keepsOutcomes && kind === 'run');
-    this.#updates = kept.length < this.#updates.length ? kept : [];
+    const all = this.#updates;
+    this.#updates = kept.length < all.length ? kept : [];
+    for (const each of all) if (!this.#updates.includes(each)) each.onDone?.(false);
     this.#marks.length = 0;
   }
 
@@ -125,7 +128,7 @@ export class StepRecorder {
     const sent = new Set(updates);
     this.#updates = this.#updates.filter((each) => !sent.has(each));
     this.#marks.splice(0, markCount);
-    for (const { onRecorded } of updates) onRecorded?.();
+    for (const { onDone } of updates) onDone?.(true);
   }
 
   /** Halves the number of children per request after a refusal, and doubles it after a success. */

@@ -113,7 +113,15 @@ class Generator {
     if (kind === 'helper')
       return { kind, name, helper: this.#block(place), body: this.#block(place) };
     const body = this.#block(place, { isContested: true });
-    return { kind, name, body, ifLate: this.#durable(place) };
+    // Only a call that directly follows the timer records that it has won.
+    const ifLate = this.#durable(place);
+    const isDelayed = ifLate.kind === 'step' && ifLate.sharedLimiter === 'around';
+    return {
+      kind,
+      name,
+      body,
+      ifLate: isDelayed ? { ...ifLate, sharedLimiter: undefined } : ifLate,
+    };
   }
 
   #change(change: Change, place: Place): Statement {

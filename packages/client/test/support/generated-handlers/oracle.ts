@@ -45,6 +45,8 @@ interface Surroundings {
   readonly drainMs: number;
   /** Returns whether a run may see results in another order, as long as it does not act on them. */
   mayGiveUp(): boolean;
+  /** Returns whether the engine may have to guess whether a call is late or has been removed. */
+  mayGuess(): boolean;
   durationOf(name: string): number;
   report(kind: ViolationKind, text: string): void;
 }
@@ -64,6 +66,7 @@ export class Run {
   replacedMs = Infinity;
   endedMs = Infinity;
   outcome: string | undefined;
+  hasFailedBefore = false;
 
   constructor(number: number, worker: object, signal: AbortSignal) {
     [this.number, this.worker, this.signal] = [number, worker, signal];
@@ -268,9 +271,36 @@ export class Oracle {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
       if (fact === value) continue;
+      if (this.#world.mayGuess() && !this.#hasIgnoredWinner(run)) return this.#forget([name]);
       const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
       this.#world.report('takes another branch', text);
     }
+  }
+
+  /**
+   * Returns whether a first attempt has received the loser of a race before its winner, although an earlier run had both
+   * pending, and then recorded its reaction to the winner. No deploy or delay excuses that.
+   */
+  #hasIgnoredWinner(run: Run): boolean {
+    const activities = [...this.activities.values()];
+    const indexIn = ({ seen }: Run, { name }: Activity): number =>
+      (seen.findIndex(([each]) => each === name) + 1 || Infinity) - 1;
+    const calledIn = (other: Run, { calls }: Activity): number =>
+      calls.find((call) => call.run === other)?.seen ?? Infinity;
+    const isIgnored = (earlier: Run, winner: Activity, loser: Activity): boolean => {
+      const [won, lost] = [indexIn(earlier, winner), indexIn(earlier, loser)];
+      const isReaction = (each: Activity): boolean =>
+        each.within === winner.within &&
+        indexIn(earlier, each) < Infinity &&
+        won < calledIn(earlier, each) &&
+        calledIn(earlier, each) <= lost;
+      const isRace = winner.within === loser.within && calledIn(earlier, loser) <= won;
+      return isRace && indexIn(run, loser) < indexIn(run, winner) && activities.some(isReaction);
+    };
+    const earlierRuns = run.hasFailedBefore ? [] : this.runs.slice(0, run.number - 1);
+    return earlierRuns.some((earlier) =>
+      activities.some((winner) => activities.some((loser) => isIgnored(earlier, winner, loser))),
+    );
   }
 
   /**

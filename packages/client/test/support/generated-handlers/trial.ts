@@ -18,7 +18,7 @@ import {
   type ViolationKind,
 } from './oracle.ts';
 import { findDifference, readShown } from './output.ts';
-import type { Arrival, Program } from './program.ts';
+import { type Arrival, type Program, isConcurrent } from './program.ts';
 import { Random } from './random.ts';
 import type { Scenario, Situation } from './scenario.ts';
 import { PAYLOAD_SCHEMA, Sender, listEarlySignals } from './signals.ts';
@@ -118,6 +118,7 @@ export class Trial {
       disturbances: host.disturbances,
       drainMs: host.scenario.options.drainMs,
       mayGiveUp: () => this.#mayGiveUp,
+      mayGuess: () => this.#mayGuess,
       durationOf: (name) => this.#durationOf(name),
       report: (kind, text) => this.report(kind, text),
     });
@@ -156,6 +157,7 @@ export class Trial {
     if (this.violation !== undefined) throw new Reject('The job has broken a rule.');
     if (worker.process.hasExited) return never();
     const run = this.oracle.start(worker, delivery.signal);
+    run.hasFailedBefore = delivery.failures > 0;
     this.#checkFailures(delivery);
     const release = (): void => void this.#holders.delete(run);
     if (this.program.holdsResource) {
@@ -166,7 +168,7 @@ export class Trial {
     // A run waits longer for missing calls after each failure.
     this.activeUntilMs = Math.max(
       this.activeUntilMs,
-      performance.now() + 3000 * (2 ** delivery.failures - 1),
+      performance.now() + 6000 * (2 ** delivery.failures - 1),
     );
     if (this.program.listens) void (async () => void (await delivery.waitForSignal('stop')))();
     const job = this.#jobOf(delivery, run, worker);
@@ -219,7 +221,11 @@ export class Trial {
     const { scenario, situations } = this.#host;
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
     if (this.oracle.runs.at(-1)?.outcome?.startsWith('threw') === true) return;
-    if (!(isChanged || scenario.strictSteps) || !situations.has('a deploy'))
+    // A run that has given up on a competing step may not continue while a later removed step is missing too.
+    const removed = [...this.oracle.activities.keys()].filter((name) => name.startsWith('changed'));
+    const isDoubtful =
+      scenario.change === 'removes' && removed.length > 1 && isConcurrent(this.program.body);
+    if (!(isChanged || isDoubtful || scenario.strictSteps) || !situations.has('a deploy'))
       this.report(
         'ends wrongly',
         `The job is a dead letter, but its last run did not throw. ${death}`,
@@ -239,7 +245,7 @@ export class Trial {
         this.report('gets a wrong result', `${name} timed out, but its signal was accepted.`);
     // A full disk drops output, and other code or another attempt emits other values.
     const { situations } = this.#host;
-    const mayDiffer = situations.has('a full disk') || situations.has('a deploy');
+    const mayDiffer = situations.has('a full disk') || situations.has('a deploy') || this.#mayGuess;
     if (!last || !job || this.program.emitChance === 0 || mayDiffer || oracle.hasRetried) return;
     const difference = findDifference(oracle, last, await readShown(job.topic, job.id));
     if (difference !== undefined) this.report('has wrong output', difference);
@@ -254,6 +260,14 @@ export class Trial {
   /** Whether a resumed run may give up waiting for a call of an earlier run, and fail its attempt for that reason. */
   get #mayGiveUp(): boolean {
     return this.#host.situations.has('a deploy') || this.situations.has('slow ordinary work');
+  }
+
+  /** Whether the engine may get calls for which no order of results is certainly right, and is allowed to continue. */
+  get #mayGuess(): boolean {
+    const { scenario, situations } = this.#host;
+    const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
+    const isSlow = this.situations.has('slow ordinary work');
+    return !scenario.strictSteps && (isSlow || (isChanged && situations.has('a deploy')));
   }
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
@@ -316,8 +330,13 @@ export class Trial {
   /** Resolves after ordinary work, which takes another time in each run. */
   #io(run: Run, worker: TrialWorker, name: string, mayBeSlow: boolean): Promise<void> {
     const random = new Random('io', this.program.seed, name, run.number);
+    // Without strict steps, work that is slow again on a retry cannot be told from a deploy.
+    const isPersistent = run.hasFailedBefore && !this.#host.scenario.strictSteps;
     const isSlow =
-      mayBeSlow && this.#host.scenario.isSlow && random.chance(run.number > 1 ? 0.4 : 0.1);
+      mayBeSlow &&
+      !isPersistent &&
+      this.#host.scenario.isSlow &&
+      random.chance(run.number > 1 ? 0.4 : 0.1);
     if (isSlow) this.situations.add('slow ordinary work');
     else if (random.chance(0.25)) return Promise.resolve();
     return this.#delay(worker, pickMs(random, isSlow ? SLOW_MS : IO_MS));
