@@ -131,9 +131,13 @@ export function struct<Value>(fields: Fields<Value>): Struct<Value> {
   type Name = keyof Value;
   const entries = Object.entries(fields) as [Name, Layout<Value[Name]>][];
   const all = entries.map(([name, layout]) => ({ name, layout, flag: layout.flag ?? 0 }));
+  const optionals = all.filter(({ flag }) => flag !== 0);
   return {
-    flagsOf: (value) =>
-      all.reduce((flags, { name, flag }) => (value[name] === undefined ? flags : flags | flag), 0),
+    flagsOf(value) {
+      let flags = 0;
+      for (const { name, flag } of optionals) if (value[name] !== undefined) flags |= flag;
+      return flags;
+    },
     write(to, value) {
       for (const { name, layout, flag } of all) {
         if (flag === 0 || value[name] !== undefined) layout.write(to, value[name]);

@@ -331,16 +331,20 @@ const runningJobOf = ({ topic, sequence, attempt }: Owner): RunningJob => ({
 const deadlineOf = ({ at }: QueueState, { durationMs }: Planned): number | undefined =>
   durationMs === undefined ? undefined : at + durationMs;
 
+type CallContext = {
+  -readonly [Name in 'after' | 'within' | 'behind' | 'recordedIn']?: NonNullable<DurableRow[Name]>;
+};
+
 /** Returns the fields that say where in which handler a call was made. */
-const contextOf = (
-  { recordedIn }: Owner,
-  { after, within, behind }: Planned,
-): Pick<DurableRow, 'after' | 'within' | 'behind' | 'recordedIn'> => ({
-  ...(recordedIn !== undefined && { recordedIn }),
-  ...(behind && { behind }),
-  ...(after !== undefined && { after }),
-  ...(within !== undefined && { within }),
-});
+function contextOf({ recordedIn }: Owner, { after, within, behind }: Planned): CallContext {
+  // This runs for every step, and spreading the fields would be several times slower.
+  const context: CallContext = {};
+  if (recordedIn !== undefined) context.recordedIn = recordedIn;
+  if (behind) context.behind = behind;
+  if (after !== undefined) context.after = after;
+  if (within !== undefined) context.within = within;
+  return context;
+}
 
 /** Stores `after` and `within` in a step that lacks them, and returns the step. */
 function addContext(state: QueueState, id: StepId, step: StepRow, update: Planned): StepRow {

@@ -84,6 +84,19 @@ export class OutputWriter {
     this.#setHandler(0, Math.max(attempt, history.failures) + 1);
   }
 
+  /** Supersedes the unconfirmed output of the job's handler in its former topics, because the handler emits it again. */
+  leaveTopics(topicNumbers: readonly number[]): void {
+    const { head } = this;
+    for (const number of topicNumbers) {
+      const handler = head.handlers.find(({ topicNumber }) => topicNumber === number);
+      if (handler === undefined || handler.section === 0) continue;
+      this.#add('superseded', { step: '', section: handler.section, attempt: handler.attempt });
+      head.handlers = head.handlers.map((each) =>
+        each === handler ? { ...each, section: 0 } : each,
+      );
+    }
+  }
+
   /** Ends the handler's section, because a resumed handler does not emit those values again. */
   confirm(): void {
     const handler = this.#findHandler();

@@ -11,6 +11,7 @@ import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { DelayedRow } from '../state/timers.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { isForgetting, reopenStep } from './job-outcomes.ts';
+import { OutputWriter } from './output.ts';
 import { withTopicNumber } from './scheduled-jobs.ts';
 import { addMessage } from './transitions.ts';
 
@@ -50,8 +51,11 @@ export function moveSteps(state: QueueState, attempt: Attempt | undefined, move:
   const flow = attempt?.ownFlow;
   if (flow === undefined) return;
   const [row, home] = [state.flows.find(flow), planHome(state, flow, move)];
-  if (row !== undefined && home !== undefined && home !== row.home)
-    state.flows.update(flow, row, { ...row, home });
+  if (row === undefined || home === undefined || home === row.home) return;
+  state.flows.update(flow, row, { ...row, home });
+  const writer = row.hasOutput && OutputWriter.open(state, flow);
+  writer?.leaveTopics(home.former);
+  writer?.save();
 }
 
 /** Lets the topic that a job was published to find the job in `target`. */

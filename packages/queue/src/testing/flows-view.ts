@@ -1,6 +1,7 @@
 import type { DurableStep, Flow, FlowState, FlowStep, FlowsView } from '../views/job-view.ts';
 import type { OutputEvent, OutputSummary, OutputsView } from '../views/output-view.ts';
 import { countSteps, hasMessage, isLarge, isOpen, stateOf } from './flow-steps.ts';
+import { listFormerHomes } from './portable-steps.ts';
 import { stepsFrom } from './reruns.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 
@@ -69,7 +70,7 @@ function describeFlow(flow: ModelFlow): Flow {
     ...(job && { lastOrder: job.lastOrder }),
     ...(flow.output && { hasOutput: true }),
     ...(job?.generation !== undefined && { generation: job.generation }),
-    ...(job?.home && { homeTopic: job.home.latest }),
+    ...(job?.home && { homeTopic: job.home.latest, formerHomes: listFormerHomes(job.home) }),
   };
 }
 

@@ -88,6 +88,10 @@ export class ModelOutput {
     this.add('superseded', last);
   }
 
+  supersedeOpen(topicNumber: number): void {
+    if (this.#findLast(topicNumber)?.state === 'open') this.supersede(topicNumber);
+  }
+
   openForHandler(): OutputSection {
     const { topicNumber, failures } = this.#writer;
     const last = this.#findLast(topicNumber);

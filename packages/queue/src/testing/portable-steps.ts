@@ -1,16 +1,20 @@
 // Decides in which topic each step matches after a move. Unlike the machine, the model rewrites the steps.
 import { has } from '@rrmq/contract/features';
+import { OUTPUT_TOPICS_MAX } from '../limits.ts';
 import { isParked } from '../message/job-fields.ts';
-import type { ModelFlow, ReferenceState } from './state.ts';
+import type { ModelFlow, ModelHome, ReferenceState } from './state.ts';
 
 interface Plan {
-  readonly home: { readonly first: string; readonly latest: string };
+  readonly home: ModelHome;
   /** Returns the `recordedIn` that a step has after the move. */
   readonly rename: (topic: string) => string;
 }
 
 const exchange = (name: string, pair: readonly string[]): string =>
   (pair.includes(name) ? pair.find((other) => other !== name) : undefined) ?? name;
+
+export const listFormerHomes = ({ left }: ModelHome): number[] =>
+  [...new Set(left.toReversed())].slice(0, OUTPUT_TOPICS_MAX).toReversed();
 
 /** Returns `undefined` if moving the job to the topic `to` leaves all steps as they are. */
 export function planTopics(
@@ -31,12 +35,13 @@ export function planTopics(
       origin.topic;
   else if (!isFailure && !firstStep?.isForgotten && firstStep?.durable?.recordedIn === to)
     start = to;
-  const { first, latest: before } = job.home ?? { first: start, latest: start };
+  const { first, latest: before, left } = job.home ?? { first: start, latest: start, left: [] };
   const takesFailures = state.topics.some(({ settings }) => settings.deadLetterTo?.topic === to);
   const isApart = isFailure || (takesFailures && from.name !== before);
   const latest = isApart && to !== first ? before : to;
+  const leaves = state.topics.filter(({ name }) => name === before && name !== latest);
   return {
-    home: { first, latest },
+    home: { first, latest, left: [...left, ...leaves.map(({ number }) => number)] },
     rename: (topic) => exchange(exchange(topic, [first, before]), [first, latest]),
   };
 }

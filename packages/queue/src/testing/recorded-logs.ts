@@ -163,7 +163,8 @@ function hashFlows(hash: RunningHash, machine: QueueMachine): void {
   const hasUsage = has(machine, 'jobUsage');
   for (const { number, state, finishedAt, ...flow } of flows.before(Infinity)) {
     hashText(hash, `${number} ${state} ${finishedAt}`);
-    if (hasUsage) hashText(hash, `${flow.generation} ${flow.homeTopic}`);
+    if (hasUsage)
+      hashText(hash, `${flow.generation} ${flow.homeTopic} ${flow.formerHomes?.join()}`);
     for (const position of flows.positions(number)) {
       const step = flows.step(number, position);
       const resultBytes = flows.result(number, position)?.length;

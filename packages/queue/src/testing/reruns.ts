@@ -14,7 +14,7 @@ import {
 } from './flow-steps.ts';
 import { type MessageStatus, type ModelMessage, originalOf } from './model-message.ts';
 import { statusOf } from './new-messages.ts';
-import { planTopics } from './portable-steps.ts';
+import { listFormerHomes, planTopics } from './portable-steps.ts';
 import { noteReached } from './scheduled-jobs.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -38,6 +38,8 @@ export function rerun(
   const { flow } = ownStepOf(state, held) ?? {};
   const plan = flow && planTopics(state, flow, to.name, isFailure);
   if (flow?.job && plan) {
+    if (plan.home.latest !== flow.job.home?.latest)
+      for (const topicNumber of listFormerHomes(plan.home)) flow.output?.supersedeOpen(topicNumber);
     flow.job.home = plan.home;
     for (const { durable } of flow.job.calls)
       if (durable.recordedIn !== undefined) durable.recordedIn = plan.rename(durable.recordedIn);

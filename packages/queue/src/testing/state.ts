@@ -120,6 +120,13 @@ export interface ModelQueue {
   latestWait?: DurableModelStep;
 }
 
+export interface ModelHome {
+  readonly first: string;
+  readonly latest: string;
+  /** The number of each topic that has stopped being the latest, in that order. */
+  readonly left: readonly number[];
+}
+
 /** The durable job that owns a flow. */
 interface ModelJob {
   state: FlowState;
@@ -128,7 +135,7 @@ interface ModelJob {
   isRetained: boolean;
   generation?: number;
   /** The first and the latest topic that have held the job as their own, once it has changed topics. */
-  home?: { readonly first: string; readonly latest: string };
+  home?: ModelHome;
   /** The steps in the order in which they were first recorded. A claim counts as the first record of a signal. */
   calls: DurableModelStep[];
   readonly queues: ModelQueue[];

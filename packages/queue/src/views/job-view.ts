@@ -84,6 +84,8 @@ export interface Flow {
   readonly generation?: number;
   /** The topic in which the job's own steps match. It is set once the job has changed topics with `portableSteps`. */
   readonly homeTopic?: string;
+  /** The numbers of up to `OUTPUT_TOPICS_MAX` topics that the job has left as its `homeTopic`, oldest first. */
+  readonly formerHomes?: readonly number[];
 }
 
 /** What a flow can be found by. The flow of a durable job has the values of the job's message. */

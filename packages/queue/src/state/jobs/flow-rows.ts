@@ -27,6 +27,7 @@ import {
   FLOW_RETENTION_MS_MAX,
   JOB_STEPS_MAX,
   KEY_CLAIMS_MAX,
+  OUTPUT_TOPICS_MAX,
   RECENT_CHANGES_MAX,
 } from '../../limits.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
@@ -153,6 +154,8 @@ export interface JobHome {
   readonly topic: string;
   /** The `recordedIn` with which those steps are stored. It never changes, so a move rewrites no step. */
   readonly storedAs: string;
+  /** See `Flow.formerHomes`. */
+  readonly former: readonly number[];
 }
 
 interface FlowParts extends Pick<Flow, 'generation'> {
@@ -334,7 +337,16 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 8, fields: { hasOutput: oneOf([true]) } },
   { bit: 9, fields: { hasInbox: oneOf([true]) } },
   { bit: 10, fields: { generation: u64From(1) } },
-  { bit: 11, fields: { home: struct<JobHome>({ topic: TOPIC_NAME, storedAs: TOPIC_NAME }) } },
+  {
+    bit: 11,
+    fields: {
+      home: struct<JobHome>({
+        topic: TOPIC_NAME,
+        storedAs: TOPIC_NAME,
+        former: listOf(u32Within(0, OUTPUT_TOPICS_MAX), u64From(1)),
+      }),
+    },
+  },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({

@@ -134,6 +134,18 @@ interface SizeLedger {
   add(topicNumber: number, part: JobDataPart, bytes: number): void;
 }
 
+/** The keys that a change of a step needs. */
+interface FlowKeys {
+  readonly flow: number;
+  readonly row: string;
+  /** The start of the keys of all `flowStep` rows. */
+  readonly prefix: string;
+  readonly names: string;
+  readonly size: string;
+}
+
+const FIRST_POSITION = u64Text(0);
+
 const NO_LEDGER: SizeLedger = { isCounted: () => false, add: () => undefined };
 
 /**
@@ -148,6 +160,8 @@ export class Flows {
   readonly #tasks: OrderedRows;
   /** No task that cancels children is due after this time. The value is not replicated, and is unknown after loading. */
   #cancelsThrough: number | undefined;
+  /** A command uses the keys of one flow many times, and a lookup with the same string need not hash it again. */
+  #keys: FlowKeys | undefined;
 
   constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS, ledger = NO_LEDGER) {
     this.record = { ...record };
@@ -242,7 +256,7 @@ export class Flows {
       ...(revisions && { revision: revisions.last }),
       ...(row.hasOutput && { hasOutput: true }),
       ...(row.generation !== undefined && { generation: row.generation }),
-      ...(row.home && { homeTopic: row.home.topic }),
+      ...(row.home && { homeTopic: row.home.topic, formerHomes: row.home.former }),
     };
   }
 
@@ -329,7 +343,13 @@ export class Flows {
   updateStep(id: StepId, step: StepRow, isNew = false): void {
     if (this.#ledger.isCounted(id.flow))
       this.#chargeStep(id, isNew ? undefined : this.step(id), step);
-    this.#rows.put(this.#stepKey(id, StepPart.step), toBytes(STEP_ROW, step), isNew);
+    // The step of a function is read again right away, for the response. Other steps can differ from their stored form.
+    const { kind, revision } = step.durable ?? {};
+    const value =
+      kind === 'run' && revision !== undefined
+        ? new Decoded(STEP_ROW, step, sizeOfStep(id.position, step))
+        : toBytes(STEP_ROW, step);
+    this.#rows.put(this.#stepKey(id, StepPart.step), value, isNew);
   }
 
   deleteStep(id: StepId, step: StepRow): void {
@@ -547,7 +567,7 @@ export class Flows {
   }
 
   #sizeKey(flow: number): string {
-    return this.#stepKey({ flow, position: 0 }, StepPart.size);
+    return this.#keysOf(flow).size;
   }
 
   #deleteOutput(flow: number): number {
@@ -567,13 +587,13 @@ export class Flows {
   }
 
   #namesOf(flow: number): Buffer {
-    return this.#rows.get(this.#stepKey({ flow, position: 0 }, StepPart.names)) ?? Buffer.alloc(0);
+    return this.#rows.get(this.#keysOf(flow).names) ?? Buffer.alloc(0);
   }
 
   #setName({ flow, position }: StepId, digest: Buffer): void {
     const [names, at] = [this.#namesOf(flow), position * DIGEST_BYTES];
     const parts = [names.subarray(0, at), digest, names.subarray(at + DIGEST_BYTES)];
-    this.#rows.put(this.#stepKey({ flow, position: 0 }, StepPart.names), Buffer.concat(parts));
+    this.#rows.put(this.#keysOf(flow).names, Buffer.concat(parts));
   }
 
   #add(key: string, value: Buffer | Decoded, isNew = true): void {
@@ -587,10 +607,23 @@ export class Flows {
   }
 
   #flowKey(flow: number): string {
-    return rowKey(RowKind.flow, this.record.slot, FLOW_NUMBER_END - flow);
+    return this.#keysOf(flow).row;
   }
 
   #stepKey({ flow, position }: StepId, part: number): string {
-    return rowKey(RowKind.flowStep, this.record.slot, flow) + u64Text(position) + u8Text(part);
+    return this.#keysOf(flow).prefix + u64Text(position) + u8Text(part);
+  }
+
+  #keysOf(flow: number): FlowKeys {
+    if (this.#keys?.flow === flow) return this.#keys;
+    const { slot } = this.record;
+    const prefix = rowKey(RowKind.flowStep, slot, flow);
+    return (this.#keys = {
+      flow,
+      row: rowKey(RowKind.flow, slot, FLOW_NUMBER_END - flow),
+      prefix,
+      names: prefix + FIRST_POSITION + u8Text(StepPart.names),
+      size: prefix + FIRST_POSITION + u8Text(StepPart.size),
+    });
   }
 }

@@ -1,5 +1,6 @@
 // Lets a job keep its steps in another topic. See `docs/reference/semantics/durable-steps.md#steps-in-other-topics`.
 import { has } from '@rrmq/contract/features';
+import { OUTPUT_TOPICS_MAX } from '../../limits.ts';
 import { type JobFields, isParked } from '../../message/job-fields.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import type { Topic } from '../topics/topic.ts';
@@ -30,7 +31,11 @@ export function planHome(state: QueueState, flow: number, move: JobMove): JobHom
   const hasOwnNames =
     to.name !== home.storedAs &&
     (isFailure === true || (from.name !== home.topic && isDeadLetterTopic(state, to)));
-  return hasOwnNames ? home : { ...home, topic: to.name };
+  if (hasOwnNames || to.name === home.topic) return home;
+  const left = state.topics.get(home.topic)?.number;
+  const former =
+    left === undefined ? home.former : [...home.former.filter((each) => each !== left), left];
+  return { ...home, topic: to.name, former: former.slice(-OUTPUT_TOPICS_MAX) };
 }
 
 function findFirstHome(state: QueueState, flow: number, move: JobMove): JobHome {
@@ -38,13 +43,13 @@ function findFirstHome(state: QueueState, flow: number, move: JobMove): JobHome 
   if (job?.origin !== undefined && isParked(from.number, job)) {
     const first = topicByNumber(state, job.origin.topicNumber);
     const topic = first === undefined || first === from ? job.origin.topic : first.name;
-    return { topic, storedAs: topic };
+    return { topic, storedAs: topic, former: [] };
   }
   // A job that was moved without `portableSteps` has left its steps behind, and finds them again when it returns.
   const returns =
     isFailure !== true && state.flows.step({ flow, position: 1 })?.durable?.recordedIn === to.name;
   const { name: topic } = returns ? to : from;
-  return { topic, storedAs: topic };
+  return { topic, storedAs: topic, former: [] };
 }
 
 /** One entry can move a thousand jobs, so it reads the settings of all topics only once. */

@@ -1,8 +1,8 @@
 // Defines how much the data of jobs counts toward their topics, besides bodies and results. Retention depends on these
 // sizes, so changing one needs a new cluster version. See `docs/reference/semantics/jobs.md#sizes`.
 import { ByteReader } from '../../bytes/byte-reader.ts';
+import { byteLength } from '../../bytes/byte-writer.ts';
 import { U32, U64, listOf, oneOf, struct, u64From, where } from '../../bytes/layout.ts';
-import { patch } from '../../collections/patch.ts';
 import type { DeliveryHistory } from '../../message/delivery-history.ts';
 import { typedBytesOf } from '../../message/job-fields.ts';
 import type { Message } from '../../message/message.ts';
@@ -59,8 +59,9 @@ export function addJobData(
   bytes: number,
 ): void {
   if (bytes === 0) return;
-  const { jobData = NO_JOB_DATA } = topic;
-  topic.jobData = patch(jobData, { [part]: Math.max(jobData[part] + bytes, 0) });
+  const jobData = { ...(topic.jobData ?? NO_JOB_DATA) };
+  jobData[part] = Math.max(jobData[part] + bytes, 0);
+  topic.jobData = jobData;
 }
 
 /** Tells the data that counts from the data that is older than `countedJobData`. It is part of the meta record. */
@@ -117,7 +118,7 @@ export const FLOW_OVERHEAD_BYTES = 384;
 export const STEP_OVERHEAD_BYTES = 192;
 export const SIGNAL_OVERHEAD_BYTES = 48;
 
-const textBytes = (text = ''): number => Buffer.byteLength(text);
+const textBytes = (text = ''): number => byteLength(text);
 
 interface SizedStep {
   readonly name: string;
