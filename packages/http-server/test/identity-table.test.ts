@@ -310,8 +310,14 @@ const keepsSteps: Check = async (t, operate) => {
   await t.publish();
   const steps = await recordSteps(t);
   await operate();
-  // A restore starts a new history.
-  expect(await t.get(`${JOB}/steps`)).toEqual({ ...steps, history: expect.any(String) });
+  const { deadLetterTopic, ...after } = await t.get(`${JOB}/steps`);
+  // A restore starts a new history, and the steps follow the job into every topic but a dead-letter topic.
+  const hasLeft = String((await t.get(JOB))['id']).startsWith('3-');
+  const recordedIn = hasLeft && deadLetterTopic === undefined ? 'failed' : 'orders';
+  const kept = (steps['steps'] as object[]).map((step) =>
+    'recordedIn' in step ? { ...step, recordedIn } : step,
+  );
+  expect(after).toEqual({ ...steps, steps: kept, history: expect.any(String) });
 };
 
 const RESULT_CHECKS: Readonly<Record<string, Check>> = {

@@ -152,6 +152,16 @@ describe('a token reads only what it may receive and writes only where it may pu
     await expectNeeds(t, ['publish:orders', 'publish:mails'], ['POST', `${job}/signals`, APPEND]);
   });
 
+  it('needs scopes on both topics to take the steps of a job along, and to read them by its original ID', async () => {
+    await using t = await start();
+    await expectNeeds(
+      t,
+      ['manage:orders', ...READ, 'publish:mails'],
+      ['POST', `${ORDERS}/dead/redrive`, { to }],
+    );
+    await expectNeeds(t, [...READ, 'receive:mails'], ['GET', `${ORDERS}/messages/1-2/steps`]);
+  });
+
   it('refuses the cursor and the lease token of a job in another topic', async () => {
     await using t = await start();
     const mails = new TopicCalls(t.node, to);

@@ -99,7 +99,7 @@ describe.each([
     const error = { code: 'unknown-step', detail: expect.stringMatching(/"1-2".*"ship"/) };
     expect(await send(t, body, query)).toMatchObject(error);
     expect(await redrive(t, body, query)).toMatchObject(error);
-    expect(await send(t, { ...RERUN, to: 'mails' }, query)).toMatchObject({ code: error.code });
+    expect(await send(t, { ...body, to: 'mails' }, query)).toMatchObject(error);
     expect([await t.state(JOB), await listSteps(t)]).toEqual(['dead', before]);
   });
 

@@ -310,7 +310,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   redrive: 63,
   purge: 1,
   remove: 7,
-  'record-steps': 63,
+  'record-steps': 127,
   'resume-job': 3,
   signal: 3,
   'publish-flow': 1,

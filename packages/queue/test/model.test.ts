@@ -16,6 +16,7 @@ import {
 } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
+import { someMovedJobs } from './support/some-moved-jobs.ts';
 import { someRetriedHistories } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
@@ -24,8 +25,8 @@ import {
   RAISE,
   withSkippedIds,
   withSmallBudget,
-  withUncountedStart,
   withUpgrade,
+  withoutAtFirst,
 } from './support/some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
 import { StepFollower } from './support/step-follower.ts';
@@ -172,8 +173,21 @@ describe('the machine', () => {
   );
 
   it('matches the model for steps and output that were stored before they counted', async () => {
-    const histories = withUncountedStart(
+    const histories = withoutAtFirst(
+      'countedJobData',
       fc.oneof(someDurableHistories, someRetriedHistories, someConversationHistories),
+    );
+    const events = fc.array(someEvent, { minLength: 100, maxLength: 100 });
+    await fc.assert(
+      fc.asyncProperty(histories, events, async (steps, each) => compare(steps, each)),
+      { numRuns: Math.ceil(RUNS / 2) },
+    );
+  });
+
+  it('matches the model for durable jobs that change topics, also before their steps could follow', async () => {
+    const histories = fc.oneof(
+      someMovedJobs.map((steps) => [RAISE, ...steps]),
+      withoutAtFirst('portableSteps', someMovedJobs),
     );
     const events = fc.array(someEvent, { minLength: 100, maxLength: 100 });
     await fc.assert(

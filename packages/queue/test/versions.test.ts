@@ -20,6 +20,7 @@ import {
   goldenVersion14Commands,
   goldenVersion15Commands,
   goldenVersion16Commands,
+  goldenVersion18Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -81,6 +82,7 @@ describe('the cluster version', () => {
     [14, goldenVersion14Commands],
     [15, goldenVersion15Commands],
     [16, goldenVersion16Commands],
+    [18, goldenVersion18Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import {
   type DecodedPlainCommand,
   type FlowStep,
@@ -20,11 +21,9 @@ const endsByItself = ({ state, durable }: FlowStep): boolean =>
   !['completed', 'dead', 'removed'].includes(state) &&
   (durable?.kind !== 'run' || durable.phase === 'retrying');
 
-/** Identifies a step within its job. */
-const keyOf = ({ name, durable }: FlowStep): string =>
-  durable?.kind === 'signal'
-    ? `signal "${name}"`
-    : `"${name}" of ${durable?.recordedIn ?? 'any topic'}`;
+/** Identifies a step within its job. Its topic does not, because that follows the job. */
+const keyOf = ({ name, durable }: FlowStep, position = 0): string =>
+  durable?.kind === 'signal' ? `signal "${name}"` : `"${name}" at ${position}`;
 
 /** What the audit has seen of one durable job. */
 interface SeenJob {
@@ -33,6 +32,8 @@ interface SeenJob {
   readonly topic: string;
   /** The outcome of each step, which must not change once it is set, by the key of the step. */
   readonly outcomes: Map<string, string | undefined>;
+  /** Whether every step was recorded for the topic that held the job. */
+  readonly ownsAllSteps: boolean;
   /** The step that a redrive has asked to forget, until the job is ready. */
   fromStep: string | undefined;
 }
@@ -121,7 +122,7 @@ export class DurableAudit {
       const key =
         kind === 'signal'
           ? `${keyOf(step)} ${attempts.length} ${attempts.at(-1)?.finishedAt}`
-          : keyOf(step);
+          : keyOf(step, positions[at + 1]);
       outcomes.set(
         key,
         phase === 'completed' || phase === 'timed-out' ? `${order} ${result}` : undefined,
@@ -134,7 +135,7 @@ export class DurableAudit {
       if (phase === 'due') this.#coverage.add('step-due');
       if (kind === 'signal' && attempts.length > 0) this.#coverage.add('signal-invalid');
     }
-    this.#checkChanges(flow, own, outcomes);
+    this.#checkChanges(view, flow, { own, steps }, outcomes);
     if (!isIdle) return;
     if (own.state === 'waiting' && !steps.some(endsByItself))
       this.#fail(`the job of flow ${flow} waits forever`);
@@ -142,8 +143,18 @@ export class DurableAudit {
   }
 
   /** Checks that outcomes never change, and that steps disappear only between a redrive from a step and the next run. */
-  #checkChanges(flow: number, own: FlowStep, outcomes: SeenJob['outcomes']): void {
-    const { fromStep, outcomes: before = [] } = this.#jobs.get(flow) ?? {};
+  #checkChanges(
+    view: QueueView,
+    flow: number,
+    { own, steps }: { readonly own: FlowStep; readonly steps: readonly FlowStep[] },
+    outcomes: SeenJob['outcomes'],
+  ): void {
+    const { fromStep, outcomes: before = [], ownsAllSteps: ownedAll } = this.#jobs.get(flow) ?? {};
+    const ownsAllSteps = steps.every(
+      ({ durable }) => (durable?.recordedIn ?? own.topic) === own.topic,
+    );
+    if (ownedAll === true && !ownsAllSteps && has(view, 'portableSteps'))
+      this.#fail(`the job of flow ${flow} has left its steps in another topic`);
     for (const [key, outcome] of before) {
       if (outcomes.has(key)) {
         if ((outcome ?? outcomes.get(key)) !== outcomes.get(key))
@@ -152,11 +163,19 @@ export class DurableAudit {
       else if (!key.startsWith('signal')) this.#fail(`${key} in flow ${flow} has disappeared`);
     }
     const mayRun = own.state === 'ready' || own.state === 'leased';
-    if (mayRun && outcomes.has(`"${fromStep}" of ${own.topic}`))
+    const isStart = ({ name, durable }: FlowStep): boolean =>
+      name === fromStep && durable?.kind !== 'signal' && durable?.recordedIn === own.topic;
+    if (mayRun && steps.some(isStart))
       this.#fail(`the job of flow ${flow} is ready before "${fromStep}" was forgotten`);
     if (fromStep !== undefined) this.#facts.delete(`the job of "page" in flow ${flow}`);
     const { topic, sequence } = own;
-    this.#jobs.set(flow, { topic, sequence, outcomes, fromStep: mayRun ? undefined : fromStep });
+    this.#jobs.set(flow, {
+      topic,
+      sequence,
+      outcomes,
+      ownsAllSteps,
+      fromStep: mayRun ? undefined : fromStep,
+    });
   }
 
   #keep(what: string, value: unknown): void {

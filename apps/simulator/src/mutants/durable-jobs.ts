@@ -24,6 +24,17 @@ const BUGS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'moved-job-leaves-steps',
+    what: 'the steps of a job do not match in the topic that it was redriven to',
+    patches: [
+      {
+        file: 'queue/src/state/jobs/home-topic.ts',
+        find: 'if (hasOwnNames || to.name === home.topic) return home;',
+        replace: 'return home;',
+      },
+    ],
+  },
+  {
     name: 'redrive-skips-delay',
     what: 'a redriven step does not serve its delay',
     patches: [

@@ -262,8 +262,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/reruns.ts',
-        find: 'withLinks(message.job, { original })',
-        replace: 'withLinks(message.job?.step && message.job, { original })',
+        find: 'withLinks(message.job, { original,',
+        replace: 'withLinks(message.job?.step && message.job, { original,',
       },
     ],
   },

@@ -64,6 +64,8 @@ export const CONVERSATION_LIMITS: Record<string, () => Step[]> = {
       settle('t', 'release'),
       receive('t'),
       emit([{ ...value(1), step: 'late' }]),
+      record([step('late')]),
+      append('q'),
     ),
   'output in many topics'() {
     const topics = [...times(limits.OUTPUT_TOPICS_MAX, (at) => `t${at}`), 't', 't1'];
@@ -99,12 +101,22 @@ export const CONVERSATION_LIMITS: Record<string, () => Step[]> = {
     ),
   'signals and output at the limit of steps': () =>
     withJob(
-      ...times(9, (round) =>
+      ...times(9, (round) => [
         record(times((limits.JOB_STEPS_MAX - 2) / 9, (at) => step(`${round}-${at}`))),
-      ),
+        // The last of these signals exceeds the reserve of steps.
+        ...times(round === 7 ? 63 : 0, () => append('q')),
+      ]),
       ...times(3, () => append('q')),
       waitOn('q'),
       emit(times(2, (at) => ({ ...value(1), step: `new ${at}` }))),
+    ),
+  'signals at the reserve of output': () =>
+    withJob(
+      ...times(7, () => emit([value(2 ** 20 - limits.OUTPUT_EVENT_OVERHEAD_BYTES)])),
+      append('q'),
+      emit([value(1)]),
+      append('q'),
+      waitOn('q'),
     ),
   'deeply nested jobs of one key': () =>
     withJob(

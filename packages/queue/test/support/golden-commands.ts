@@ -17,6 +17,7 @@ import {
   goldenVersion14Commands,
   goldenVersion15Commands,
   goldenVersion16Commands,
+  goldenVersion18Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -554,6 +555,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion14Commands,
   ...goldenVersion15Commands,
   ...goldenVersion16Commands,
+  ...goldenVersion18Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

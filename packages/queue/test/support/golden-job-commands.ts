@@ -497,3 +497,17 @@ export const goldenVersion16Commands: Row[] = [
     keys: { concurrency: 1, rate: null, exceptions: [], holdWhileWaiting: true },
   }),
 ];
+
+/** The fields of cluster version 18. Add rows but never change one. */
+export const goldenVersion18Commands: Row[] = [
+  [
+    'record-steps with differences',
+    `01 29 4000 ${LEASE_HEX} 01000000 10 01000000 61 00 40 00 01000000 01000000 62 03 02`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'run', behind: true }],
+      differences: [{ name: 'b', kind: 'sleep', difference: 'moved' }],
+    },
+  ],
+];

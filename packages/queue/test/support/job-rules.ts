@@ -23,6 +23,7 @@ function* inFlows(machine: QueueMachine, isIdle: boolean): Generator<string> {
   const { flows } = machine;
   for (const { number } of flows.before(Infinity)) {
     const steps = flows.positions(number).flatMap((at) => flows.step(number, at) ?? []);
+    if (steps[0]?.durable) yield* inStepRecords(machine, number, steps.slice(1));
     if (isIdle && steps[0]?.durable) yield* inDurableJob(machine, number, steps);
     for (const step of steps.filter(({ durable }) => (durable?.kind ?? 'call') === 'call')) {
       const { name, state, runAnyway, topic, sequence } = step;
@@ -53,6 +54,24 @@ function waitsForOwnStep(machine: QueueMachine, { topic, sequence }: FlowStep): 
   const { ownFlow } = machine.message(topic, sequence) ?? {};
   const steps = ownFlow === undefined ? [] : (machine.flows.snapshot(ownFlow)?.steps ?? []);
   return steps.slice(1).some(endsByItself);
+}
+
+function* inStepRecords(
+  { flows }: QueueMachine,
+  flow: number,
+  steps: readonly FlowStep[],
+): Generator<string> {
+  const keys = steps.map(({ name, durable }) =>
+    JSON.stringify([name, durable?.kind === 'signal' || durable?.recordedIn]),
+  );
+  if (new Set(keys).size < keys.length) yield `two steps of flow ${flow} match the same call`;
+  const { generation: latest = 0 } = flows.find(flow) ?? {};
+  for (const { name, durable } of steps) {
+    const { generation = 0, order, usagePercent } = durable ?? {};
+    if (generation > latest) yield `"${name}" of flow ${flow} is newer than its job`;
+    if (order === 0 && usagePercent !== undefined)
+      yield `"${name}" of flow ${flow} has a usage but no outcome`;
+  }
 }
 
 function* inDurableJob(

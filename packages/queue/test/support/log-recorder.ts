@@ -20,6 +20,7 @@ import { someConditionalSteps } from './some-conditions.ts';
 import { someConversations, someHeldKeys } from './some-conversations.ts';
 import { someDurableSteps, someResumedSteps, withResumes } from './some-durable-jobs.ts';
 import { someJobSteps } from './some-jobs.ts';
+import { someMovedJobs } from './some-moved-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
 import { someRetriedSteps } from './some-step-retries.ts';
 import { someSteps } from './some-steps.ts';
@@ -385,6 +386,7 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...retried,
           ...unique,
           ...conversations,
+          ...(version < FEATURES.portableSteps ? [] : [{ arbitrary: someMovedJobs, weight: 10 }]),
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });

@@ -45,7 +45,7 @@ export const someNewUpdate: fc.Arbitrary<StepUpdate> = fc.oneof(
   ),
 );
 
-const someUpdates = fc.uniqueArray(
+export const someUpdates = fc.uniqueArray(
   joined(
     fc.oneof(someUpdate, someNewUpdate),
     onceIn(2, fc.record({ after: someOrder, within: fc.constantFrom('run', 'x') }, NONE_REQUIRED)),
@@ -53,7 +53,7 @@ const someUpdates = fc.uniqueArray(
   { maxLength: 4, selector: ({ kind, name }) => `${kind === 'signal'} ${name}` },
 );
 
-const someKeys = fc.array(
+export const someKeys = fc.array(
   fc.oneof(...(['run', 'call', 'signal'] as const).map((kind) => fc.record(named(kind)))),
   { maxLength: 2 },
 );
@@ -89,7 +89,7 @@ export const someResume = (topic: string): fc.Arbitrary<Act> =>
     onceIn(4, fc.record({ leaseMs: fc.constant(1000), part: fc.constant(0) }, NONE_REQUIRED)),
   );
 
-const someFromStep = fc.constantFrom('run', 'run', 'run 2', 'call', 'signal', 'sleep');
+export const someFromStep = fc.constantFrom('run', 'run', 'run 2', 'call', 'signal', 'sleep');
 
 /** Redrives the newest message of a topic from a step, as a dead letter or out of a dead-letter topic. */
 export const someRerun = (topic: string): fc.Arbitrary<Act[]> =>

@@ -1,4 +1,4 @@
-import { FEATURES } from '@rrmq/contract/features';
+import { FEATURES, type Feature } from '@rrmq/contract/features';
 import { VERSION_7, VERSION_MAX } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import type { Step } from './history.ts';
@@ -16,14 +16,11 @@ export const withUpgrade = (histories: fc.Arbitrary<Step[]>) =>
     .tuple(fc.constantFrom([], [raiseTo(VERSION_7)]), histories, fc.oneof(fc.constant(0), fc.nat()))
     .map(([start, steps, at]) => [...start, ...steps.toSpliced(at % (steps.length + 1), 0, RAISE)]);
 
-/** Runs the first part of each history without `countedJobData`. */
-export const withUncountedStart = (histories: fc.Arbitrary<Step[]>) =>
+/** Runs the first part of each history without a feature. */
+export const withoutAtFirst = (feature: Feature, histories: fc.Arbitrary<Step[]>) =>
   fc.tuple(histories, fc.nat()).map(([steps, at]) => {
     const rest = steps.filter(({ act }) => act.kind !== 'raise-version');
-    return [
-      raiseTo(FEATURES.countedJobData - 1),
-      ...rest.toSpliced(at % (rest.length + 1), 0, RAISE),
-    ];
+    return [raiseTo(FEATURES[feature] - 1), ...rest.toSpliced(at % (rest.length + 1), 0, RAISE)];
   });
 
 /** Generates the skips of a recovery. The second floor lets the following IDs cross 32 bits. */

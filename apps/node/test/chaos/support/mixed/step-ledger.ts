@@ -44,10 +44,15 @@ export class StepLedger {
   /** Checks the complete list of a job's steps. */
   listed(job: string, steps: readonly JobStepBody[], sentAt: number): void {
     const shown = new Map<string, string>();
-    for (const { name, kind, state, result, recordedIn } of steps) {
+    const calls = new Set<string>();
+    for (const [position, { name, kind, state, result, recordedIn }] of steps.entries()) {
       shown.set(`kind of ${name}`, kind);
-      // Each topic has its own step names, but a signal belongs to the job.
-      const step = kind === 'signal' ? name : `${name} in ${recordedIn}`;
+      const call = kind === 'signal' ? name : `${name} in ${recordedIn}`;
+      if (calls.has(call))
+        this.#history.violate('a step is recorded once', `${job} has ${call} twice.`, [job]);
+      calls.add(call);
+      // A move changes `recordedIn`, and a dead-letter topic can repeat a name, so only the position identifies a step.
+      const step = kind === 'signal' ? name : `${name} at ${position}`;
       if (state === 'completed') shown.set(`result of ${step}`, brief(result));
     }
     for (const [subject, { at }] of this.#jobs.get(job) ?? [])
