@@ -190,9 +190,9 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   const owner = { topic, sequence, flow, recordedIn, attempt: held.history.failures + 1 };
   if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);
   const ids = applyUpdates(state, owner, planned);
-  for (const key of command.optional ?? []) markStep(state, owner, key, 'optional', true);
-  for (const each of command.differences ?? [])
-    markStep(state, owner, each, 'difference', each.difference);
+  for (const key of command.optional ?? []) markStep(state, owner, key, { optional: true });
+  for (const { difference, ...key } of command.differences ?? [])
+    markStep(state, owner, key, { difference });
   state.dirty.touched(topic);
   state.outcomes?.changed?.(0, flow);
 
@@ -362,18 +362,19 @@ function addContext(state: QueueState, id: StepId, step: StepRow, update: Planne
   });
 }
 
-function markStep<Name extends 'optional' | 'difference'>(
+function markStep(
   state: QueueState,
   owner: Owner,
   key: StepKey,
-  name: Name,
-  value: NonNullable<DurableRow[Name]>,
+  mark: Pick<DurableRow, 'optional' | 'difference'>,
 ): void {
   const known = findStep(state, owner, key);
   const durable = known?.step.durable;
   if (known === undefined || durable?.kind !== key.kind) return;
-  if (durable[name] === value || durable.phase === 'kept') return;
-  const after: StepRow = { ...known.step, durable: { ...durable, [name]: value } };
+  const marked = { ...durable, ...mark };
+  const isSame = marked.optional === durable.optional && marked.difference === durable.difference;
+  if (isSame || durable.phase === 'kept') return;
+  const after: StepRow = { ...known.step, durable: marked };
   changeStep(state, known.id, { before: known.step, after });
 }
 

@@ -66,12 +66,14 @@ async function withTopics(start: Start, version?: number): Promise<Script> {
   return t;
 }
 
-/** An action, or `=<topic>` to run the handler and expect the result that was recorded in that topic. */
-function play(t: Script, script: string): void {
-  for (const action of script.split(', ')) {
-    if (action.startsWith('=')) expect(charge(t)).toBe(action.slice(1));
-    else perform(t, action);
-  }
+/** Runs a list of actions, in which `=` runs the handler. Returns the list with each result after its `=`. */
+function play(t: Script, script: string): string {
+  const played = script.split(', ').map((action) => {
+    if (action.startsWith('=')) return `=${String(charge(t))}`;
+    perform(t, action);
+    return action;
+  });
+  return played.join(', ');
 }
 
 describeRules('a job in another topic', (start) => {
@@ -93,7 +95,7 @@ describeRules('a job in another topic', (start) => {
       '=t, task b, fail, =d, task b, task d, =t, task b, fail, =d',
     ],
   ])('has the right steps after %s', async (_, script) => {
-    play(await withTopics(start), script);
+    expect(play(await withTopics(start), script)).toBe(script);
   });
 
   it.each([
@@ -102,7 +104,7 @@ describeRules('a job in another topic', (start) => {
     ['a return from an earlier move', '=t, task a, upgrade, task t, =t'],
     ['an earlier move to a dead-letter topic', 'task b, =b, fail, =d, upgrade, =d, task a, =b'],
   ])('has the right steps from before the upgrade after %s', async (_, script) => {
-    play(await withTopics(start, FEATURES.portableSteps - 1), script);
+    expect(play(await withTopics(start, FEATURES.portableSteps - 1), script)).toBe(script);
   });
 
   it('keeps its steps and its open wait after its first topic is deleted', async () => {
