@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
 import { JOB, JobCalls, RUN, SIGNAL } from './support/job-calls.ts';
-import { leaseNew, listSteps, signal } from './support/step-calls.ts';
+import { SUSPEND, getChanges, leaseNew, listSteps, signal } from './support/step-calls.ts';
 
 const TOTAL = { name: RUN.name, kind: RUN.kind };
 const BEHIND = { ...RUN, after: 0, behind: true };
@@ -88,6 +88,24 @@ describe('a job that is moved to another topic', () => {
     });
     await t.ok('POST', 'topics/orders/bulk', body);
     expect((await listSteps(t)).steps).toMatchObject([{ name: 'reserve', recordedIn: 'mails' }]);
+  });
+});
+
+it('a suspended job that is rejected is listed as stopped, although no step has changed', async () => {
+  await using t = await JobCalls.start();
+  await t.record(await leaseNew(t), [SIGNAL], SUSPEND);
+  const jobs = [{ id: '1-1', afterRevision: (await listSteps(t)).revision }];
+  expect(await getChanges(t, { jobs })).toEqual({ jobs: [] });
+  await t.node.group.run({
+    kind: 'remove',
+    topic: 'orders',
+    topicNumber: 1,
+    sequences: [1],
+    state: 'all',
+    rejectedFor: 'stopped',
+  });
+  expect(await getChanges(t, { jobs })).toMatchObject({
+    jobs: [{ stopped: true, changes: { steps: [] } }],
   });
 });
 

@@ -150,7 +150,7 @@ export const outputEndpoints = {
     title: 'Get the checksums of output',
     summary: 'Identifies the values that a resumed handler must not emit again.',
     notes:
-      'These are the values that the handler of this topic has emitted outside steps, before its latest request to [record steps](#record-steps).',
+      'These are the values that the handler of this topic, or of a topic from which the job has brought its steps, has emitted outside steps, before its latest request to [record steps](#record-steps).',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],

@@ -31,6 +31,7 @@ import {
   REVISION,
   jobStepSchema,
   lastOrder,
+  onlyTrue,
   queueName,
   stepChangesSchema,
   stepDifferenceSchema,
@@ -278,6 +279,10 @@ export const stepEndpoints = {
               changes: [
                 stepChangesSchema.exactOptional(),
                 'Omitted if the job is gone or has moved to a topic that the client may not read.',
+              ],
+              stopped: [
+                onlyTrue,
+                'Present if the job has completed, is a dead letter or is in a dead-letter topic. A request without `waitMs` lists such a job even if no step has changed.',
               ],
             }),
           ),

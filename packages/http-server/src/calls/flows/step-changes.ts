@@ -65,6 +65,9 @@ export class ChangesEncoder {
 export const getStepChanges = (call: Call, input: Input<'getStepChanges'>): MaybeReply =>
   serveBatchPoll(call, input, changesReader(call, input), true);
 
+const hasStopped = (flow: Flow | undefined): boolean =>
+  flow !== undefined && flow.state !== 'running';
+
 function changesReader(call: Call, { topic, body }: Input<'getStepChanges'>): Reader {
   const { queue } = call.node;
   return () => {
@@ -76,15 +79,18 @@ function changesReader(call: Call, { topic, body }: Input<'getStepChanges'>): Re
     for (const job of body.jobs) {
       const found = findInPlace(queue, topicNumber, job.id) ?? findAnywhere(call, topic, job.id);
       const flow = found?.ownFlow === undefined ? undefined : flows.find(found.ownFlow);
-      if (found === undefined || (flow?.revision ?? 0) > job.afterRevision)
-        changed.push({ flow, ...job });
+      // A long poll that listed a stopped job would return at once, again and again.
+      const isNews =
+        (flow?.revision ?? 0) > job.afterRevision || (!body.waitMs && hasStopped(flow));
+      if (found === undefined || isNews) changed.push({ flow, ...job });
       else targets.push(found.message, ...(flow ? [flowTarget(flow.number)] : []));
     }
     const toJson = (): string => {
       const encoder = new ChangesEncoder(call);
       const items = changed.map(({ id, afterRevision, flow }) => {
         const changes = flow ? `,"changes":${encoder.encode(flow, afterRevision)}` : '';
-        return `{"id":${JSON.stringify(id)}${changes}}`;
+        const stopped = hasStopped(flow) ? ',"stopped":true' : '';
+        return `{"id":${JSON.stringify(id)}${changes}${stopped}}`;
       });
       return `{"jobs":[${items.join(',')}]}`;
     };
