@@ -40,7 +40,10 @@ const USED_FEATURES: readonly Feature[] = [
   'largeResults',
   'repeatedSignals',
   'droppedResults',
+  'stepDifferences',
 ];
+
+const limits = { ...contract };
 
 const toConstant = (feature: Feature): string =>
   `${feature.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}_VERSION = ${FEATURES[feature]}`;
@@ -52,7 +55,7 @@ const render = (): string =>
     'Do not edit this module. `RRMQ_UPDATE=1 pnpm jest test/python-contract.test.ts` generates it.',
     '"""',
     '',
-    ...LIMITS.map((name) => `${name} = ${contract[name]}`),
+    ...LIMITS.map((name) => `${name} = ${limits[name]}`),
     ...Object.entries({ JSON_DEPTH_MAX, PRIORITY_DEFAULT, SPARE_SIGNALS_MAX }).map(
       ([name, value]) => `${name} = ${value}`,
     ),

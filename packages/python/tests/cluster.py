@@ -84,6 +84,11 @@ class Cluster:
         self.nodes[index] = self.spawn(index)
         until(self.find_leader)
 
+    def restart(self, *flags: str) -> None:
+        self.__exit__()
+        self.flags = flags
+        self.nodes = [self.spawn(index) for index in range(3)]
+
     def api(self, method: str, path: str, **body: object) -> Any:
         def attempt() -> httpx.Response | None:
             response = self.http.request(method, f"{self.urls[0]}/v1/{path}", json=body or None)

@@ -15,6 +15,7 @@ import time
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent import futures
+from contextvars import Context, copy_context
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar, cast
 
@@ -114,7 +115,7 @@ def to_policy(policy: Json) -> "rrmq.StepPolicy":  # The previous release lacks 
 def to_worker_options(options: Json) -> Json:
     names = {"lease": "leaseMs", "job_timeout": "jobTimeoutMs", "idle": "idleMs", "drain": "drainMs"}
     policy = {"step_policy": to_policy(options["stepPolicy"])} if "stepPolicy" in options else {}
-    return convert(options, concurrency="concurrency", **names) | policy
+    return convert(options, concurrency="concurrency", strict_steps="strictSteps", **names) | policy
 
 
 def to_wait_options(op: Json) -> Json:
@@ -143,6 +144,9 @@ class Worker:
         self.consumers: list[Any] = []
         # The message options of the children in each topic.
         self.child_options: dict[str, Json] = {}
+        # The prefixes of the idempotency keys so far, and the context that `inherit` has captured.
+        self.key_prefixes: list[str] = []
+        self.context: Context | None = None
         self.lock = threading.RLock()
         for name in setup["openGates"]:
             self.gate(name).set()
@@ -150,6 +154,16 @@ class Worker:
     def gate(self, name: str) -> Any:
         with self.lock:
             return self.gates[name]
+
+    def shorten_key(self, key: str) -> str:
+        id, published_ms, rest = key.split(":", 2)
+        if (prefix := f"{id}:{published_ms}") not in self.key_prefixes:
+            self.key_prefixes.append(prefix)
+        return f"job{self.key_prefixes.index(prefix) + 1}:{rest}"
+
+    def inherit(self) -> Context:
+        self.context = self.context or copy_context()
+        return self.context.copy()
 
     def note(self, effect: object) -> object:
         with self.lock:
@@ -169,12 +183,20 @@ class Scope(Generic[JobType]):
     caught: BaseException | None = None
     call_next: Any = None
     result: object = None
+    # The argument of the enclosing step function, if it has asked for one.
+    context: Any = None
 
     def topic(self, op: Json) -> str:
         return self.worker.prefix + str(op.get("topic", "child"))
 
-    def steps(self, op: Json) -> Any:
-        return self.job.with_policy(to_policy(op["policy"])) if "policy" in op else self.job
+    def perform(self, name: str, op: Json) -> Any:
+        raise NotImplementedError
+
+    def step(self, name: str, op: Json) -> Any:
+        steps: Any = self.job.with_policy(to_policy(op["policy"])) if "policy" in op else self.job
+        if "context" in op:
+            return steps.step_with_context(name, lambda step: replace(self, context=step).perform(name, op))
+        return steps.step(name, self.perform, name, op)
 
     def begin(self, name: str, op: Json) -> Any:
         """Reports an effect, and raises its error or returns the rest of its work."""
@@ -219,6 +241,12 @@ class Scope(Generic[JobType]):
                 return self.job.attempt
             case {"read": "stepAttempt"}:
                 return self.job.step_attempt
+            case {"read": "idempotencyKey"}:
+                return self.worker.shorten_key(self.context.idempotency_key)
+            case {"read": "usage"}:
+                return self.job.usage
+            case {"stepEmit": value}:
+                self.context.emit(value)
             case {"read": "isLastAttempt"}:
                 return self.job.is_last_attempt
             case {"make": name}:
@@ -243,7 +271,7 @@ class ThreadScope(Scope[rrmq.Job]):
             case [*programs]:
                 return [None, *(self.run(each) for each in programs)][-1]
             case {"step": name}:
-                return self.steps(op).step(name, self.perform, name, op)
+                return self.step(name, op)
             case {"call": _}:
                 return self.call(op)
             case {"sleep": name, "ms": ms}:
@@ -292,6 +320,13 @@ class ThreadScope(Scope[rrmq.Job]):
             case {"limit": program}:
                 with self.worker.permit:
                     return self.run(program)
+            case {"inherit": program}:
+                return self.worker.inherit().run(self.run, program)
+            case {"hold": name, "do": program}:
+                try:
+                    return self.run(program)
+                finally:
+                    self.worker.note(name)
             case {"effect": name}:
                 return self.perform(name, op)
             case {"note": program}:
@@ -326,7 +361,7 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
             case [*programs]:
                 return [None, *[await self.run(each) for each in programs]][-1]
             case {"step": name}:
-                return await self.steps(op).step(name, self.perform, name, op)
+                return await self.step(name, op)
             case {"call": _}:
                 return await self.call(op)
             case {"sleep": name, "ms": ms}:
@@ -374,6 +409,13 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
             case {"limit": program}:
                 async with self.worker.permit:
                     return await self.run(program)
+            case {"inherit": program}:
+                return await self.worker.inherit().run(spawn, self.run(program))
+            case {"hold": name, "do": program}:
+                try:
+                    return await self.run(program)
+                finally:
+                    self.worker.note(name)
             case {"effect": name}:
                 return await self.perform(name, op)
             case {"note": program}:

@@ -59,7 +59,9 @@ async def test_a_suspension_reaches_finally_only_when_the_run_is_discarded(
         await asyncio.to_thread(cluster.wait_for_state, async_topic.name, id, "waiting")
         assert events == []
     assert events == ["finally"]
-    assert cluster.message(async_topic.name, id)["state"] == "waiting"
+    # Another task of the handler may have been working, so the stopping worker has woken the job.
+    message = cluster.message(async_topic.name, id)
+    assert (message["state"], message["failures"]) == ("ready", 0)
 
 
 @pytest.mark.parametrize("is_loop_busy", [False, True])

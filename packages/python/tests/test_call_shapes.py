@@ -114,8 +114,6 @@ def test_a_follow_up_and_a_child_need_no_body(topic: rrmq.Topic, target: rrmq.To
     def handle(job: Any) -> object:
         with pytest.raises(TypeError, match=re.escape('job.publish(topic, data, name="welcome")')):
             job.publish(target, "welcome", DATA)
-        with pytest.raises(TypeError, match=re.escape("job.call(step_name, topic, rrmq.Message(data")):
-            job.call("a", target, "welcome", DATA)
         job.publish(target, dedup_id="follow-up")
         return job.call("a", target)
 

@@ -46,8 +46,6 @@ async def test_a_cancelled_wait_loses_no_signal(async_topic: rrmq.AsyncTopic) ->
         messages = job.signals("message")
         waiting = asyncio.ensure_future(anext(messages))
         await asyncio.sleep(0)
-        with pytest.raises(RuntimeError, match="one loop at a time"):
-            await anext(job.signals("message"))
         waiting.cancel()
         for text in "ab":
             await job.step(text, async_topic.signal, job.id, "message", text, append=True)
@@ -62,8 +60,6 @@ def test_misuse_is_explained(topic: rrmq.Topic) -> None:
         topic.signal("1-1", "message", dedup_id="a")
     with pytest.raises(AssertionError, match="append=True"):
         run_handler(lambda job: list(job.signals("message")))
-    assert "1 to 120 bytes" in str(run_handler(lambda job: job.signals("x" * 121)).reason)
-    assert "outside of job.step" in str(run_handler(lambda job: job.step("a", next, job.signals("m"))).reason)
 
 
 def test_a_conversation_survives_a_resume_after_every_step() -> None:

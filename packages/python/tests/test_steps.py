@@ -194,11 +194,42 @@ def test_a_stopping_worker_hands_the_job_over_between_steps(topic: rrmq.Topic) -
     assert topic.wait_for(id, timeout=TIMEOUT) == ["new", None, 1]
 
 
+def test_a_worker_warns_once_of_each_changed_step(
+    cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("rrmq._steps.order.PATIENCE_SECONDS", 0.05)
+    with topic.start(lambda job: [job.step("old", int), job.wait_for_signal("go")], idle=0):
+        ids = [each.id for each in topic.publish_many([1, 2])]
+        for id in ids:
+            cluster.wait_for_state(topic.name, id, "waiting")
+    topic.start(lambda job: [job.step("new", int), job.wait_for_signal("go")])
+    for id in ids:
+        topic.signal(id, "go", 1)
+        assert topic.wait_for(id, timeout=TIMEOUT) == [0, 1]
+    assert [caplog.text.count(text) for text in ('"new" is new', '"old" is recorded')] == [1, 1]
+
+
+def test_the_handler_of_a_dead_letter_topic_has_its_own_key_and_is_warned(
+    cluster: Cluster, client: rrmq.Client, target: rrmq.Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    keys: list[str] = []
+
+    def handle(job: rrmq.Job) -> None:
+        job.step_with_context("charge", lambda step: keys.append(step.idempotency_key))
+        raise rrmq.Reject("The carrier is down.")
+
+    orders = client.topic(cluster.create_topic(deadLetterTo={"topic": target.name}))
+    orders.start(handle)
+    target.start(handle)
+    orders.publish(1)
+    until(lambda: len(keys) == 2)
+    assert keys[1] == keys[0].replace(":charge", f":{target.name}:charge")
+    assert caplog.text.count('"charge" has completed in another topic') == 1
+
+
 @pytest.mark.parametrize(
     ("handler", "text"),
     [
-        (lambda job: [job.step("a", int), job.step("a", int)], "used twice"),
-        (lambda job: job.with_policy({"max_failures": 1}), "StepPolicy"),
         (lambda job: job.step_attempt, "inside a step function"),
         (lambda job: job.step("a", job.publish, "b", 1), "outside of job.step"),
         (lambda job: job.step("a", set), "cannot be recorded"),

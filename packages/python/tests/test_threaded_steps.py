@@ -74,6 +74,15 @@ def test_a_suspended_handler_releases_its_lock_when_another_worker_continues(
     is_done.set()
 
 
+def test_a_stopping_worker_does_not_wake_a_job_whose_handler_is_blocked(
+    cluster: Cluster, topic: rrmq.Topic
+) -> None:
+    with topic.start(lambda job: job.wait_for_signal("go"), idle=0):
+        id = topic.publish(1).id
+        cluster.wait_for_state(topic.name, id, "waiting")
+    assert cluster.message(topic.name, id)["state"] == "waiting"
+
+
 def test_a_pool_runs_each_step_once(topic: rrmq.Topic) -> None:
     calls: list[int] = []
 

@@ -5,6 +5,7 @@ from ._async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
 from ._consumer import WorkerOptions
 from ._dead_hook import DeadJob
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
+from ._job import StepContext
 from ._messages import ChildOptions, Message, MessageOptions, Receipt
 from ._output.reader import OutputEvent, OutputOptions, Superseded, Truncated
 from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
@@ -44,6 +45,7 @@ __all__ = [
     "Schedules",
     "SignalTimeout",
     "Snooze",
+    "StepContext",
     "StepFailed",
     "StepPolicy",
     "Superseded",

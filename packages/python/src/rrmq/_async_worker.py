@@ -4,18 +4,18 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from typing_extensions import Never, Self, Unpack
 
-from ._call_shapes import NO_BODY, refuse_extra
+from ._call_shapes import NO_BODY
 from ._completions import HookTasks, combine_hooks
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
-from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
+from ._job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
 from ._loop import await_awake, await_on
-from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
+from ._messages import Body, ChildOptions, Duration, Message, Result
 from ._middleware import Handler, call_handler_async, check_handler, check_middleware
 from ._process import require_real_threads
 from ._producer import BaseTopic, to_codec
@@ -23,7 +23,7 @@ from ._schema import Schema
 from ._shutdown import stop_all, wait_for_any
 from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
-from ._steps.policy import StepPolicy, check_policy
+from ._steps.policy import StepPolicy
 from ._steps.signal_loops import AsyncSignalLoop
 from ._steps.tasks import TaskCaller
 
@@ -37,15 +37,33 @@ WAITING_DEFAULT = 2000
 class AsyncPolicySteps:
     """Runs steps with a retry policy. Get one from `AsyncJob.with_policy`."""
 
-    def __init__(self, caller: TaskCaller, policy: StepPolicy) -> None:
-        self._caller = caller
+    def __init__(self, job: "AsyncJob[Any]", policy: StepPolicy) -> None:
+        self._job = job
         self._policy = policy
 
     async def step(
         self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
     ) -> Any:
         """Works like `AsyncJob.step`, but retries `function` before the handler sees its error."""
-        return await self._caller.step(name, self._policy, partial(function, *args, **kwargs))
+        return await self._job._durable().step(
+            name, self._policy, function, lambda _: function(*args, **kwargs)
+        )
+
+    async def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return await self._job._durable().step(
+            name,
+            self._policy,
+            function,
+            lambda attempt: function(StepContext(self._job, attempt), *args, **kwargs),
+        )
 
 
 class AsyncJob(BaseJob[Body]):
@@ -59,11 +77,24 @@ class AsyncJob(BaseJob[Body]):
         self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
     ) -> Any:
         """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
-        return await self._durable().step(name, None, partial(function, *args, **kwargs))
+        return await self._durable().step(name, None, function, lambda _: function(*args, **kwargs))
+
+    async def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return await self._durable().step(
+            name, None, function, lambda attempt: function(StepContext(self, attempt), *args, **kwargs)
+        )
 
     def with_policy(self, policy: StepPolicy) -> AsyncPolicySteps:
-        """Returns an object whose `step` method retries its function according to `policy`."""
-        return AsyncPolicySteps(self._durable(), check_policy(policy))
+        """Returns an object whose steps retry their functions according to `policy`."""
+        return AsyncPolicySteps(self, policy)
 
     async def call(
         self,
@@ -74,11 +105,8 @@ class AsyncJob(BaseJob[Body]):
         **options: Unpack[ChildOptions],
     ) -> Result:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
-        refuse_extra(extra, 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))')
-        codec = to_codec(topic)
-        message = codec.address(codec.encode(body, options, CHILD_FIELDS))
-        [value] = await self._durable().call(codec.name, {name: message})
-        return cast(Result, codec.result.load(value))
+        [value] = await self._durable().call(describe_child(name, topic, body, extra, options))
+        return cast(Result, to_codec(topic).result.load(value))
 
     async def call_many(
         self,
@@ -88,9 +116,8 @@ class AsyncJob(BaseJob[Body]):
         **options: Unpack[ChildOptions],
     ) -> list[Result]:
         """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
-        codec = to_codec(topic)
-        values = await self._durable().call(codec.name, encode_children(name, codec, bodies, options))
-        return [codec.result.load(value) for value in values]
+        values = await self._durable().call(describe_children(name, topic, bodies, options))
+        return list(map(to_codec(topic).result.load, values))
 
     async def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker."""
@@ -112,9 +139,7 @@ class AsyncJob(BaseJob[Body]):
 
         The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
         """
-        caller = self._durable()
-        caller.check_queue(name, timeout)
-        return AsyncSignalLoop(partial(caller.take_signal, name, timeout, Schema(schema)))
+        return AsyncSignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
 
     async def update(
         self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None

@@ -5,7 +5,7 @@ import math
 import os
 import threading
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from concurrent.futures import Future
 from time import monotonic
 from typing import Any, TypedDict
@@ -62,6 +62,7 @@ class WorkerOptions(TypedDict, total=False):
     job_timeout: Duration | None
     shutdown_timeout: Duration | None
     step_policy: StepPolicy | None
+    strict_steps: bool
     idle: Duration | None
     drain: Duration | None
     max_waiting: int
@@ -176,6 +177,8 @@ class Consumer:
         self.output = OutputWriter(transport, codec.name, lambda: self.is_stopping)
         # The jobs whose settlements wait for their output or for the cluster version.
         self._preparing: dict[Delivery, Future[None]] = {}
+        # Wakes the suspended jobs that need it when the worker stops. It takes a deadline.
+        self.wake_suspended: Callable[[float], Awaitable[None]] | None = None
         self._large_results: set[Delivery] = set()
         # The background loop reads this flag, because it can run before `done` is assigned.
         self._has_stopped = False
@@ -284,11 +287,20 @@ class Consumer:
 
     def note_nested_wait(self, delivery: Delivery, *, is_waiting: bool) -> None:
         """Stops or restarts the hard timeout of a job that keeps its slot while a step function waits."""
-        with self._lock:
-            if is_waiting:
-                self.observer.note_ended(delivery)
-            elif delivery in self._running:
-                self.observer.note_started(self, delivery, is_new=False)
+        if is_waiting != delivery.is_in_nested_wait:
+            delivery.is_in_nested_wait = is_waiting
+            self._update_hard_timeout(delivery)
+
+    def begin_stall(self, delivery: Delivery) -> None:
+        """Stops the timeouts of a job whose request waits for the cluster, because that is not its fault."""
+        delivery.stalled_at = monotonic()
+        self._update_hard_timeout(delivery)
+
+    def end_stall(self, delivery: Delivery) -> None:
+        if delivery.stalled_at < math.inf:
+            delivery.started_at += monotonic() - max(delivery.stalled_at, delivery.started_at)
+            delivery.stalled_at = math.inf
+            self._update_hard_timeout(delivery)
 
     def drop_lease(self, delivery: Delivery) -> None:
         """Stops extending a lease that a suspension is about to end."""
@@ -486,8 +498,15 @@ class Consumer:
             self._running.add(delivery)
             # The job timeout starts again.
             delivery.started_at = monotonic()
-            self.observer.note_started(self, delivery, is_new=False)
+            self._update_hard_timeout(delivery)
             delivery.note_change()
+
+    def _update_hard_timeout(self, delivery: Delivery) -> None:
+        with self._lock:
+            if delivery.is_in_nested_wait or delivery.stalled_at < math.inf:
+                self.observer.note_ended(delivery)
+            elif delivery in self._running:
+                self.observer.note_started(self, delivery, is_new=False)
 
     def _is_drained(self) -> bool:
         with self._lock:
@@ -547,6 +566,8 @@ class Consumer:
         flushed_by = monotonic() + grace
         await self._wait_until(lambda: not self._preparing or monotonic() >= flushed_by)
         self._settler.close()
+        if self.wake_suspended:
+            await self.wake_suspended(flushed_by - SILENCE_SECONDS)
         await asyncio.wait([settling], timeout=max(flushed_by - monotonic(), TICK_SECONDS))
         self.output.close()
         for preparing in list(self._preparing.values()):
@@ -705,7 +726,7 @@ class Consumer:
             delivery.note_change()
         for delivery in running:
             has_started = not (delivery.awaits_turn or delivery.is_announcing)
-            is_late = has_started and now - delivery.started_at > self._job_timeout
+            is_late = has_started and min(now, delivery.stalled_at) - delivery.started_at > self._job_timeout
             if is_late and not delivery.is_decided:
                 reason = f"The handler did not finish within the job timeout of {self._job_timeout:g} s."
                 log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)

@@ -2,6 +2,7 @@
 
 import base64
 import io
+import math
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -34,6 +35,9 @@ class Delivery:
     confirmed_at: float
     max_crashes: int | None = None
     started_at: float = 0
+    # Whether a step function waits for a nested call, and since when a request has waited for the cluster.
+    is_in_nested_wait: bool = False
+    stalled_at: float = math.inf
     is_announcing: bool = False
     is_announced: bool = False
     # Whether the lease must be extended ahead of its schedule.

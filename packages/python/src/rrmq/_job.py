@@ -1,12 +1,13 @@
 """What `Job` and `AsyncJob` share: the message's fields, and the rules that settle it."""
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from time import monotonic
 from typing import Any, Generic, TypeVar
+from urllib.parse import quote
 
 from typing_extensions import Never, Unpack
 
@@ -25,21 +26,21 @@ from ._failures import describe, flatten
 from ._json import check_depth, require_parsed
 from ._loop import is_io_thread
 from ._messages import (
-    CHILD_FIELDS,
     Body,
     ChildOptions,
     MessageOptions,
-    TopicCodec,
+    check_many,
     encode,
     encode_value,
+    parse_timestamp,
     to_array,
     with_field,
 )
 from ._output.buffer import VALUE_DEPTH_MAX
-from ._producer import BaseTopic, to_codec
+from ._producer import BaseTopic, TopicRef, to_codec
 from ._schema import NotData, ValueChanged
 from ._settler import Settlement, log, make_settlement
-from ._steps.caller import Caller
+from ._steps.caller import Attempt, Caller, Children
 from ._steps.host import StepHost
 from ._transport import topic_path
 from ._version import explain_large_result
@@ -55,12 +56,55 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: current_consumer.set(None))
 
 
-def encode_children(
-    name: str, codec: TopicCodec, bodies: Iterable[object], options: ChildOptions
-) -> dict[str, bytes]:
-    """Returns the messages of a `call_many` by the names of their steps."""
-    messages = codec.encode_many(bodies, options, CHILD_FIELDS)
-    return {f"{name}:{at}": codec.address(each) for at, each in enumerate(messages)}
+def describe_child(
+    name: str, topic: TopicRef, body: object, extra: tuple[object, ...], options: ChildOptions
+) -> Children:
+    usage = 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))'
+    return Children(topic, partial(refuse_extra, extra, usage), [(name, body)], options)
+
+
+def describe_children(
+    name: str, topic: TopicRef, bodies: Iterable[object], options: ChildOptions
+) -> Children:
+    def name_bodies() -> Iterator[tuple[str, object]]:
+        for at, body in enumerate(bodies):
+            yield f"{name}:{at}", body
+
+    return Children(topic, partial(check_many, bodies, options), name_bodies(), options)
+
+
+class StepContext:
+    """One attempt of a step function, which gets it from `step_with_context`. Any thread may use it."""
+
+    def __init__(self, job: "BaseJob[Any]", attempt: Attempt) -> None:
+        self._job = job
+        self._attempt = attempt
+
+    @property
+    def attempt(self) -> int:
+        """The number of failures of the function so far, plus one."""
+        return self._attempt.start.attempt
+
+    @property
+    def idempotency_key(self) -> str:
+        """A key for other services, which changes only when a redrive makes the job forget this step."""
+        fields = self._job._delivery.fields
+        published_at = parse_timestamp(fields.get("originalPublishedAt") or fields["publishedAt"])
+        # These characters make the encoding that of JavaScript's `encodeURIComponent`.
+        identity = ":".join(quote(each, safe="!*'()") for each in self._attempt.start.identity)
+        return f"{self._job.original_id}:{round(published_at.timestamp() * 1000)}:{identity}"
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the work should stop, because the attempt has timed out or failed, or has lost its job."""
+        attempt = self._attempt
+        is_over = attempt.is_out_of_time or not attempt.start.scope.is_in_function
+        has_lost_job = self._job._delivery.is_interrupted or attempt.caller._run.has_failed
+        return has_lost_job or (is_over and not attempt.has_succeeded)
+
+    def emit(self, value: object) -> None:
+        """Works like `job.emit`, but the value belongs to this attempt, and is dropped after its end."""
+        self._job._emit(value, self._attempt)
 
 
 class BaseJob(Generic[Body]):
@@ -129,7 +173,15 @@ class BaseJob(Generic[Body]):
         attempt = self._caller and self._caller.attempt
         if not attempt:
             raise RuntimeError("job.step_attempt is available only inside a step function.")
-        return attempt.number
+        return attempt.start.attempt
+
+    @property
+    def usage(self) -> float:
+        """The largest share of a limit on steps, results or output that the job has used, from 0 to 1.
+
+        It changes only when the handler receives a result, and a resumed handler sees the same values.
+        """
+        return self._caller.usage if self._caller else 0.0
 
     @property
     def key(self) -> str | None:
@@ -153,7 +205,7 @@ class BaseJob(Generic[Body]):
 
     @property
     def published_at(self) -> datetime:
-        return datetime.fromisoformat(self._delivery.fields["publishedAt"].replace("Z", "+00:00"))
+        return parse_timestamp(self._delivery.fields["publishedAt"])
 
     @property
     def cancelled(self) -> bool:
@@ -180,22 +232,7 @@ class BaseJob(Generic[Body]):
 
         Raises `TypeError` or `ValueError` if the value is not JSON.
         """
-        delivery = self._delivery
-        # A logging handler that emits would otherwise turn httpx's record of each request into another one.
-        if delivery.is_decided or delivery.is_interrupted or is_io_thread():
-            return
-        self._check_process()
-        encoded = encode(value)
-        check_depth(encoded, VALUE_DEPTH_MAX)
-        delivery.has_emitted = True
-        if self._caller or "hasSteps" in delivery.fields:
-            self._open().emit(encoded)
-        else:
-            self._host.loop.call_soon_threadsafe(self._consumer.output.add, delivery, encoded)
-        if len(encoded) > OUTPUT_VALUE_BYTES_MAX and not self._has_dropped_output:
-            self._has_dropped_output = True
-            text = "Job %s in %r emitted a value of %d bytes, which is dropped because the limit is %d."
-            log.warning(text, self.id, self.topic, len(encoded), OUTPUT_VALUE_BYTES_MAX)
+        self._emit(value, None)
 
     def publish(
         self,
@@ -212,6 +249,24 @@ class BaseJob(Generic[Body]):
             raise RuntimeError("Call job.publish() outside of job.step(), which a resumed job skips.")
         codec = to_codec(topic)
         self._follow_ups.append((codec.name, codec.address(codec.encode(body, options))))
+
+    def _emit(self, value: object, owner: Attempt | None) -> None:
+        delivery = self._delivery
+        # A logging handler that emits would otherwise turn httpx's record of each request into another one.
+        if delivery.is_decided or delivery.is_interrupted or is_io_thread():
+            return
+        self._check_process()
+        encoded = encode(value)
+        check_depth(encoded, VALUE_DEPTH_MAX)
+        delivery.has_emitted = True
+        if self._caller or "hasSteps" in delivery.fields:
+            self._open().emit(encoded, owner)
+        else:
+            self._host.loop.call_soon_threadsafe(self._consumer.output.add, delivery, encoded)
+        if len(encoded) > OUTPUT_VALUE_BYTES_MAX and not self._has_dropped_output:
+            self._has_dropped_output = True
+            text = "Job %s in %r emitted a value of %d bytes, which is dropped because the limit is %d."
+            log.warning(text, self.id, self.topic, len(encoded), OUTPUT_VALUE_BYTES_MAX)
 
     def _encode_update(self, body: object, priority: int | None, content_type: str | None) -> bytes:
         if body is not UNCHANGED:

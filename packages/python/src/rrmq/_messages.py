@@ -143,6 +143,11 @@ def to_timestamp(moment: datetime, option: str = "deliver_at") -> str:
     return moment.isoformat(timespec="milliseconds")
 
 
+def parse_timestamp(text: str) -> datetime:
+    # Python 3.10 cannot parse the suffix "Z".
+    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+
+
 # The path of each option in the request, and its conversion.
 Fields = Mapping[str, tuple[str, Callable[[Any], object] | None]]
 
@@ -178,6 +183,13 @@ CHILD_FIELDS: Fields = {
 _FIELDS: Fields = {**CHILD_FIELDS, "dedup_until": ("dedupUntil", None), "on_duplicate": ("onDuplicate", None)}
 
 
+def check_many(bodies: object, options: Mapping[str, object]) -> None:
+    if bodies is None or isinstance(bodies, str | bytes | Mapping):
+        raise TypeError(f"Expected a list of bodies, but got one {type(bodies).__name__}.")
+    if options.get("dedup_id") is not None:
+        raise TypeError("Messages cannot share a dedup_id. Use rrmq.Message(body, dedup_id=...).")
+
+
 class TopicCodec:
     """A topic's name and schemas."""
 
@@ -202,14 +214,9 @@ class TopicCodec:
         check_keys(body)
         return encoded
 
-    def encode_many(
-        self, bodies: Iterable[object], options: Mapping[str, object], known: Fields = _FIELDS
-    ) -> list[bytes]:
-        if bodies is None or isinstance(bodies, str | bytes | Mapping):
-            raise TypeError(f"Expected a list of bodies, but got one {type(bodies).__name__}.")
-        if options.get("dedup_id") is not None:
-            raise TypeError("Messages cannot share a dedup_id. Use rrmq.Message(body, dedup_id=...).")
-        return [self.encode(body, options, known) for body in bodies]
+    def encode_many(self, bodies: Iterable[object], options: Mapping[str, object]) -> list[bytes]:
+        check_many(bodies, options)
+        return [self.encode(body, options) for body in bodies]
 
     def address(self, message: bytes) -> bytes:
         """Adds the topic's name to a follow-up message or a child job."""

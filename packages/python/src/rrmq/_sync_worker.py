@@ -6,18 +6,18 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import Context
 from functools import partial
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from typing_extensions import Never, Self, Unpack
 
-from ._call_shapes import NO_BODY, refuse_extra
+from ._call_shapes import NO_BODY
 from ._completions import HookThreads, combine_hooks
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
-from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
+from ._job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
 from ._loop import block_on, submit, wait_for_result
-from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
+from ._messages import Body, ChildOptions, Duration, Message, Result
 from ._middleware import Handler, call_handler, check_handler, check_middleware
 from ._process import require_real_threads
 from ._producer import BaseTopic, to_codec
@@ -26,7 +26,7 @@ from ._settler import log
 from ._shutdown import stop_all, wait_for_any
 from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
-from ._steps.policy import StepPolicy, check_policy
+from ._steps.policy import StepPolicy
 from ._steps.signal_loops import SignalLoop
 from ._steps.threaded import ThreadCaller
 
@@ -42,13 +42,29 @@ DEADLOCK_HINT_SECONDS = 30
 class PolicySteps:
     """Runs steps with a retry policy. Get one from `Job.with_policy`."""
 
-    def __init__(self, caller: ThreadCaller, policy: StepPolicy) -> None:
-        self._caller = caller
+    def __init__(self, job: "Job[Any]", policy: StepPolicy) -> None:
+        self._job = job
         self._policy = policy
 
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Works like `Job.step`, but retries `function` before the handler sees its error."""
-        return self._caller.step(name, self._policy, partial(function, *args, **kwargs))
+        return self._job._durable().step(name, self._policy, function, lambda _: function(*args, **kwargs))
+
+    def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return self._job._durable().step(
+            name,
+            self._policy,
+            function,
+            lambda attempt: function(StepContext(self._job, attempt), *args, **kwargs),
+        )
 
 
 class Job(BaseJob[Body]):
@@ -60,11 +76,24 @@ class Job(BaseJob[Body]):
 
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
-        return self._durable().step(name, None, partial(function, *args, **kwargs))
+        return self._durable().step(name, None, function, lambda _: function(*args, **kwargs))
+
+    def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return self._durable().step(
+            name, None, function, lambda attempt: function(StepContext(self, attempt), *args, **kwargs)
+        )
 
     def with_policy(self, policy: StepPolicy) -> PolicySteps:
-        """Returns an object whose `step` method retries its function according to `policy`."""
-        return PolicySteps(self._durable(), check_policy(policy))
+        """Returns an object whose steps retry their functions according to `policy`."""
+        return PolicySteps(self, policy)
 
     def call(
         self,
@@ -75,11 +104,8 @@ class Job(BaseJob[Body]):
         **options: Unpack[ChildOptions],
     ) -> Result:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
-        refuse_extra(extra, 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))')
-        codec = to_codec(topic)
-        message = codec.address(codec.encode(body, options, CHILD_FIELDS))
-        [value] = self._durable().call(codec.name, {name: message})
-        return cast(Result, codec.result.load(value))
+        [value] = self._durable().call(describe_child(name, topic, body, extra, options))
+        return cast(Result, to_codec(topic).result.load(value))
 
     def call_many(
         self,
@@ -89,9 +115,8 @@ class Job(BaseJob[Body]):
         **options: Unpack[ChildOptions],
     ) -> list[Result]:
         """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
-        codec = to_codec(topic)
-        values = self._durable().call(codec.name, encode_children(name, codec, bodies, options))
-        return [codec.result.load(value) for value in values]
+        values = self._durable().call(describe_children(name, topic, bodies, options))
+        return list(map(to_codec(topic).result.load, values))
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker."""
@@ -109,9 +134,7 @@ class Job(BaseJob[Body]):
 
         The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
         """
-        caller = self._durable()
-        caller.check_queue(name, timeout)
-        return SignalLoop(partial(caller.take_signal, name, timeout, Schema(schema)))
+        return SignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
 
     def update(
         self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None

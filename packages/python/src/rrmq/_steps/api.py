@@ -50,8 +50,8 @@ class StepApi:
             fields.update(suspend=True, lastOrder=journal.last_order)
         if not journal.is_legacy:
             fields.update(afterRevision=journal.revision, ordered=True, resetFailures=resets)
-        if batch.optional:
-            fields["optional"] = batch.optional
+        for note in batch.notes:
+            fields.setdefault("differences" if "difference" in note else "optional", []).append(note)
         body = with_field(encode(fields), b"steps", to_array(each.encoded for each in batch.updates))
         reply = await self._post(body, "steps")
         if reply["suspended"]:
@@ -77,14 +77,14 @@ class StepApi:
         )
         return {job["id"]: job.get("changes") for job in parse_response(response.content)["jobs"]}
 
-    async def resume(self, delivery: Delivery, lease: float) -> str | None:
+    async def resume(self, token: str, lease: float, timeout: float | None = None) -> str | None:
         """Takes a suspended job back. Returns the new lease token, unless the job needs a new delivery."""
-        body = encode({"token": delivery.token, "leaseMs": to_ms(lease)})
-        token: str | None = (await self._post(body, "steps", "resume")).get("token")
-        return token
+        body = encode({"token": token, "leaseMs": to_ms(lease)})
+        renewed: str | None = (await self._post(body, "steps", "resume", timeout=timeout)).get("token")
+        return renewed
 
-    async def release(self, delivery: Delivery) -> None:
-        await self._post(encode({"release": [delivery.token]}), "settle")
+    async def release(self, token: str) -> None:
+        await self._post(encode({"release": [token]}), "settle")
 
     async def wake(self, delivery: Delivery) -> None:
         """Tries to end a suspension with a signal, because a legacy cluster cannot resume a job."""
@@ -92,9 +92,10 @@ class StepApi:
         with suppress(RrmqError):
             await self._post(encode({"name": name}), "messages", delivery.id, "signals")
 
-    async def _post(self, body: bytes, *segments: str) -> Json:
+    async def _post(self, body: bytes, *segments: str, timeout: float | None = None) -> Json:
         path, headers = topic_path(self._topic, *segments), self._transport.worker_header
-        reply: Json = parse_response((await self._transport.request(path, body, headers=headers)).content)
+        response = await self._transport.request(path, body, headers=headers, timeout=timeout)
+        reply: Json = parse_response(response.content)
         return reply
 
     async def _fetch_version(self) -> int:

@@ -2,13 +2,15 @@
 
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
 from time import monotonic
-from typing import Any
+from traceback import walk_stack
+from types import TracebackType
+from typing import Any, NamedTuple
 
 from .._contract import (
     LARGE_RESULT_BYTES_MAX,
@@ -20,23 +22,40 @@ from .._contract import (
 from .._delivery import Delivery, current_delivery, note_wait
 from .._errors import Reject, RetryLater, SignalTimeout, Snooze
 from .._failures import flatten, summarize
-from .._messages import Duration, encode_value, to_ms
+from .._messages import CHILD_FIELDS, Duration, Message, encode_value, to_ms, to_request
 from .._process import ending_forks
+from .._producer import TopicRef, to_codec
 from .._schema import Schema
 from .._settler import log
 from .._step_errors import dump_error
 from .._version import explain_large_result
-from .calls import Call, Finished, Misuse, Outcome, Reply, Scope, Start
+from .calls import Call, Finished, Outcome, Reply, Start
 from .host import StepHost
 from .journal import Kind
-from .policy import StepPolicy, merge_policies
+from .policy import StepPolicy, check_policy, merge_policies
 from .run import Run
 
+# A later call is taken to follow work outside a step. A wrong guess only delays a run or fails its attempt.
+REACTION_SECONDS = 0.05
+
 Inbox = Callable[[Reply], object]
+# Calls a step function with its arguments.
+Work = Callable[["Attempt"], object]
 
 
 class Suspended(BaseException):
     """Unwinds a threaded handler whose run has ended. `except Exception` does not catch it."""
+
+
+class Children(NamedTuple):
+    """The arguments of `job.call` or `job.call_many`."""
+
+    topic: TopicRef
+    # Raises if the call has the wrong form.
+    check: Callable[[], None]
+    # The name of each step, and the body of its child.
+    bodies: Iterable[tuple[str, object]]
+    options: Mapping[str, object]
 
 
 @dataclass(eq=False)
@@ -45,8 +64,7 @@ class Attempt:
 
     caller: "Caller"
     call: Call
-    number: int
-    scope: Scope
+    start: Start
     started_at: float
     timeout: float | None
     enclosing: "Attempt | None"
@@ -57,9 +75,15 @@ class Attempt:
     def is_overdue(self) -> bool:
         return self.timeout is not None and monotonic() - self.started_at >= self.timeout
 
-    def list_outward(self) -> list["Attempt"]:
-        """Returns this attempt and those that enclose it."""
-        return [self, *(self.enclosing.list_outward() if self.enclosing else ())]
+    @property
+    def is_out_of_time(self) -> bool:
+        """Whether this attempt, or one that encloses it, has exceeded its timeout."""
+        return self.is_overdue or (self.enclosing is not None and self.enclosing.is_out_of_time)
+
+
+def _check_name(name: object, subject: str, bytes_max: int) -> None:
+    if not isinstance(name, str) or not 0 < len(name.encode()) <= bytes_max:
+        raise ValueError(f"{subject} must be a string of 1 to {bytes_max} bytes, not {name!r}.")
 
 
 _current_attempt: ContextVar[Attempt | None] = ContextVar("current_attempt", default=None)
@@ -76,13 +100,15 @@ class Caller:
         self.fail = fail
         # Whether the handler's latest result is a failure that makes the job a dead letter if it escapes.
         self.is_latest_final = False
+        self.usage = 0.0
         self._host = host
         self._latest: Finished | None = None
+        self._received_at = monotonic()
         # The running attempts that may have passed work to a thread pool, in the order of their starts.
         self._delegating: list[Attempt] = []
-        # The number of waits on each signal queue, and a marker of the code that is waiting now.
+        # The number of waits on each signal queue, and the call of the loop that is waiting now.
         self._wait_counts: Counter[str] = Counter()
-        self._readers: dict[str, object] = {}
+        self._readers: dict[str, Call] = {}
         self._run = Run(host, delivery, self)
         self._post(self._run.open)
 
@@ -96,9 +122,7 @@ class Caller:
     def is_cancelled(self) -> bool:
         """Whether the run has ended in an error, or the calling function has exceeded its timeout."""
         attempt = self.attempt
-        while attempt and not attempt.is_overdue:
-            attempt = attempt.enclosing
-        return attempt is not None or self._run.has_failed
+        return self._run.has_failed or (attempt is not None and attempt.is_out_of_time)
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
         raise NotImplementedError
@@ -106,23 +130,14 @@ class Caller:
     def report_progress(self, value: bytes) -> None:
         self._post(partial(self._run.report_progress, value, is_in_function=self.attempt is not None))
 
-    def emit(self, value: bytes) -> None:
-        attempt = self.attempt
-        if _current_attempt.get() is None and current_delivery.get() is not self._run.delivery:
+    def emit(self, value: bytes, owner: Attempt | None) -> None:
+        """Passes on a value of the attempt `owner`, or else of the calling code."""
+        attempt = owner or self.attempt
+        if not (owner or _current_attempt.get()) and current_delivery.get() is not self._run.delivery:
             attempt = self._find_delegating()
-        if attempt is None:
-            self._post(partial(self._run.emit, value, self._run.root))
-        elif not any(each.is_overdue for each in attempt.list_outward()):
-            self._post(partial(self._run.emit, value, attempt.scope))
-
-    def check_queue(self, name: str, timeout: Duration | None) -> None:
-        if self.attempt:
-            raise RuntimeError("Call job.signals() outside of job.step(), which a resumed job skips.")
-        if not isinstance(name, str) or not 0 < len(name.encode()) <= SIGNAL_QUEUE_NAME_BYTES_MAX:
-            raise ValueError(
-                f"job.signals() needs a name of 1 to {SIGNAL_QUEUE_NAME_BYTES_MAX} bytes, not {name!r}."
-            )
-        to_ms(timeout or 0)
+        scope = attempt.start.scope if attempt else self._run.root
+        if not (attempt and scope.is_in_function and attempt.is_out_of_time):
+            self._post(partial(self._run.emit, value, scope, is_inferred=owner is None))
 
     def _find_delegating(self) -> Attempt | None:
         """Returns the attempt of code without a context, which the threads of a pool do not inherit.
@@ -141,57 +156,91 @@ class Caller:
     def _post(self, event: Callable[[], None]) -> None:
         self._host.loop.call_soon_threadsafe(event)
 
-    def _create(self, kind: Kind, name: str, inbox: Inbox) -> Call:
-        if not isinstance(name, str) or not 0 < len(name.encode()) <= STEP_NAME_BYTES_MAX:
-            raise ValueError(
-                f"A step name must be a string of 1 to {STEP_NAME_BYTES_MAX} bytes, not {name!r}."
-            )
-        attempt = self.attempt
-        scope = attempt.scope if attempt else self._run.root
-        return Call(name, kind, inbox, scope, scope.position)
+    def _blocks_handler(self) -> bool:
+        """Returns whether the handler can do nothing else during a call that the calling code makes."""
+        return False
 
-    def _create_step(self, name: str, policy: StepPolicy | None, inbox: Inbox) -> Call:
-        call = self._create("run", name, inbox)
-        call.policy = merge_policies(self._host.settings.policy, policy)
+    @contextmanager
+    def _creating(self, kind: Kind, name: str, inbox: Inbox) -> Iterator[Call]:
+        """Yields a new call. If the block raises, the call ends the run, and the handler sees no error."""
+        attempt = self.attempt
+        scope = attempt.start.scope if attempt else self._run.root
+        call = Call(str(name), kind, inbox, scope, scope.position, blocks_handler=self._blocks_handler())
+        call.follows_work = monotonic() - self._received_at > REACTION_SECONDS
+        try:
+            yield call
+            _check_name(name, "A step name", STEP_NAME_BYTES_MAX)
+        except Exception as error:
+            # The error never passes through the handler, so its traceback would not show the call.
+            for frame, line in walk_stack(sys._getframe(2)):
+                error.__traceback__ = TracebackType(error.__traceback__, frame, frame.f_lasti, line)
+            call.misuse = error
+
+    def _create_step(self, name: str, policy: StepPolicy | None, function: object, inbox: Inbox) -> Call:
+        with self._creating("run", name, inbox) as call:
+            if not callable(function):
+                raise TypeError(
+                    f'Step "{name}" needs a function, not {function!r}. Pass it without calling it.'
+                )
+            own = None if policy is None else check_policy(policy)
+            call.policy = merge_policies(self._host.settings.policy, own)
         return call
 
-    def _create_children(self, topic: str, messages: dict[str, bytes], inbox: Inbox) -> list[Call]:
-        calls, group = [self._create("call", name, inbox) for name in messages], object()
-        for call in calls:
-            call.topic, call.message, call.group = topic, messages[call.name], group
+    def _create_children(self, children: Children, inbox: Inbox) -> list[Call]:
+        """Returns the calls, or the first invalid one. Only an invalid body raises in the handler."""
+        with self._creating("call", "children", inbox) as group:
+            children.check()
+            codec = to_codec(children.topic)
+        if group.misuse:
+            return [group]
+        calls, options = [], children.options
+        for name, body in children.bodies:
+            with self._creating("call", name, inbox) as call:
+                to_request(
+                    {**options, **body.options} if isinstance(body, Message) else options, CHILD_FIELDS
+                )
+            if call.misuse:
+                return [call]
+            call.topic, call.group = codec.name, group
+            call.message = codec.address(codec.encode(body, options, CHILD_FIELDS))
+            calls.append(call)
         if self.attempt:
             # The job keeps its lease while a function waits.
-            note_wait(topic)
+            note_wait(codec.name)
         return calls
 
     def _create_sleep(self, name: str, duration: Duration, inbox: Inbox) -> Call:
-        call = self._create("sleep", name, inbox)
-        call.fields = {"sleepMs": to_ms(duration)}
+        with self._creating("sleep", name, inbox) as call:
+            call.fields = {"sleepMs": to_ms(duration)}
         return call
 
     def _create_signal(self, name: str, timeout: Duration | None, inbox: Inbox) -> Call:
-        call = self._create("signal", name, inbox)
-        call.fields = {} if timeout is None else {"timeoutMs": to_ms(timeout)}
+        with self._creating("signal", name, inbox) as call:
+            call.fields = {} if timeout is None else {"timeoutMs": to_ms(timeout)}
         return call
 
     @contextmanager
-    def _reading(self, queue: str) -> Iterator[None]:
-        self.check_queue(queue, None)
-        marker = object()
-        if self._readers.setdefault(queue, marker) is not marker:
-            raise RuntimeError(
-                f'The job already waits for the next "{queue}" signal. Use one loop at a time.'
-            )
+    def _reading(self, queue: str, timeout: Duration | None, inbox: Inbox) -> Iterator[Call]:
+        """Reserves a signal queue for the calling loop, and yields the call for `_open_wait`."""
+        with self._creating("signal", queue, inbox) as call:
+            if self.attempt:
+                raise RuntimeError("Call job.signals() outside of job.step(), which a resumed job skips.")
+            _check_name(queue, "The name in job.signals()", SIGNAL_QUEUE_NAME_BYTES_MAX)
+            call.fields = {"queue": queue} | ({} if timeout is None else {"timeoutMs": to_ms(timeout)})
+            if self._readers.setdefault(queue, call) is not call:
+                raise RuntimeError(
+                    f'The job already waits for the next "{queue}" signal. Use one loop at a time.'
+                )
         try:
-            yield
+            yield call
         finally:
-            del self._readers[queue]
+            if not call.misuse:
+                del self._readers[queue]
 
-    def _open_wait(self, queue: str, timeout: Duration | None, inbox: Inbox) -> None:
+    def _open_wait(self, call: Call) -> None:
         """Starts the next wait on a signal queue. It is never withdrawn, because it consumes a signal."""
-        self._wait_counts[queue] += 1
-        call = self._create_signal(f"{queue}#{self._wait_counts[queue]}", timeout, inbox)
-        call.fields["queue"] = queue
+        self._wait_counts[call.name] += 1
+        call.name += f"#{self._wait_counts[call.name]}"
         self._add(call)
 
     def _add(self, *calls: Call) -> None:
@@ -214,7 +263,7 @@ class Caller:
         """Reports how a function ends. The caller runs the function and sets the attempt's `value`."""
         limit = call.policy and call.policy.timeout
         timeout = to_ms(limit) / 1000 if limit else None
-        attempt = Attempt(self, call, start.attempt, start.scope, monotonic(), timeout, self.attempt)
+        attempt = Attempt(self, call, start, monotonic(), timeout, self.attempt)
         marker = _current_attempt.set(attempt)
         if may_delegate := self._may_delegate():
             self._delegating.append(attempt)
@@ -247,7 +296,7 @@ class Caller:
         if snooze := next((each for each in flatten(value) if isinstance(each, Snooze)), None):
             return partial(run.abort, call, snooze)
         if call.policy and not isinstance(value, Reject | RetryLater):
-            about = (call.name, run.delivery.id, self._host.consumer.codec.name, attempt.number)
+            about = (call.name, run.delivery.id, self._host.consumer.codec.name, attempt.start.attempt)
             log.warning("Step %r of job %s in %r failed on attempt %d.", *about, exc_info=value)
         return partial(run.finish, call, Outcome(run_ms, raised=value, error=dump_error(value)))
 
@@ -258,15 +307,15 @@ class Caller:
         return result
 
     def _receive(self, reply: Reply) -> Finished:
-        """Notes that the handler has seen a result. Raises the error of a failed or refused call."""
-        if isinstance(reply, Misuse):
-            raise reply.error
+        """Notes that the handler has seen a result. Raises the error of a failed call."""
         if not isinstance(reply, Finished):
             raise self.unwinding
         scope, reply.is_seen = reply.call.scope, True
         self._latest, scope.position = reply, max(scope.position, reply.position)
+        self._received_at = monotonic()
         if scope.owner is None:
             self.is_latest_final = reply.is_final
+            self.usage = max(self.usage, reply.step.fields.get("usage", 0))
         if reply.error is not None:
             raise reply.error
         return reply

@@ -5,13 +5,14 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from .._messages import Json
-from .journal import Key, Kind, Step
+from .journal import Key, Kind, Place, Step
 from .order import ReplayOrder
 from .policy import StepPolicy
 
 
 class CallState(Enum):
     NEW = auto()  # The call has not been compared with the journal yet.
+    BLOCKED = auto()  # The call would have an effect, so it waits until the recorded calls are repeated.
     RECORDING = auto()  # The cluster has not confirmed the call's update yet.
     WAITING = auto()  # A child, a sleep, a signal or a backoff is unfinished.
     QUEUED = auto()  # The result, or another attempt of the function, waits for its turn.
@@ -26,12 +27,12 @@ class Scope:
     """The code that makes durable calls: the handler, or one attempt of the function of `owner`."""
 
     owner: "Call | None"
-    order: ReplayOrder["Call"]
+    order: ReplayOrder
     calls: list["Call"] = field(default_factory=list)
     # The number of calls that are not closed, and of those that are new.
     open_count: int = 0
     new_count: int = 0
-    # The position that the code has seen, which lags behind `order` while a result is on its way.
+    # The highest order that the code has seen, which lags behind `order` while a result is on its way.
     position: int = 0
 
     @property
@@ -46,6 +47,8 @@ class Start:
 
     attempt: int
     scope: Scope
+    # The parts of the idempotency key that distinguish the step within its job.
+    identity: tuple[str, ...]
 
 
 @dataclass(eq=False)
@@ -60,16 +63,11 @@ class Finished:
     is_seen: bool = False
 
 
-@dataclass(frozen=True)
-class Misuse:
-    error: Exception
-
-
 class Unwind:
     """Tells the caller that the run has ended."""
 
 
-Reply = Start | Finished | Misuse | Unwind
+Reply = Start | Finished | Unwind
 
 
 @dataclass(frozen=True)
@@ -92,6 +90,12 @@ class Call:
     after: int
     # Whether the call comes from another thread while the handler's own thread runs a function.
     may_be_nested: bool = False
+    # Whether the handler can do nothing else until the call ends.
+    blocks_handler: bool = False
+    # Whether the call follows work outside a step, instead of following a result at once.
+    follows_work: bool = False
+    # The error with which an invalid call ends the run.
+    misuse: Exception | None = None
     policy: StepPolicy | None = None
     # The fields of the update that records a wait, and the topic and message of a child.
     fields: Json = field(default_factory=dict)
@@ -103,6 +107,9 @@ class Call:
     # The ledger owns the remaining fields.
     state: CallState = CallState.CLOSED
     is_old: bool = False
+    place: Place = "ordered"
+    # Whether an update that records the start of the function has been queued.
+    is_announced: bool = False
     is_cleanup: bool = False
     # Whether the child has the key and the topic of its job.
     shares_key: bool = False

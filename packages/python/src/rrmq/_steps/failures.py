@@ -98,7 +98,7 @@ class Failures:
         if escaped and not journal.is_legacy:
             # The next attempt may not take the branch that these failures caused.
             for call in scope.calls[min(each.calls_made for each in escaped) :]:
-                self._outbox.add_optional(call.name, call.kind)
+                self._outbox.add_note(call.name, call.kind)
         # `gather` reports only its first failure, but the job has died of the other children too.
         if first := next((each for each in escaped if each.call.kind == "call"), None):
             siblings = {call for call in scope.calls[: first.calls_made] if call.kind == "call"}

@@ -5,6 +5,7 @@ import threading
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
+from time import monotonic
 from typing import Protocol
 
 from .._consumer import Consumer, WorkerOptions
@@ -13,6 +14,8 @@ from .._delivery import Delivery
 from .._errors import RrmqError
 from .._loop import io_loop
 from .._messages import to_ms
+from .._settler import is_outage, log
+from .._transport import SILENCE_SECONDS
 from .api import StepApi
 from .journal import Journal
 from .policy import StepPolicy, check_policy
@@ -25,6 +28,12 @@ CACHED_JOBS_MAX = 10_000
 CACHED_BYTES_MAX = 64 * 1024 * 1024
 # The pause between two requests that look for suspended handlers whose job has moved on.
 REVIEW_SECONDS = 1.0
+# A handler is assumed to finish its work outside a step within this time after its suspension.
+WORKING_SECONDS_MAX = 180.0
+# The number of jobs that a stopping worker wakes at once.
+WAKES_MAX = 16
+# A worker remembers this many warnings about steps, and logs no further ones.
+WARNINGS_MAX = 1000
 
 
 @dataclass(frozen=True)
@@ -32,6 +41,7 @@ class StepSettings:
     policy: StepPolicy | None
     idle: float
     drain: float
+    is_strict: bool
 
 
 def parse_settings(options: WorkerOptions) -> StepSettings:
@@ -40,6 +50,7 @@ def parse_settings(options: WorkerOptions) -> StepSettings:
         None if policy is None else check_policy(policy),
         to_ms(IDLE_SECONDS if idle is None else idle) / 1000,
         to_ms(DRAIN_SECONDS if drain is None else drain) / 1000,
+        bool(options.get("strict_steps")),
     )
 
 
@@ -78,9 +89,13 @@ class StepHost:
         # The runs without a slot, oldest first, and those of them that are suspended.
         self._waiting: dict[HostedRun, None] = {}
         self._suspended: dict[HostedRun, Journal] = {}
+        # The suspended jobs whose handlers may be working, oldest first, each with its token and the time.
+        self._working: dict[str, tuple[str, float]] = {}
         self._memories: dict[str, Memory] = {}
         self._cached_bytes = 0
+        self._warnings: set[str] = set()
         self._review: asyncio.Task[None] | None = None
+        consumer.wake_suspended = self._wake_all
         consumer.done.add_done_callback(lambda _: self.loop.call_soon_threadsafe(self._close))
 
     def note_delivery(self, delivery: Delivery) -> None:
@@ -92,6 +107,7 @@ class StepHost:
         if stale := self._runs.get(run.delivery.id):
             stale.discard()
         self._runs[run.delivery.id] = run
+        self._working.pop(run.delivery.id, None)
 
     def remove(self, run: HostedRun) -> None:
         self.note_active(run)
@@ -105,14 +121,25 @@ class StepHost:
     def note_idle(self, run: HostedRun) -> None:
         self.note_active(run)
         self._waiting[run] = None
+        self._working.pop(run.delivery.id, None)
         # The consumer starts no job while the bound is reached.
         for each in islice(self._waiting, max(len(self._waiting) + 1 - self.consumer.waiting_max, 0)):
             each.evict()
 
-    def note_suspended(self, run: HostedRun, journal: Journal) -> None:
+    def note_suspended(self, run: HostedRun, journal: Journal, *, may_be_working: bool) -> None:
         self._suspended[run] = journal
+        if may_be_working:
+            self._working[run.delivery.id] = run.delivery.token, monotonic()
+            if len(self._working) > CACHED_JOBS_MAX:
+                del self._working[next(iter(self._working))]
         if self._review is None or self._review.done():
             self._review = asyncio.create_task(self._review_all())
+
+    def warn(self, id: str, text: str) -> None:
+        """Logs a warning for the first job that it applies to."""
+        if text not in self._warnings and len(self._warnings) < WARNINGS_MAX:
+            self._warnings.add(text)
+            log.warning("Job %s in %r: %s", id, self.consumer.codec.name, text)
 
     def recall(self, id: str) -> Memory:
         """Removes and returns what the worker knows about a job."""
@@ -145,7 +172,34 @@ class StepHost:
                     changes = changed.get(run.delivery.id, {"lastOrder": order})
                     is_unchanged = run in self._suspended and due[run].last_order == order
                     if is_unchanged and (changes is None or changes["lastOrder"] != order):
+                        self._working.pop(run.delivery.id, None)
                         run.discard()
+
+    async def _wake_all(self, deadline: float) -> None:
+        """Lets other workers repeat the work outside steps that the stop cuts off, and make its later calls.
+
+        The cluster refuses to resume a job that has been delivered since its suspension.
+        """
+        cutoff = monotonic() - WORKING_SECONDS_MAX
+        tokens = [token for token, suspended_at in self._working.values() if suspended_at > cutoff]
+
+        async def wake_each() -> None:
+            while tokens:
+                try:
+                    if renewed := await self.api.resume(tokens.pop(), self.consumer.lease, SILENCE_SECONDS):
+                        await self.api.release(renewed)
+                except RrmqError as error:
+                    if is_outage(error):
+                        return
+                if monotonic() > deadline:
+                    return
+
+        await asyncio.gather(*(wake_each() for _ in tokens[:WAKES_MAX]))
+        if tokens:
+            text = (
+                "%d suspended jobs in %r were not woken, so they continue only when one of their waits ends."
+            )
+            log.warning(text, len(tokens), self.consumer.codec.name)
 
     def _close(self) -> None:
         self.watcher.close()

@@ -3,16 +3,18 @@
 import json
 import math
 from dataclasses import dataclass
-from datetime import datetime
 from typing import Any, Literal
 
 from .._json import Unparsed, parse_value
-from .._messages import Json
+from .._messages import Json, parse_timestamp
 
 Kind = Literal["run", "call", "signal", "sleep"]
 Phase = Literal[
     "pending", "running", "retrying", "due", "kept", "completed", "timed-out", "failed", "exhausted", "caught"
 ]
+# A call's place among the recorded ones is unknown if it was first made while its run was behind. It counts
+# as added once the handler has waited for it instead of making the missing calls.
+Place = Literal["ordered", "unknown", "added"]
 # Whether the step is a signal, and its name. Signals have names of their own.
 Key = tuple[bool, str]
 
@@ -44,12 +46,20 @@ class Step:
         return after
 
     @property
+    def place(self) -> Place:
+        if "behind" not in self.fields:
+            return "ordered"
+        return "added" if "optional" in self.fields else "unknown"
+
+    @property
     def is_expected(self) -> bool:
         """Whether a resumed handler should call this step again."""
         # Before version 14, a signal that arrived before its wait differs only in having no duration.
         has_no_duration = self.fields["startedAt"] == self.fields.get("finishedAt")
         is_early = self.kind == "signal" and "after" not in self.fields and has_no_duration
-        return not (is_early or self.phase == "kept" or "optional" in self.fields or self.after == math.inf)
+        is_added = self.place == "added" and self.fields.get("difference") != "removed"
+        is_optional = "optional" in self.fields and not is_added
+        return not (is_early or self.phase == "kept" or is_optional or self.after == math.inf)
 
     @property
     def size_bytes(self) -> int:
@@ -60,7 +70,7 @@ class Step:
 
     def read_time(self, field: Literal["startedAt", "finishedAt"]) -> float:
         text: str = self.fields.get(field) or self.fields["startedAt"]
-        return datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
+        return parse_timestamp(text).timestamp()
 
     def count_failures(self, message_id: str) -> int:
         """Returns how often the function has failed since the job was published or redriven."""
@@ -92,6 +102,13 @@ class Journal:
         # Every step that finished at or before this position is known.
         self.last_order = 0
         self.revision = 0
+        # The number of redrives from a step that the job has had.
+        self.generation = 0
+        # Whether the handler is that of a dead-letter topic, which has its own step names.
+        self.has_own_names = False
+        self.completed_elsewhere: set[Key] = set()
+        # Whether the cluster stores `behind` and `difference`.
+        self.keeps_differences = False
         self.history: str | None = None
         self.size_bytes = 0
         self._foreign: set[tuple[str, str]] = set()
@@ -111,11 +128,19 @@ class Journal:
             if step.fields.get("within") == name and step.fields.get("recordedIn", self.topic) == self.topic
         ]
 
+    def identify(self, name: str) -> tuple[str, ...]:
+        """Returns what distinguishes a function's step from the job's other steps, even forgotten ones."""
+        step = self.steps.get((False, name))
+        generation = str(step.fields.get("generation", 0) if step else self.generation)
+        return (generation, self.topic, name) if self.has_own_names else (generation, name)
+
     def put(self, fields: Json, result: bytes | None = None) -> None:
         """Stores a step from a response. `result` is the worker's own copy, which a response leaves out."""
         is_signal = fields["kind"] == "signal"
         if not is_signal and (topic := fields.get("recordedIn", self.topic)) != self.topic:
             self._foreign.add((topic, fields["name"]))
+            if fields["state"] == "completed":
+                self.completed_elsewhere.add((False, fields["name"]))
             return
         if "result" in fields or result is None:
             value = fields.pop("result", None)
@@ -132,6 +157,8 @@ class Journal:
         """Notes that the copy has every change up to the position that a response reports."""
         self.last_order = position["lastOrder"]
         self.revision = position.get("revision", 0)
+        self.generation = position.get("generation", self.generation)
+        self.has_own_names |= "deadLetterTopic" in position
         self.history = position.get("history")
 
     def apply(self, changes: Json, results: dict[Key, bytes]) -> bool:

@@ -2,13 +2,21 @@
 
 import json
 from collections import Counter
+from collections.abc import Callable
+from itertools import chain
 
-from .._contract import JOB_STEPS_MAX, REPEATED_SIGNALS_VERSION, STEP_PROTOCOL_VERSION
+from .._contract import (
+    JOB_STEPS_MAX,
+    REPEATED_SIGNALS_VERSION,
+    STEP_DIFFERENCES_VERSION,
+    STEP_PROTOCOL_VERSION,
+)
 from .._delivery import Delivery
-from .._errors import Reject, RrmqError
+from .._errors import Reject, RrmqError, Snooze
 from .._messages import Json, encode, with_field
 from .._version import ClusterVersion
-from .calls import Call, CallState, Finished, Misuse, Outcome, Scope, Start, Unwind
+from .calls import Call, CallState, Finished, Outcome, Scope, Start, Unwind
+from .differences import Differences, describe_mismatch
 from .failures import Failures
 from .journal import Journal, Key, Step
 from .order import ReplayOrder, Turn
@@ -19,7 +27,16 @@ from .policy import plan_retry
 class Ledger:
     """A method that raises an exception has found a problem that must end the run."""
 
-    def __init__(self, delivery: Delivery, topic: str, version: ClusterVersion) -> None:
+    def __init__(
+        self,
+        delivery: Delivery,
+        topic: str,
+        version: ClusterVersion,
+        warn: Callable[[str], None],
+        *,
+        is_strict: bool,
+    ) -> None:
+        self._is_strict = is_strict
         self._version = version
         self._delivery = delivery
         self._by_key: dict[Key, Call] = {}
@@ -27,6 +44,8 @@ class Ledger:
             state: {} for state in CallState if state is not CallState.CLOSED
         }
         self._queued_by_scope: Counter[Scope] = Counter()
+        # The open calls whose place is unknown.
+        self._unplaced: dict[Call, None] = {}
         # The new steps that count toward the job's limit, although the journal does not have them yet.
         self._reserved: set[Key] = set()
         self._has_cancelled = False
@@ -38,7 +57,8 @@ class Ledger:
         self.journal = Journal(topic, is_legacy=False)
         self.outbox = Outbox()
         self.failures = Failures(self.outbox)
-        self.root = Scope(None, ReplayOrder(self._by_key))
+        self._differences = Differences(self.outbox, warn)
+        self.root = Scope(None, ReplayOrder(self._by_key, is_strict=is_strict))
         # The number of unfinished children in each topic, and of those that share the job's topic and key.
         self.children: Counter[str] = Counter()
         self.children_with_key = 0
@@ -56,8 +76,10 @@ class Ledger:
     def is_replaying(self) -> bool:
         """Whether the handler has yet to pass through steps that existed when the run began."""
         order = self.root.order
+        if order.missing:
+            return not self._differences.has_left
         has_old_result = any(turn.order <= self._old_order for turn in order.list_first())
-        return has_old_result or order.is_behind or (self._old_order > 0 and self.has(CallState.NEW))
+        return has_old_result or (self._old_order > 0 and self.has(CallState.NEW))
 
     def list_in(self, *states: CallState) -> list[Call]:
         return [call for state in states for call in self._by_state[state]]
@@ -68,17 +90,19 @@ class Ledger:
     def begin(self, journal: Journal) -> None:
         self.journal, self._old_order = journal, journal.last_order
         journal.changed.clear()
+        journal.keeps_differences = self._version.known >= STEP_DIFFERENCES_VERSION
         steps = journal.list_within(None)
-        self.root.order.expect(steps)
+        self.root.order.expect(journal.steps, steps)
         self.interrupted = {each.key for each in steps if each.phase == "running"} - self._by_key.keys()
 
     def add(self, call: Call) -> None:
         if call.scope.owner and not call.scope.is_in_function:
             # The attempt that made the call has failed, or was cancelled.
             call.reply(Unwind())
-        elif self._by_key.setdefault(call.key, call) is not call:
+        elif call.misuse or self._by_key.setdefault(call.key, call) is not call:
             text = f'Step "{call.name}" is used twice. In a loop, add the index to the name.'
-            call.reply(Misuse(ValueError(text)))
+            call.misuse = call.misuse or ValueError(text)
+            self._move(call, CallState.NEW)
         else:
             call.is_cleanup = self._is_cleaning_up
             call.scope.calls.append(call)
@@ -86,19 +110,27 @@ class Ledger:
             self._move(call, CallState.NEW)
 
     def match(self, call: Call) -> Step | None:
-        """Decides what a new call needs, and returns its step if the journal has one."""
+        """Decides what a new or blocked call needs, and returns its step if the journal has one."""
         step, owner = self.journal.steps.get(call.key), call.scope.owner
         # An older call could lead a resumed handler away from this one.
         has_rivals = self._has_cancelled or call.scope.open_count > call.scope.new_count
+        is_new = call.state is CallState.NEW
         self._move(call, CallState.STOPPED)
         self._check(call, step)
+        if step and step.phase != "kept" and is_new:
+            call.is_old, call.place = True, step.place
+            self._differences.note_repeated(self.journal, call)
+        if call.scope.order.is_guarded and (step is None or not call.is_old or self._must_run(call, step)):
+            self._move(call, CallState.BLOCKED)
+            return step
+        call.follows_work &= has_rivals
+        self._place(call, step)
         # The branch that an `except` block takes must be final before that branch has any effect.
         self.failures.mark_caught(call.scope)
         if owner and call is call.scope.calls[0]:
             # A redrive from the enclosing step forgets only the steps that were recorded after it.
             self._record_start(owner)
-        if step is not None and step.phase != "kept":
-            call.is_old = True
+        if step and call.is_old:
             self._follow(call, step)
         elif call.kind != "run":
             encoded = self._encode(call, **call.fields)
@@ -113,45 +145,80 @@ class Ledger:
             self._move(call, CallState.STARTABLE)
         return step
 
-    def find_turn(self, *, is_nested_only: bool) -> Turn[Call] | None:
-        """Returns the earliest turn that is not held back, or else the earliest turn."""
+    def find_turn(self, *, is_nested_only: bool) -> Turn | None:
+        """Returns the earliest turn that is not held back."""
         scopes = (each for each in self._queued_by_scope if each.is_in_function or not is_nested_only)
-        turns = (turn for scope in scopes for turn in scope.order.list_first())
-        return min(turns, key=lambda turn: (turn.call.scope.order.holds(turn), turn.order), default=None)
+        turns = (turn for each in scopes for turn in each.order.list_first() if not each.order.holds(turn))
+        return min(turns, key=lambda turn: turn.order, default=None)
 
-    def take(self, turn: Turn[Call]) -> Finished | None:
-        """Passes a result to the handler, or lets a function run again. A held turn stops waiting."""
+    def find_stalled(self, *, is_nested_only: bool = False) -> Scope | None:
+        """Returns a scope that waits for a missing call, provided that no turn is free."""
+        # The next run must know whether a deploy has added a wait, so its job is not suspended yet.
+        waits = (each for each in self._unplaced if each.state is CallState.WAITING)
+        calls = chain(self._by_state[CallState.BLOCKED], waits)
+        scopes = chain(self._queued_by_scope, (each.scope for each in calls))
+        return next(
+            (each for each in scopes if each.order.missing and (each.is_in_function or not is_nested_only)),
+            None,
+        )
+
+    def list_stalled(self, scope: Scope) -> list[Call]:
+        waits = (each for each in self._unplaced if each.state is CallState.WAITING)
+        return [
+            each
+            for each in (*self.list_in(CallState.BLOCKED, CallState.QUEUED), *waits)
+            if each.scope is scope
+        ]
+
+    def end_stall(self, scope: Scope, *, has_returned: bool) -> None:
+        """Gives up waiting for a missing call. This frees a turn, marks calls as added, or ends the run."""
+        order, stalled = scope.order, self.list_stalled(scope)
+        blocked = [each for each in stalled if each.state is CallState.BLOCKED]
+        unplaced = [each for each in self._unplaced if each.scope is scope]
+        if blocked or self._is_strict or has_returned or order.is_rerun_blocked:
+            for call in stalled:
+                self.stop(call)
+            raise describe_mismatch(order, None if has_returned else (blocked or stalled)[0])
+        for call in () if order.find_way_out(unplaced) else unplaced:
+            del self._unplaced[call]
+            self._differences.mark_added(self.journal, call)
+            if call.state in (CallState.STARTABLE, CallState.RUNNING):
+                self._record_start(call)
+            elif call.state is CallState.QUEUED:
+                self._follow(call, self.journal.steps[call.key])
+
+    def take(self, turn: Turn) -> Finished | None:
+        """Passes a result to the handler, or lets a function run again."""
         call, step, order = turn.call, turn.step, turn.call.scope.order
         if step.fields.get("resultDropped"):
             # The child has done its work, so the handler must not see a failure.
             self.stop(call)
             raise Reject(f'The result of step "{call.name}" cannot be recorded: {step.fields.get("reason")}')
-        if order.holds(turn):
-            order.skip_for(turn)
-            if order.holds(turn) and not turn.is_rerun and not self.journal.is_legacy:
-                # A deploy has added this step in the middle of the past, so it has no place in the order.
-                self.outbox.add_optional(call.name, call.kind)
+        if call.place == "added" and order.doubt and step.order > self._old_order and not turn.is_rerun:
+            # The run gave up on a result while it waited for this step. The next run can keep the order.
+            self.stop(call)
+            raise Snooze(0)
         self._move(call, CallState.STARTABLE if turn.is_rerun else CallState.CLOSED)
         if turn.is_rerun:
             return None
-        order.receive(step)
-        finished = Finished(call, step, order.position)
+        order.receive(turn)
+        finished = Finished(call, step, order.latest)
         if step.phase not in ("completed", "timed-out"):
             failure = self.failures.receive(call, step)
             this_attempt = {"id": self._delivery.id, "attempt": self._delivery.current_attempt}
             is_recent = call.outcome is not None or step.fields.get("failedIn") == this_attempt
             self._is_cleaning_up |= is_recent and not failure.is_final and call.scope is self.root
-            finished = Finished(call, step, order.position, failure.error, failure.is_final)
+            finished = Finished(call, step, order.latest, failure.error, failure.is_final)
         call.reply(finished)
         return finished
 
     def start(self, call: Call) -> None:
         if call.inner:
             self._abandon(call.inner)
-        call.inner = Scope(call, ReplayOrder(self._by_key))
-        call.inner.order.expect(self.journal.list_within(call.name))
+        call.inner = Scope(call, ReplayOrder(self._by_key, is_strict=self._is_strict))
+        call.inner.order.expect(self.journal.steps, self.journal.list_within(call.name))
         self._move(call, CallState.RUNNING)
-        call.reply(Start(self._count_failures(call) + 1, call.inner))
+        call.reply(Start(self._count_failures(call) + 1, call.inner, self.journal.identify(call.name)))
 
     def finish(self, call: Call, outcome: Outcome) -> None:
         if call.state is not CallState.RUNNING or call.inner is None:
@@ -184,11 +251,15 @@ class Ledger:
         self._record(Update(call, "invalid", encode(fields)))
 
     def record_skipped(self) -> None:
-        """Records the skipped steps that the handler has never called, so that later runs do not wait."""
-        for step in self.root.order.skipped:
-            if step.key not in self._by_key and not self.journal.is_legacy:
-                self.outbox.add_optional(step.name, step.kind)
-        self.root.order.skipped.clear()
+        """Records the skipped steps as removed, unless a rollback or a retry may still need their order."""
+        if not self.root.order.doubt:
+            self._differences.mark_removed(self.journal, self.root.order)
+
+    def may_complete(self) -> bool:
+        """Returns whether a handler that has returned may complete, and then records what it left out."""
+        if may_complete := self.root.order.finish():
+            self._differences.mark_removed(self.journal, self.root.order)
+        return may_complete
 
     def is_progress(self, batch: Batch) -> bool:
         """Returns whether a request takes the job further, so that its failure count starts again."""
@@ -232,6 +303,8 @@ class Ledger:
             call.reply(Unwind())
 
     def _check(self, call: Call, step: Step | None) -> None:
+        if call.misuse:
+            raise call.misuse
         if step and step.kind != call.kind:
             text = f'Step "{call.name}" was recorded as a {step.kind}. Give the new step another name.'
             raise RrmqError(text, "step-conflict")
@@ -252,17 +325,36 @@ class Ledger:
         if key is not None and call.topic == self.journal.topic:
             call.shares_key = json.loads(call.message).get("key") == key
 
+    def _place(self, call: Call, step: Step | None) -> None:
+        """Gives a call its place among the recorded ones."""
+        order = call.scope.order
+        if not call.is_old:
+            self._differences.note_new(self.journal, call)
+            # A later run must also know the functions that this call may have competed with.
+            for each in self.list_in(CallState.RUNNING) if call.follows_work else ():
+                if each.scope is call.scope:
+                    self._record_start(each)
+        # The first output of a function records its step without a place.
+        if step is None or not call.is_old or (step.phase == "running" and "after" not in step.fields):
+            if order.missing:
+                call.place = "unknown"
+            else:
+                self._differences.mark_removed(self.journal, order)
+
+    def _must_run(self, call: Call, step: Step) -> bool:
+        """Returns whether a function has failed in an earlier attempt of the job, and gets another chance."""
+        is_redriven = step.phase == "exhausted" and self._count_failures(call) == 0
+        return call.kind == "run" and call.outcome is None and (step.phase == "failed" or is_redriven)
+
     def _follow(self, call: Call, step: Step) -> None:
         """Puts a call into the state that its recorded step calls for."""
-        has_failed_before = call.kind == "run" and call.outcome is None
-        is_redriven = has_failed_before and self._count_failures(call) == 0
-        if (step.phase == "failed" and has_failed_before) or (step.phase == "exhausted" and is_redriven):
+        if self._must_run(call, step):
             self._move(call, CallState.STARTABLE)
         elif step.phase in ("pending", "retrying"):
             self._move(call, CallState.WAITING)
         else:
             self._move(call, CallState.QUEUED)
-            call.scope.order.add(Turn(call, step, call.is_old, is_rerun=step.phase in ("running", "due")))
+            call.scope.order.add(Turn(call, step, is_rerun=step.phase in ("running", "due")))
 
     def _move(self, call: Call, state: CallState) -> None:
         before, call.state, scope = call.state, state, call.scope
@@ -270,6 +362,10 @@ class Ledger:
             del self._by_state[before][call]
         if state is not CallState.CLOSED:
             self._by_state[state][call] = None
+        if call.place == "unknown" and state is not CallState.CLOSED:
+            self._unplaced[call] = None
+        else:
+            self._unplaced.pop(call, None)
         scope.open_count += (before is CallState.CLOSED) - (state is CallState.CLOSED)
         scope.new_count += (state is CallState.NEW) - (before is CallState.NEW)
         if state is CallState.QUEUED:
@@ -311,14 +407,17 @@ class Ledger:
 
     def _record_start(self, call: Call, **fields: object) -> bool:
         """Records that a function starts. Returns `False` if that is impossible or unnecessary."""
-        if self.journal.is_legacy or call.key in self.journal.steps:
+        if self.journal.is_legacy or call.key in self.journal.steps or (call.is_announced and not fields):
             return False
+        call.is_announced = True
         self.outbox.add(Update(call, "start", self._encode(call, started=True, **fields)))
         return True
 
     def _encode(self, call: Call, **fields: object) -> bytes:
         if not self.journal.is_legacy:
             fields["after"] = call.after
+            if call.place != "ordered" and self.journal.keeps_differences:
+                fields["behind"] = True
             if call.scope.owner:
                 fields["within"] = call.scope.owner.name
         return encode({"name": call.name, "kind": call.kind, **fields})

@@ -2,20 +2,20 @@
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Container
 from functools import partial
 from time import monotonic
-from typing import TypeVar
+from typing import Literal, TypeVar
 
 from .._delivery import Delivery
 from .._errors import RrmqError
 from .._messages import Json
-from .._settler import log
+from .._settler import is_outage, log
 from .._transport import BLOCKED_CODES
 from .host import StepHost
 from .journal import Journal
 from .ledger import Ledger
-from .outbox import Batch
+from .outbox import REFUSED_SECONDS, Batch
 from .turns import Turns
 from .watcher import RETRY_SECONDS, Watch
 
@@ -50,6 +50,7 @@ class Link:
         self._watch: Watch | None = None
         self._refresh_at = math.inf
         self._send_at = 0.0
+        self._give_up_at = math.inf
         self._flushed_progress = b""
 
     @property
@@ -119,8 +120,8 @@ class Link:
         if not await self._consumer.confirm_lease(self._delivery):
             await asyncio.sleep(RETRY_SECONDS)
 
-    async def suspend(self) -> bool:
-        """Returns whether the job is suspended. Otherwise, the run keeps its lease."""
+    async def suspend(self) -> Literal["suspended", "changed", "disk-full"]:
+        """Suspends the job. If its steps have changed or the disk is full, the run keeps its lease."""
         record = partial(self._api.record, self._ledger.journal, self._delivery, Batch([], []), suspend=True)
         output = self._consumer.output.open(self._delivery)
         output.hold()
@@ -128,15 +129,18 @@ class Link:
         try:
             await output.flush()
             self._consumer.drop_lease(self._delivery)
-            if await self._persist(record):
-                return True
-        except Exception:
+            # Nothing extends the lease now, so the request cannot wait for disk space.
+            if await self._persist(record, final_codes=("disk-full",)):
+                return "suspended"
+        except Exception as error:
             self.keep_lease(has_new_token=False)
+            if isinstance(error, RrmqError) and error.code == "disk-full":
+                return "disk-full"
             raise
         finally:
             self._consumer.suspending_count -= 1
         self.keep_lease(has_new_token=False)
-        return False
+        return "changed"
 
     def keep_lease(self, *, has_new_token: bool) -> None:
         self._consumer.hold_lease(self._delivery)
@@ -150,7 +154,7 @@ class Link:
             log.error(text, delivery.id, self._consumer.codec.name)
             await self._api.wake(delivery)
             return False
-        token = await self._persist(partial(self._api.resume, delivery, self._consumer.lease))
+        token = await self._persist(partial(self._api.resume, delivery.token, self._consumer.lease))
         if token is not None:
             delivery.renew(token, sent_at)
         return token is not None
@@ -158,26 +162,42 @@ class Link:
     async def wake_job(self) -> None:
         """Makes a suspended job ready, because its handler was unwound before it had made all its calls."""
         if await self.take_back():
-            await self._api.release(self._delivery)
+            await self._api.release(self._delivery.token)
 
     async def _perform(self, request: Callable[[], Awaitable[None]]) -> None:
+        stall = self._host.loop.call_later(RETRY_SECONDS, self._consumer.begin_stall, self._delivery)
         try:
             await request()
             self._ledger.read_changes()
         except Exception as error:
             self._on_error(error)
+        finally:
+            stall.cancel()
+            self._consumer.end_stall(self._delivery)
         self._request = None
         self._turns.schedule()
 
-    async def _persist(self, request: Callable[[], Awaitable[T]]) -> T:
-        """Repeats a request during an outage, to keep the finished work. A lost lease cancels it."""
+    async def _persist(self, request: Callable[[], Awaitable[T]], final_codes: Container[str] = ()) -> T:
+        """Repeats a request that the cluster refuses only for now, to keep the finished work.
+
+        A lost lease cancels the request, and a stopping worker gives up after the client's timeout.
+        """
+        pause = RETRY_SECONDS
         while True:
             try:
-                return await request()
+                response = await request()
             except RrmqError as error:
-                if not error.retryable or error.code in BLOCKED_CODES or self._consumer.is_stopping:
+                if not is_outage(error) or error.code in final_codes:
                     raise
-            await asyncio.sleep(RETRY_SECONDS)
+                self._give_up_at = min(self._give_up_at, monotonic() + self._consumer.transport.timeout)
+                # The transport has already repeated a request with a retryable error for that long.
+                if self._consumer.is_stopping and (error.retryable or monotonic() >= self._give_up_at):
+                    raise
+            else:
+                self._give_up_at = math.inf
+                return response
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, REFUSED_SECONDS)
 
     async def _record(self, batch: Batch) -> None:
         ledger, delivery = self._ledger, self._delivery
@@ -187,7 +207,8 @@ class Link:
         try:
             if delivery.output:
                 await delivery.output.flush()
-            await self._persist(partial(self._api.record, ledger.journal, delivery, batch, resets=resets))
+            record = partial(self._api.record, ledger.journal, delivery, batch, resets=resets)
+            await self._persist(record, final_codes=() if batch.topic is None else BLOCKED_CODES)
         except Exception as error:
             delivery.is_reset = was_reset
             if batch.topic is not None and isinstance(error, RrmqError) and error.code in BLOCKED_CODES:

@@ -3,29 +3,30 @@
 import heapq
 import itertools
 import math
-from collections.abc import Container, Iterable
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from .journal import Key, Step
 
-T = TypeVar("T")
+if TYPE_CHECKING:
+    from .calls import Call
 
-# How long a result waits for a missing call. Each skip halves this, so that removing many steps costs little.
+# How long a run waits for a missing call. Each difference halves this, so that many changes cost little.
 PATIENCE_SECONDS = 3.0
 PATIENCE_SECONDS_MIN = 0.01
 # The wait grows by twice the time that the earlier run needed for the missing call, up to this limit.
 GAP_SECONDS_MAX = 60.0
+# Each failure of the job doubles the patience, up to six minutes, so that a slow run succeeds on a retry.
+DOUBLINGS_MAX = 7
 
 
 @dataclass(frozen=True, eq=False)
-class Turn(Generic[T]):
+class Turn:
     """A result that the code has yet to receive, or a function that must run again."""
 
-    call: T
+    call: "Call"
     step: Step
-    # Whether an earlier run has recorded the call.
-    is_old: bool
     # A function that was interrupted comes after every recorded result, because one of those may cancel it.
     is_rerun: bool
 
@@ -33,92 +34,184 @@ class Turn(Generic[T]):
     def order(self) -> float:
         return math.inf if self.is_rerun else self.step.order
 
-    @property
-    def is_optional(self) -> bool:
-        return "optional" in self.step.fields and not self.is_rerun
 
+class ReplayOrder:
+    """Holds each result back until the code has made every call that preceded it in the earlier run.
 
-class ReplayOrder(Generic[T]):
-    """Holds each result back until the code has made every call that preceded it in the earlier run."""
+    A call that the code has yet to repeat is *missing*, and the run is then *behind*. The code may be slow,
+    or a deploy may have changed it, so `find_way_out` chooses how to go on after a timeout. If that lets one
+    of two competing results overtake the other, the run is *in doubt*, and starts nothing while it is behind.
+    """
 
-    def __init__(self, called: Container[Key]) -> None:
-        # The order of the latest result that was received in the recorded order.
-        self.position = 0
-        self.skipped: list[Step] = []
+    def __init__(self, called: Container[Key], *, is_strict: bool) -> None:
+        # The highest order that was received. Each new call records it as `after`.
+        self.latest = 0
+        # The missing calls that were given up, until they are made or recorded as removed.
+        self.skipped: dict[Key, Step] = {}
+        # A result that was not received, and a later one that was, although both were pending together.
+        self.doubt: tuple[Step, Step] | None = None
         self._called = called
-        # The recorded steps that the code should call, with the earliest one last.
+        self._is_strict = is_strict
+        self._steps: Mapping[Key, Step] = {}
+        # The steps that the code should call, with the earliest one last, and those that a deploy has added.
         self._expected: list[Step] = []
-        self._turns: dict[T, Turn[T]] = {}
-        # Optional results have their own heap, because they are never held. Removed turns stay in the heaps.
-        self._heaps: dict[bool, list[tuple[float, int, Turn[T]]]] = {False: [], True: []}
+        self._added: list[Step] = []
+        # The latest result that was received in the recorded order, and the order up to which that holds.
+        self._in_sequence: Step | None = None
+        self._position = 0.0
+        self._turns: dict[Call, Turn] = {}
+        # The turns by what can hold them back. Removed turns stay in the heaps.
+        self._heaps: dict[str, list[tuple[float, int, Turn]]] = {"expected": [], "added": [], "nothing": []}
         self._ties = itertools.count()
+        self._released: Turn | None = None
         self._patience = PATIENCE_SECONDS
-        self._held_since: float | None = None
-        self._latest: Step | None = None
+        self._stalled_since: float | None = None
 
     @property
-    def is_behind(self) -> bool:
-        """Whether the code has yet to make a call that the earlier run made."""
-        return self._is_early(math.inf)
+    def missing(self) -> Step | None:
+        """The earliest missing call."""
+        return self._find_missing(self._expected)
 
-    def expect(self, steps: Iterable[Step]) -> None:
-        self._expected = sorted((each for each in steps if each.is_expected), key=lambda each: -each.after)
+    @property
+    def is_guarded(self) -> bool:
+        """Whether calls must have no effect, because the run could be on another branch."""
+        return (self._is_strict or self.doubt is not None) and self.missing is not None
 
-    def add(self, turn: Turn[T]) -> None:
+    @property
+    def is_rerun_blocked(self) -> bool:
+        """Whether only functions wait for their turn, and the guard keeps them from running again."""
+        return self.is_guarded and bool(self._turns) and all(each.is_rerun for each in self._turns.values())
+
+    def expect(self, steps: Mapping[Key, Step], own: Iterable[Step]) -> None:
+        self._steps = steps
+        self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
+        self._added = [each for each in self._expected if each.place == "added"]
+
+    def add(self, turn: Turn) -> None:
         self._turns[turn.call] = turn
-        heapq.heappush(self._heaps[turn.is_optional], (turn.order, next(self._ties), turn))
+        heapq.heappush(self._heaps[_name_holder(turn)], (turn.order, next(self._ties), turn))
 
-    def remove(self, call: T) -> None:
-        del self._turns[call]
+    def remove(self, call: "Call") -> None:
+        if self._turns.pop(call) is self._released:
+            self._released = None
 
-    def holds(self, turn: Turn[T]) -> bool:
-        return not turn.is_optional and self._is_early(turn.order)
+    def holds(self, turn: Turn) -> bool:
+        holder = _name_holder(turn)
+        if turn is self._released or holder == "nothing":
+            return False
+        is_early = self._is_early(turn.order, self._added if holder == "added" else self._expected)
+        return is_early or (turn.is_rerun and self.is_guarded)
 
-    def list_first(self) -> list[Turn[T]]:
-        """Returns the earliest turn that can be held and the earliest optional turn, if they exist."""
+    def list_first(self) -> list[Turn]:
+        """Returns the turns among which the next one is, if any is not held back."""
         for heap in self._heaps.values():
             while heap and self._turns.get(heap[0][2].call) is not heap[0][2]:
                 heapq.heappop(heap)
-        return [heap[0][2] for heap in self._heaps.values() if heap]
+        return [*(heap[0][2] for heap in self._heaps.values() if heap), *filter(None, [self._released])]
 
-    def receive(self, step: Step) -> None:
-        self._held_since = None
-        if step.order > self.position and not self._is_early(step.order):
-            self.position, self._latest = step.order, step
+    def list_due(self) -> list[Step]:
+        """Returns the calls that are missing although the code has all the results that preceded them."""
+        return [each for each in self._list_missing() if each.after <= self._position]
 
-    def find_deadline(self, now: float) -> float:
-        """Returns when the held turns will have waited long enough, as far as that is needed at `now`."""
-        if self._held_since is None:
-            self._held_since = now
-        deadline = self._held_since + self._patience
-        if now < deadline:
-            return deadline
-        called_at = max((step.read_time("startedAt") for step in self._list_due()), default=0)
-        held_at = min(
-            turn.step.read_time("startedAt")
-            if turn.is_old or not self._latest
-            else self._latest.read_time("finishedAt")
-            for turn in self._turns.values()
+    def receive(self, turn: Turn) -> None:
+        step = turn.step
+        self.latest, self._stalled_since = max(self.latest, step.order), None
+        if turn.call.place == "added":
+            self._patience /= 2
+        else:
+            self.doubt = self.doubt or self._find_doubt(step, self.skipped.values())
+        if step.order > self._position and not self._is_early(step.order, self._expected):
+            self._position, self._in_sequence = step.order, step
+
+    def find_deadline(self, now: float, failures: int, list_stalled: Callable[[], list["Call"]]) -> float:
+        """Returns when the stalled calls will have waited long enough, as far as that is needed at `now`."""
+        since = self._stalled_since = now if self._stalled_since is None else self._stalled_since
+        factor: int = 2 ** min(failures, DOUBLINGS_MAX)
+        patience = max(self._patience, PATIENCE_SECONDS_MIN)
+        if now < since + patience * factor:
+            return since + patience * factor
+        due, old = self.list_due(), [self._steps[each.key] for each in list_stalled() if each.is_old]
+        called_at = max((step.read_time("startedAt") for step in due), default=0)
+        times = [step.read_time("startedAt") for step in old]
+        times += [self._in_sequence.read_time("finishedAt")] if self._in_sequence else []
+        gap = min(max(2 * (called_at - min(times, default=math.inf)), 0), GAP_SECONDS_MAX)
+        # The step that would put the run in doubt is worth the full wait.
+        is_risky = not self.doubt and any(self._find_doubt(step, due) for step in old)
+        return since + (PATIENCE_SECONDS if is_risky else patience) * factor + gap
+
+    def find_way_out(self, unplaced: Sequence["Call"]) -> bool:
+        """Releases a held turn, or returns `False` if a deploy seems to have added the `unplaced` calls."""
+        self._stalled_since = None
+        held = [each for each in self._turns.values() if each.call.place != "unknown" and self.holds(each)]
+        first = min(held, key=lambda turn: turn.order, default=None)
+        if first is None or (first.is_rerun and unplaced):
+            return False
+        missing = self._list_missing()
+        # A call that is made before the results that used to precede it shows that steps were removed.
+        has_passed = any(
+            each.call.is_old
+            and not (each.is_rerun or each.call.follows_work)
+            and each.step.after > self.latest
+            for each in held
         )
-        return deadline + min(max(2 * (called_at - held_at), 0), GAP_SECONDS_MAX)
+        if unplaced and not has_passed:
+            if any(0 < each.order < first.order for each in missing):
+                return False
+        elif first.is_rerun:
+            self._patience /= 2
+        else:
+            self._skip_for(first, missing)
+        self._released = first
+        return True
 
-    def skip_for(self, turn: Turn[T]) -> None:
-        """Gives up on the calls that were made no later than that of `turn`, because the code has changed."""
-        # A function that only its output has recorded has no position.
-        if turn.step.after < math.inf:
-            self.position = max(self.position, int(turn.step.after))
-        self.skipped += self._list_due()
-        self._expected = [step for step in self._expected if step.after > self.position]
-        self._patience = max(self._patience / 2, PATIENCE_SECONDS_MIN)
-        self._held_since = None
+    def take_skipped(self) -> list[Step]:
+        """Returns and forgets the skipped steps that the code has not called."""
+        skipped, self.skipped = self.skipped, {}
+        return [step for step in skipped.values() if step.key not in self._called]
 
-    def _list_due(self) -> list[Step]:
-        return [
-            each for each in self._expected if each.after <= self.position and each.key not in self._called
-        ]
+    def finish(self) -> bool:
+        """Returns whether code that has returned may complete, and then stops expecting its calls."""
+        # Calls that are not due may be missing only because the losers of races no longer get their results.
+        is_overdue = self.missing is not None and self.missing.after <= self._position
+        if self.is_guarded and (self.doubt or is_overdue):
+            return False
+        self.skipped.update((step.key, step) for step in (self._list_missing() if is_overdue else ()))
+        self._expected, self._added = [], []
+        return True
 
-    def _is_early(self, order: float) -> bool:
-        while self._expected and self._expected[-1].key in self._called:
-            self._expected.pop()
-            self._held_since = None
-        return bool(self._expected) and self._expected[-1].after < order
+    def _skip_for(self, turn: Turn, missing: list[Step]) -> None:
+        """Gives up on the calls that were made no later than that of `turn`."""
+        is_added = turn.call.place == "added"
+        candidates = [each for each in missing if not is_added or each.place == "added"]
+        after = max(turn.step.after, self.latest if is_added else self._position)
+        self.skipped.update((each.key, each) for each in candidates if each.after <= after)
+        if not is_added:
+            self._position = after
+        self._expected = [each for each in self._expected if each.key not in self.skipped]
+        self._added = [each for each in self._added if each.key not in self.skipped]
+        self.doubt = self.doubt or self._find_doubt(turn.step, candidates)
+        self._patience /= 2
+
+    def _find_doubt(self, by: Step, others: Iterable[Step]) -> tuple[Step, Step] | None:
+        current = (self._steps[each.key] for each in others)
+        return next(((each, by) for each in current if each.order and by.after < each.order < by.order), None)
+
+    def _is_early(self, order: float, expected: list[Step]) -> bool:
+        missing = self._find_missing(expected)
+        return missing is not None and missing.after < order
+
+    def _list_missing(self) -> list[Step]:
+        """Returns the current records of the missing calls, whose waits can end during the run."""
+        return [self._steps[each.key] for each in self._expected if each.key not in self._called]
+
+    def _find_missing(self, expected: list[Step]) -> Step | None:
+        while expected and expected[-1].key in self._called:
+            expected.pop()
+            self._stalled_since = None
+        return expected[-1] if expected else None
+
+
+def _name_holder(turn: Turn) -> str:
+    if turn.call.place == "added":
+        return "added"
+    return "nothing" if "optional" in turn.step.fields and not turn.is_rerun else "expected"

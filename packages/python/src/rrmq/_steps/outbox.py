@@ -33,7 +33,8 @@ class Update:
 @dataclass
 class Batch:
     updates: list[Update]
-    optional: list[Json]
+    # The steps that become optional, and those that get a `difference`.
+    notes: list[Json]
     # The topic of the batch's children, if it has any.
     topic: str | None = None
 
@@ -51,7 +52,7 @@ class Outbox:
     def __init__(self) -> None:
         self._updates: deque[Update] = deque()
         self._children: dict[str, _Children] = {}
-        self._optional: list[Json] = []
+        self._notes: list[Json] = []
         self.marks = 0
 
     def add(self, update: Update) -> None:
@@ -61,8 +62,9 @@ class Outbox:
             self._updates.append(update)
             self.marks += update.purpose == "mark"
 
-    def add_optional(self, name: str, kind: str) -> None:
-        self._optional.append({"name": name, "kind": kind})
+    def add_note(self, name: str, kind: str, **difference: str) -> None:
+        """Records a step's difference from an earlier run, or else that the step is optional."""
+        self._notes.append({"name": name, "kind": kind, **difference})
 
     def peek(self, now: float) -> Batch | None:
         """Returns the next request's updates, which stay here until they are confirmed."""
@@ -80,12 +82,12 @@ class Outbox:
         updates = list(by_name.values())
         del updates[count_fitting((each.encoded for each in updates), RECORDED_STEPS_MAX) :]
         has_children = any(each.is_child for each in updates)
-        # The cluster ignores an optional step that it does not know yet.
-        optional = [] if updates else self._optional[:RECORDED_STEPS_MAX]
-        return Batch(updates, optional, topic if has_children else None) if updates or optional else None
+        # The cluster ignores a note about a step that it does not know yet.
+        notes = [] if updates else self._notes[:RECORDED_STEPS_MAX]
+        return Batch(updates, notes, topic if has_children else None) if updates or notes else None
 
     def confirm(self, batch: Batch) -> None:
-        del self._optional[: len(batch.optional)]
+        del self._notes[: len(batch.notes)]
         for update in batch.updates:
             (self._children[update.call.topic].updates if update.is_child else self._updates).popleft()
             self.marks -= update.purpose == "mark"
@@ -120,5 +122,5 @@ class Outbox:
         self._children.clear()
         if batch.topic is None:
             self._updates.clear()
-            self._optional.clear()
+            self._notes.clear()
             self.marks = 0

@@ -5,6 +5,7 @@ import random
 from dataclasses import dataclass
 from typing import Literal
 
+from .._delivery import current_delivery
 from .._errors import Reject, RetryLater
 from .._messages import Duration, inherit_backoff_cap, to_ms
 
@@ -31,6 +32,11 @@ class StepPolicy:
     """The time after which an attempt fails with `TimeoutError`. By default, there is no limit."""
 
     def __post_init__(self) -> None:
+        # In a handler, the step checks its policy, so that an `except` block cannot mistake it for a failure.
+        if current_delivery.get() is None:
+            self._check()
+
+    def _check(self) -> None:
         count = self.max_failures
         if count not in (None, "unlimited") and (type(count) is not int or count < 1):
             raise ValueError(f'max_failures must be a positive integer or "unlimited", but it is {count!r}.')
@@ -45,6 +51,7 @@ class StepPolicy:
 def check_policy(policy: object) -> StepPolicy:
     if not isinstance(policy, StepPolicy):
         raise TypeError(f"A step policy must be an rrmq.StepPolicy, but it is {policy!r}.")
+    policy._check()
     return policy
 
 

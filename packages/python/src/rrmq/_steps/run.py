@@ -10,7 +10,7 @@ from typing import Protocol
 
 from .._delivery import Delivery
 from .._errors import Reject, RrmqError, Snooze
-from .._settler import LOST_CODES, log
+from .._settler import LOST_CODES, is_outage, log
 from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
 from .host import Memory, StepHost
 from .ledger import Ledger
@@ -65,7 +65,13 @@ class Run:
         self._host = host
         self._consumer = host.consumer
         self._handler = handler
-        self._ledger = Ledger(delivery, host.consumer.codec.name, host.consumer.version)
+        self._ledger = Ledger(
+            delivery,
+            host.consumer.codec.name,
+            host.consumer.version,
+            partial(host.warn, delivery.id),
+            is_strict=host.settings.is_strict,
+        )
         self.root = self._ledger.root
         self._turns = Turns(host.loop, self._turn)
         self._link = Link(host, delivery, self._ledger, self._turns, self._on_error)
@@ -75,11 +81,12 @@ class Run:
         self._idle_since = 0.0
         self._idle_seconds_min = 0.0
         self._slot_deadline = math.inf
+        self._suspend_at = 0.0
         self._is_evicted = False
         self._may_wake = False
         # The number of the handler's own requests that need the lease.
         self._lease_users = 0
-        self._is_in_nested_wait = False
+        self._has_lost_output = False
         self._held_progress = b""
         # The error that decides the job. The run's own reason for ending overrides the handler's outcome.
         self._handler_error: BaseException | None = None
@@ -152,7 +159,7 @@ class Run:
         if not is_held:
             self._consumer.report_progress(self.delivery, value)
 
-    def emit(self, value: bytes, scope: Scope) -> None:
+    def emit(self, value: bytes, scope: Scope, *, is_inferred: bool) -> None:
         """Takes a value, unless it comes from an attempt that has ended."""
         output = self._consumer.output.open(self.delivery)
         if scope.owner is None:
@@ -163,6 +170,11 @@ class Run:
             output.add(value, is_replaying=is_past or repeats_reaction)
         elif scope.is_in_function and self.state is not RunState.ENDED:
             output.add(value, scope.owner.name)
+        elif is_inferred and self._ledger.has(CallState.RUNNING) and not self._has_lost_output:
+            self._has_lost_output = True
+            text = "Job %s in %r dropped a value, because job.emit() ran in a failed attempt of step %r. %s"
+            fix = "If the output belongs to a running step, use step_with_context() and the context's emit()."
+            log.warning(text, self.delivery.id, self._consumer.codec.name, scope.owner.name, fix)
 
     async def close(self, error: BaseException | None, *, is_unwinding: bool) -> BaseException | None:
         """Records what is left after the handler has ended, and returns the error that decides the job."""
@@ -226,7 +238,8 @@ class Run:
         if not self._link.is_loaded:
             return self._link.start(self._load)
         self._match_calls()
-        self._note_nested_wait(ledger.has(CallState.RUNNING) and not self._is_working())
+        is_in_nested_wait = ledger.has(CallState.RUNNING) and not self._is_working()
+        self._consumer.note_nested_wait(self.delivery, is_waiting=is_in_nested_wait)
         if ledger.failures.has_fresh and self._is_settled():
             ledger.failures.mark_survived()
         if self._needs_slot() and self._take_slot():
@@ -252,7 +265,8 @@ class Run:
 
     def _match_calls(self, *, is_nested_only: bool = False) -> None:
         ledger = self._ledger
-        for call in ledger.list_in(CallState.NEW):
+        unblocked = [each for each in ledger.list_in(CallState.BLOCKED) if not each.scope.order.is_guarded]
+        for call in (*unblocked, *ledger.list_in(CallState.NEW)):
             if is_nested_only and not call.scope.is_in_function:
                 ledger.stop(call)
                 continue
@@ -264,13 +278,13 @@ class Run:
             if self.state is RunState.IDLE:
                 self._idle_since = monotonic()
 
-    def _note_nested_wait(self, is_waiting: bool) -> None:
-        if is_waiting != self._is_in_nested_wait:
-            self._is_in_nested_wait = is_waiting
-            self._consumer.note_nested_wait(self.delivery, is_waiting=is_waiting)
-
     def _needs_slot(self) -> bool:
-        return self._ledger.has(CallState.QUEUED, CallState.STARTABLE) or not self._ledger.open_count
+        ledger = self._ledger
+        return (
+            ledger.has(CallState.QUEUED, CallState.STARTABLE)
+            or not ledger.open_count
+            or bool(ledger.find_stalled())
+        )
 
     def _take_slot(self) -> bool:
         if self.state is RunState.IDLE:
@@ -298,9 +312,7 @@ class Run:
     def _pass_results(self, *, is_nested_only: bool) -> None:
         ledger = self._ledger
         while turn := ledger.find_turn(is_nested_only=is_nested_only):
-            order, reacting = turn.call.scope.order, self._reacting
-            if order.holds(turn) and not self._turns.has_passed(order.find_deadline(monotonic())):
-                return
+            reacting = self._reacting
             # The handler cannot tell the results of one `call_many` apart, unless one is a failure.
             group = reacting and not reacting.error and reacting.call.group
             if not (group and group is turn.call.group) and not self._is_settled():
@@ -308,6 +320,15 @@ class Run:
             self._reacting = ledger.take(turn)
             if self._reacting is None or self._reacting.error:
                 self._turns.schedule()
+        if scope := ledger.find_stalled(is_nested_only=is_nested_only):
+            self._wait_for_missing(scope)
+
+    def _wait_for_missing(self, scope: Scope) -> None:
+        failures, list_stalled = self.delivery.current_attempt - 1, partial(self._ledger.list_stalled, scope)
+        deadline = scope.order.find_deadline(monotonic(), failures, list_stalled)
+        if self._turns.has_passed(deadline) and self._is_settled():
+            self._ledger.end_stall(scope, has_returned=scope is self.root and self._closed is not None)
+            self._turns.schedule()
 
     def _start_functions(self, *, is_nested_only: bool) -> None:
         ledger = self._ledger
@@ -335,16 +356,15 @@ class Run:
         return ledger.has_busy_function or any(call.scope.is_in_function for call in due)
 
     def _is_only_waiting(self) -> bool:
-        ledger = self._ledger
-        is_busy = ledger.has(CallState.QUEUED, CallState.STARTABLE, CallState.RUNNING)
-        return not is_busy and ledger.open_count > 0 and self._is_settled()
+        return not (self._ledger.has(CallState.RUNNING) or self._needs_slot()) and self._is_settled()
 
     def _wait_idly(self) -> None:
         if self.state is RunState.ACTIVE or self._slot_deadline < math.inf:
             self.state, self._idle_since, self._slot_deadline = RunState.IDLE, monotonic(), math.inf
             self._consumer.yield_slot(self.delivery)
             self._host.note_idle(self)
-        if self._lease_users or not self._turns.has_passed(self._idle_since + self._choose_idle_seconds()):
+        suspend_at = max(self._idle_since + self._choose_idle_seconds(), self._suspend_at)
+        if self._lease_users or not self._turns.has_passed(suspend_at):
             return
         ledger = self._ledger
         ledger.record_skipped()
@@ -371,10 +391,14 @@ class Run:
     async def _suspend(self) -> None:
         journal = self._ledger.journal
         before = (journal.revision, journal.last_order)
-        if await self._link.suspend():
+        outcome = await self._link.suspend()
+        if outcome == "suspended":
             self.state = RunState.SUSPENDED
             if not journal.is_legacy:
-                self._host.note_suspended(self, journal)
+                is_blocked = all(call.blocks_handler for call in self._ledger.list_in(CallState.WAITING))
+                self._host.note_suspended(self, journal, may_be_working=not is_blocked)
+        elif outcome == "disk-full":
+            self.state, self._suspend_at = RunState.IDLE, monotonic() + REFUSED_SECONDS
         elif (journal.revision, journal.last_order) != before:
             self.state = RunState.IDLE
         else:
@@ -424,12 +448,12 @@ class Run:
     def _start_draining(self) -> None:
         if self.state is not RunState.DRAINING:
             self.state = RunState.DRAINING
-            self._note_nested_wait(False)
+            self._consumer.note_nested_wait(self.delivery, is_waiting=False)
             self._drain_deadline = monotonic() + self._host.settings.drain
             self._link.stop_watching()
-            if self._own_error:
+            if isinstance(self._own_error, Snooze):
                 self._ledger.record_skipped()
-            elif self._handler_error:
+            elif self._handler_error and not self._own_error:
                 failures = self._ledger.failures
                 failures.release(self.root, self._handler_error, self._ledger.journal)
                 self._handler_error = failures.to_job_error(self._handler_error)
@@ -440,6 +464,7 @@ class Run:
         has_returned = not (self._own_error or self._handler_error)
         if not self._link.is_loaded:
             return self._link.start(self._load) if has_returned and ledger.open_count else self._end()
+        is_behind = has_returned and not ledger.may_complete()
         self._match_calls(is_nested_only=not has_returned)
         is_late = self._turns.has_passed(self._drain_deadline)
         if not has_returned and not is_late:
@@ -447,6 +472,8 @@ class Run:
             self._pass_results(is_nested_only=True)
         if self._link.send_updates():
             return
+        if is_behind:
+            return self._wait_for_missing(self.root)
         if has_returned and ledger.list_refused():
             return self._interrupt(Snooze(REFUSED_SECONDS))
         # A job that has completed does not wait for its functions.
@@ -459,7 +486,7 @@ class Run:
         is_unfinished = self._own_error or self._handler_error or not self._closed
         self.state, self._reacting = RunState.ENDED, None
         self.delivery.on_change = None
-        self._note_nested_wait(False)
+        self._consumer.note_nested_wait(self.delivery, is_waiting=False)
         self._host.remove(self)
         self._link.close()
         self._turns.cancel_timer()
@@ -475,6 +502,8 @@ class Run:
             self._closed.set_result(None)
 
     def _on_error(self, error: Exception) -> None:
+        if isinstance(error, Snooze):
+            return self._interrupt(error)
         code = error.code if isinstance(error, RrmqError) else None
         if code in (*LOST_CODES, "unknown-message", "unknown-topic"):
             return self.discard()
@@ -486,6 +515,6 @@ class Run:
             error = Snooze(OUTDATED_SECONDS)
         elif code in ("too-many-steps", "results-too-large"):
             error = Reject(str(error))
-        elif isinstance(error, RrmqError) and error.retryable:
+        elif isinstance(error, RrmqError) and is_outage(error):
             error = Snooze(0)
         self._interrupt(error)

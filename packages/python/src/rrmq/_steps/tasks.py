@@ -12,7 +12,7 @@ from .._loop import await_on
 from .._messages import Duration
 from .._returned import resolve
 from .._schema import Schema
-from .caller import Attempt, Caller, Inbox
+from .caller import Attempt, Caller, Children, Inbox, Work
 from .calls import Finished, Reply, Start
 from .host import StepHost
 from .policy import StepPolicy
@@ -43,18 +43,18 @@ class TaskCaller(Caller):
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
         self._schedule(partial(self._wait_for_quiet, on_end, PAUSES_MAX))
 
-    async def step(self, name: str, policy: StepPolicy | None, function: Callable[[], object]) -> Any:
+    async def step(self, name: str, policy: StepPolicy | None, function: object, run: Work) -> Any:
         replies, inbox = self._create_inbox()
-        call = self._create_step(name, policy, inbox)
+        call = self._create_step(name, policy, function, inbox)
         with self._calling(call):
             while isinstance(reply := await replies.get(), Start):
                 with self._attempting(call, reply) as attempt:
-                    attempt.value = await self._perform(attempt, function)
+                    attempt.value = await self._perform(attempt, run)
             return self._receive(reply).step.read_result()
 
-    async def call(self, topic: str, messages: dict[str, bytes]) -> list[Any]:
+    async def call(self, children: Children) -> list[Any]:
         replies, inbox = self._create_inbox()
-        calls = self._create_children(topic, messages, inbox)
+        calls = self._create_children(children, inbox)
         with self._calling(*calls):
             steps = {each.call: each.step for each in [self._receive(await replies.get()) for _ in calls]}
         return [steps[call].read_result() for call in calls]
@@ -72,10 +72,13 @@ class TaskCaller(Caller):
         return payloads[0]
 
     async def take_signal(self, queue: str, timeout: Duration | None, schema: Schema) -> Any:
-        with self._reading(queue):
-            if queue not in self._open_waits:
-                self._open_waits[queue], inbox = self._create_inbox()
-                self._open_wait(queue, timeout, inbox)
+        replies, inbox = self._create_inbox()
+        with self._reading(queue, timeout, inbox) as call:
+            if call.misuse:
+                self._add(call)
+                self._receive(await replies.get())
+            if self._open_waits.setdefault(queue, replies) is replies:
+                self._open_wait(call)
             while True:
                 reply = await self._open_waits[queue].get()
                 replies = self._open_waits.pop(queue)
@@ -94,10 +97,10 @@ class TaskCaller(Caller):
                 for task in set(self._working):
                     task.cancel()
 
-    async def _perform(self, attempt: Attempt, function: Callable[[], object]) -> object:
+    async def _perform(self, attempt: Attempt, run: Work) -> object:
         async def work() -> object:
             try:
-                return await resolve(function(), f'Step "{attempt.call.name}"')
+                return await resolve(run(attempt), f'Step "{attempt.call.name}"')
             except SystemExit as error:
                 # In the task that `wait_for` creates, this exception would stop the application's event loop.
                 raise RuntimeError(f'Step "{attempt.call.name}" called sys.exit({error.code!r}).') from error

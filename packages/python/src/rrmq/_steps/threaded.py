@@ -10,7 +10,7 @@ from .._loop import block_on
 from .._messages import Duration
 from .._returned import require_finished
 from .._schema import Schema
-from .caller import Caller, Suspended
+from .caller import Caller, Children, Suspended, Work
 from .calls import Finished, Reply, Start
 from .host import StepHost
 from .policy import StepPolicy
@@ -37,20 +37,20 @@ class ThreadCaller(Caller):
         else:
             self._host.loop.call_later(PAUSE_SECONDS / 10, self.pause, result, on_end)
 
-    def step(self, name: str, policy: StepPolicy | None, function: Callable[[], object]) -> Any:
+    def step(self, name: str, policy: StepPolicy | None, function: object, run: Work) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        call = self._create_step(name, policy, inbox.put)
+        call = self._create_step(name, policy, function, inbox.put)
         # The threads of a pool do not inherit the context that identifies the enclosing step.
         call.may_be_nested = bool(self._delegating)
         with self._calling(call):
             while isinstance(reply := inbox.get(), Start):
                 with self._attempting(call, reply) as attempt:
-                    attempt.value = require_finished(function(), f'Step "{name}"')
+                    attempt.value = require_finished(run(attempt), f'Step "{name}"')
             return self._receive(reply).step.read_result()
 
-    def call(self, topic: str, messages: dict[str, bytes]) -> list[Any]:
+    def call(self, children: Children) -> list[Any]:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        calls = self._create_children(topic, messages, inbox.put)
+        calls = self._create_children(children, inbox.put)
         with self._calling(*calls):
             steps = {each.call: each.step for each in (self._receive(inbox.get()) for _ in calls)}
         return [steps[call].read_result() for call in calls]
@@ -69,8 +69,8 @@ class ThreadCaller(Caller):
 
     def take_signal(self, queue: str, timeout: Duration | None, schema: Schema) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        with self._reading(queue):
-            self._open_wait(queue, timeout, inbox.put)
+        with self._reading(queue, timeout, inbox.put) as call:
+            self._open_wait(call)
             while not (payloads := self._receive_signal(inbox.get(), schema)):
                 pass
         return payloads[0]
@@ -81,4 +81,7 @@ class ThreadCaller(Caller):
 
     def _may_delegate(self) -> bool:
         # Beside a function in a pool, the other threads of that pool run the handler's own code.
+        return self._blocks_handler()
+
+    def _blocks_handler(self) -> bool:
         return threading.get_ident() == self._thread

@@ -69,8 +69,8 @@ class StoredJob:
         self.topic = topic
         self.message = message
         self.state: Literal["delayed", "ready", "leased", "waiting", "completed", "dead"] = "delayed"
-        self.steps = StepStore(cluster.clock, self._wake)
         self.output = OutputStore()
+        self.steps = StepStore(cluster.clock, self.output, self._wake)
         self.runs = self.failures = self.retries = self.suspensions = self.deviations = self.depth = 0
         # Whether the handler has been made to run again after it had returned.
         self.has_lost_ack = False

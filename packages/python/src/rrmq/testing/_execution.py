@@ -27,7 +27,7 @@ from .._steps.api import StepApi
 from .._steps.caller import Suspended
 from .._steps.calls import CallState
 from .._steps.host import StepHost, parse_settings
-from .._steps.journal import Journal
+from .._steps.journal import Journal, Key
 from .._steps.outbox import Batch
 from .._steps.run import Run, RunState
 from .._steps.watcher import Watcher
@@ -106,6 +106,8 @@ class _Api(StepApi):
         self._cluster = cluster
         self._job = job
         self._on_completed = on_completed
+        # The recorded steps that the run has reported as no longer called.
+        self.removed: list[Key] = []
 
     async def load(self, delivery: Delivery, cached: Journal | None) -> Journal:
         journal = Journal(self._job.topic.codec.name, is_legacy=False)
@@ -137,8 +139,12 @@ class _Api(StepApi):
         for update in updates:
             if "message" in update:
                 self._cluster.add_child(job, update["name"], update["message"])
-        for each in batch.optional:
-            job.steps.mark_optional((each["kind"] == "signal", each["name"]))
+        for each in batch.notes:
+            key = (each["kind"] == "signal", each["name"])
+            if "difference" not in each:
+                job.steps.mark_optional(key)
+            elif each["difference"] == "removed":
+                self.removed.append(key)
         if any("result" in each for each in updates):
             self._on_completed(batch)
         await self.refresh(journal, delivery.id)
@@ -178,7 +184,7 @@ class Execution:
         settings = parse_settings(options)
         self._idle_ms = settings.idle * 1000
         self._delivery = job.lease()
-        api = _Api(cluster, job, self._on_completed)
+        api = self._api = _Api(cluster, job, self._on_completed)
         self._consumer = _Consumer(job, self._delivery, api)
         # The engine measures its idle period in real time, so this class suspends the job instead.
         self._host = _Host(self._consumer, replace(settings, idle=DELAY_MS_MAX / 1000))
@@ -293,7 +299,9 @@ class Execution:
         ledger = run._ledger
         return (
             ledger.has(CallState.WAITING)
-            and not ledger.has(CallState.NEW, CallState.RECORDING, CallState.QUEUED, CallState.STARTABLE)
+            and not ledger.has(
+                CallState.NEW, CallState.BLOCKED, CallState.RECORDING, CallState.QUEUED, CallState.STARTABLE
+            )
             and not (ledger.has_busy_function or ledger.failures.has_fresh)
             and ledger.journal.revision == self._job.steps.revision
             and run._is_settled()
@@ -326,7 +334,7 @@ class Execution:
     def _on_completed(self, batch: Batch) -> None:
         """Crashes the worker after a step, unless that would lose other work."""
         run = self._host.run
-        if self._may_crash() and run and run.state is RunState.ACTIVE and not run.root.order.is_behind:
+        if self._may_crash() and run and run.state is RunState.ACTIVE and not run.root.order.missing:
             unrecorded = set(run._ledger.list_in(CallState.RUNNING, CallState.RECORDING))
             if unrecorded <= {each.call for each in batch.updates if each.purpose == "outcome"}:
                 self._job.make_ready()
@@ -349,14 +357,15 @@ class Execution:
         if run is None:
             return
         has_made_all_calls = self._is_suspended or (settlement and settlement.kind == "ack")
-        missed = [*run.root.order.skipped, *(run.root.order._list_due() if has_made_all_calls else ())]
-        skipped = [step for step in missed if step.key not in run._ledger._by_key]
-        for step in skipped:
-            job.steps.mark_optional(step.key)
+        due = [step.key for step in run.root.order.list_due()] if has_made_all_calls else []
+        missed = [*self._api.removed, *run.root.order.skipped, *due]
+        skipped = [key for key in missed if key not in run._ledger._by_key]
+        for key in skipped:
+            job.steps.mark_optional(key)
         job.deviations += bool(skipped)
         if skipped and (self._resumes or job.deviations > DEVIATIONS_MAX):
             raise AssertionError(
-                f'The resumed handler did not call the recorded step "{skipped[0].name}". '
+                f'The resumed handler did not call the recorded step "{skipped[0][1]}". '
                 "Compute anything that decides a step's name or a branch inside a step."
             )
 
@@ -368,5 +377,8 @@ class Execution:
             job.has_lost_ack = True
             job.make_ready()
         else:
+            if settlement.kind in ("nack", "reject") and self._host.run:
+                # An error that ends the run, such as a misuse, never passes through the handler.
+                job.error = self._host.run._own_error or job.error
             job.settle(settlement)
             self.hooks = job.list_hooks(settlement)

@@ -22,7 +22,7 @@ class _Section:
 class OutputStore:
     def __init__(self) -> None:
         self.is_truncated = False
-        self._size_bytes = 0
+        self.size_bytes = 0
         self._values: list[tuple[bytes, _Section]] = []
         # The sections that a later run would supersede, and the latest attempts, by step.
         self._open: dict[str | None, _Section] = {}
@@ -34,8 +34,8 @@ class OutputStore:
         step = event.step
         if step:
             self._supersede(step, run if event.value else 0)
-        self._size_bytes += event.size_bytes if event.value else 0
-        fits = self._size_bytes <= OUTPUT_BYTES_MAX
+        self.size_bytes += event.size_bytes if event.value else 0
+        fits = self.size_bytes <= OUTPUT_BYTES_MAX
         self.is_truncated |= event is DROPPED or not fits
         if event.value and fits:
             attempt = max(failures + 1, self._attempts.get(step, 1))

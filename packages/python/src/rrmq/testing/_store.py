@@ -7,11 +7,18 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import partial
 
-from .._contract import JOB_RESULTS_BYTES_MAX, RESULT_BYTES_MAX, SPARE_SIGNALS_MAX
+from .._contract import (
+    JOB_RESULTS_BYTES_MAX,
+    JOB_STEPS_MAX,
+    OUTPUT_BYTES_MAX,
+    RESULT_BYTES_MAX,
+    SPARE_SIGNALS_MAX,
+)
 from .._errors import RrmqError
 from .._messages import Json, encode
 from .._steps.journal import Key, Phase
 from ._clock import Clock
+from ._output import OutputStore
 
 
 def format_now() -> str:
@@ -29,13 +36,14 @@ class _SignalQueue:
 class StepStore:
     """Each step has the form that the HTTP API gives it. No request is ever lost or repeated."""
 
-    def __init__(self, clock: Clock, on_outcome: Callable[[], None]) -> None:
+    def __init__(self, clock: Clock, output: OutputStore, on_outcome: Callable[[], None]) -> None:
         self.by_key: dict[Key, Json] = {}
         self.revision = 0
         self._last_order = 0
         self._queues: dict[str, _SignalQueue] = defaultdict(_SignalQueue)
         self._large_bytes = 0
         self._clock = clock
+        self._output = output
         self._on_outcome = on_outcome
 
     def list_changes(self, revision: int) -> Json:
@@ -106,7 +114,17 @@ class StepStore:
     def finish(self, step: Json, phase: Phase, **fields: object) -> None:
         self._last_order += 1
         self._change(step, phase=phase, order=self._last_order, finishedAt=format_now(), **fields)
+        step["usage"] = self._measure_usage()
         self._on_outcome()
+
+    def _measure_usage(self) -> float:
+        count = len(self.by_key) + sum(len(queue.unread) for queue in self._queues.values())
+        percent = max(
+            100 * count // JOB_STEPS_MAX,
+            100 * self._output.size_bytes // OUTPUT_BYTES_MAX,
+            100 * self._large_bytes // JOB_RESULTS_BYTES_MAX,
+        )
+        return min(percent, 100) / 100
 
     def _take_unread(self, name: str) -> None:
         queue = self._queues[name]
