@@ -45,9 +45,10 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
     Object.values(each.topics).some(({ consumed }) => consumed === false),
   'It has no node that stores why a result was dropped.': (each) => 'dropped' in each.expect,
   'It runs one version of a handler.': (each) =>
-    listActions(each).some(
-      (action) => 'deploy' in action && ('handler' in action.deploy || 'handlers' in action.deploy),
-    ),
+    listActions(each).some((action) => {
+      const worker = 'deploy' in action ? action.deploy : 'start' in action ? action.start : {};
+      return 'handler' in worker || 'handlers' in worker;
+    }),
   'It has no worker that could stop in the middle of a run.': ({ rules }) => rules.includes('16'),
   'It runs a job to its end, so it shows no earlier state.': (each) => !hasEnded(each.expect),
   'It runs one job at a time, so no other job competes for a slot or a key.': (each) =>

@@ -32,7 +32,8 @@ export interface Policy {
 
 /** The durable calls. A step function and a child job each run an effect that has the name of the call. */
 type DurableCall =
-  | ({ readonly step: string; readonly policy?: Policy } & Work)
+  /** With `context`, which needs a `policy`, the function uses its argument. */
+  | ({ readonly step: string; readonly policy?: Policy; readonly context?: true } & Work)
   /** The default topic is `child`. With `count`, that many children run in parallel and return their index. */
   | ({
       readonly call: string;
@@ -59,14 +60,18 @@ type ControlFlow =
   | { readonly all: Program[] }
   /** Only asyncio can cancel the losers. */
   | { readonly race: Program[]; readonly cancelsLosers?: true }
-  /** Starts a branch without waiting for it. `join` waits for its value. */
-  | { readonly fork: string; readonly do: Program }
+  /** Starts a branch without waiting for it. `join` waits for its value. With `unguarded`, nothing catches its error. */
+  | { readonly fork: string; readonly do: Program; readonly unguarded?: true }
   | { readonly join: string }
   | { readonly try: Program; readonly catch?: Program; readonly finally?: Program }
   | { readonly throw: ErrorSpec | 'caught' }
   | { readonly if: Program; readonly is: unknown; readonly do: Program; readonly else?: Program }
   /** Holds the only permit of a limiter that all jobs of the worker share. */
-  | { readonly limit: Program };
+  | { readonly limit: Program }
+  /** Runs a program in the async context of the worker's first `inherit`, like a task that a queue starts when another ends. */
+  | { readonly inherit: Program }
+  /** Holds a resource during `do`, and reports its name as an effect when the run releases it, in `finally` or on an abort. */
+  | { readonly hold: string; readonly do: Program };
 
 type OrdinaryCode =
   | ({ readonly effect: string } & Work)
@@ -82,6 +87,8 @@ type OrdinaryCode =
   | { readonly progress: unknown }
   /** Emits a string, or the value of a program. */
   | { readonly emit: string | Program }
+  /** Emits a string with the `emit` of the enclosing step's context. */
+  | { readonly stepEmit: string }
   /** Changes the stored job. */
   | { readonly update: { readonly body?: Program; readonly priority?: number } }
   /** In a middleware, runs the rest of the chain and returns its result. */
@@ -95,7 +102,9 @@ type Value =
   /** Returns how often an effect has run. */
   | { readonly runs: string }
   /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. `result` is for `onCompleted`. */
-  | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' | 'result' }
+  | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' | 'result' | 'usage' }
+  /** Returns the key of the enclosing step's context, with a number in place of the job's ID and time, as in `job1:0:charge`. */
+  | { readonly read: 'idempotencyKey' }
   /** A field of the job, or of the dead job in `onDead`. It must have the same name in all SDKs. */
   | { readonly field: 'name' | 'body' | 'key' | 'priority' | 'crashes' | 'death' }
   /** Returns whether the reason of the dead job in `onDead` contains this text. */

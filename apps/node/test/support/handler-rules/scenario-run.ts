@@ -41,6 +41,7 @@ export interface Observed {
     readonly name: string;
     readonly phase?: string | undefined;
     readonly state?: string;
+    readonly difference?: string | undefined;
     readonly attempts?: readonly unknown[] | undefined;
   }[];
 }
@@ -61,6 +62,9 @@ export function project(status: Observed, wanted: Status): Record<string, unknow
       (name) => find(name)?.phase ?? find(name)?.state ?? 'absent',
     ),
     attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),
+    differences: Object.fromEntries(
+      status.steps.flatMap(({ name, difference }) => (difference ? [[name, difference]] : [])),
+    ),
     stepCount: status.steps.length,
   };
   return mapKeys(wanted, (key) => all[key]);
@@ -182,13 +186,18 @@ export class ScenarioRun {
     }
     if ('redrive' in action) {
       const { topic, id } = this.#job(action.redrive);
-      const { fromStep } = action;
-      const sent = topic.deadLetters.redrive({
-        ids: [id],
-        ...(fromStep !== undefined && { fromStep }),
-      });
+      const { fromStep, to } = action;
+      const sent =
+        to === undefined
+          ? topic.deadLetters
+              .redrive({ ids: [id], ...(fromStep !== undefined && { fromStep }) })
+              .then(({ moved }) => moved)
+          : this.#client.jobs
+              .redrive({ topic, ids: [id], to: this.#topic(to), fromStep })
+              .then(({ changed }) => changed);
+      if (to !== undefined) this.#jobs.set(action.redrive, { topic: this.#topic(to), id });
       const response = toResponse(
-        sent.then(({ moved }) => (moved === 1 ? undefined : `moved ${moved}`)),
+        sent.then((moved) => (moved === 1 ? undefined : `moved ${moved}`)),
       );
       return compare('response', await response, action.response);
     }
@@ -201,6 +210,12 @@ export class ScenarioRun {
     if ('resume' in action) return topics.resume(this.#topic(action.resume));
     if ('update' in action) return topics.update(this.#topic(action.update), action.settings);
     if ('abandon' in action) return this.#topic(action.abandon).receive({ leaseMs: 1000 });
+    if ('disk' in action) return (workers.disk.isFull = action.disk === 'full');
+    if ('untilRefusals' in action)
+      return until(
+        'the proxy refuses',
+        () => workers.disk.refusals >= action.untilRefusals || undefined,
+      );
     if ('open' in action) return workers.setGate(action.open, 'open');
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);
@@ -250,7 +265,7 @@ export class ScenarioRun {
       ...wanted
     } = expectation;
     const { job, state } = wanted;
-    if (state !== undefined) await this.#waitFor({ job, state });
+    const reached = state === undefined ? undefined : await this.#waitFor({ job, state });
     await this.#workers.performAll({ kind: command });
     compareEffects(this.#workers.effects, { effects, effectsOneOf, runs: counts });
     if ((output ?? outputLog) !== undefined)
@@ -263,8 +278,12 @@ export class ScenarioRun {
     const { bytes } = this.#workers.meter;
     if (receivedBytes !== undefined && (bytes < receivedBytes[0] || bytes > receivedBytes[1]))
       throw new Error(`The worker received ${bytes} bytes.`);
-    if (Object.keys(wanted).length > 0)
-      compare('status', project(await this.#waitFor({ job }), wanted), wanted);
+    if (Object.keys(wanted).length === 0) return;
+    const status = await this.#waitFor({ job });
+    // A stopping worker can wake the jobs that it has suspended.
+    const isWoken =
+      command === 'finish-stop' && reached?.state === 'waiting' && status.state === 'ready';
+    compare('status', project({ ...status, ...(isWoken && { state: 'waiting' }) }, wanted), wanted);
   }
 
   /** Fails if an engine has abandoned the job, which the expiry of its lease would otherwise conceal. */

@@ -1,4 +1,5 @@
 import { ByteMeter } from './byte-meter.ts';
+import { DiskProxy } from './disk-proxy.ts';
 import type { Host } from './host.ts';
 import { createLimiter } from './limiter.ts';
 import type { Scenario, WorkerSpec } from './scenario.ts';
@@ -20,6 +21,7 @@ interface Worker {
 export class ScenarioWorkers implements Disposable {
   readonly effects: unknown[] = [];
   readonly meter = new ByteMeter();
+  readonly disk = new DiskProxy();
   readonly #host: Host;
   readonly #scenario: Scenario;
   readonly #prefix: string;
@@ -42,7 +44,10 @@ export class ScenarioWorkers implements Disposable {
   async start(spec: WorkerSpec): Promise<void> {
     this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
     const { url } = this.#host;
-    const target = spec.process === 'metered' ? await this.meter.listen(url) : url;
+    const proxy = { metered: this.meter, proxied: this.disk, own: undefined }[
+      spec.process ?? 'own'
+    ];
+    const target = (await proxy?.listen(url)) ?? url;
     await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));
   }
 
@@ -84,6 +89,7 @@ export class ScenarioWorkers implements Disposable {
       else process[Symbol.dispose]();
     }
     this.meter[Symbol.dispose]();
+    this.disk[Symbol.dispose]();
   }
 
   get #latest(): Worker {

@@ -24,6 +24,7 @@ const options = z
     idleMs: z.number(),
     drainMs: z.number(),
     stepPolicy: z.custom<Policy>(),
+    strictSteps: z.boolean(),
   })
   .partial();
 
@@ -58,7 +59,7 @@ const worker = z
     hooks,
     options,
     /** Gives the worker its own process and short leases, so that it can be killed, frozen or metered. */
-    process: z.enum(['own', 'metered']),
+    process: z.enum(['own', 'metered', 'proxied']),
     /** Runs the worker with the SDK of the earlier release, in an upgrade test. */
     release: z.literal('earlier'),
   })
@@ -82,6 +83,8 @@ const status = z
     steps: z.record(name, z.string()),
     /** The number of failed attempts or invalid signals that the timeline shows for some steps. */
     attempts: z.record(name, z.number()),
+    /** The differences from an earlier run that the timeline shows, for all steps that have one. */
+    differences: z.record(name, z.enum(['added', 'removed', 'moved'])),
     stepCount: z.number(),
   })
   .partial();
@@ -125,8 +128,13 @@ const action = z.union([
     job: name.optional(),
     response: name.optional(),
   }),
-  /** `response` is an error code. */
-  z.strictObject({ redrive: name, fromStep: name.optional(), response: name.optional() }),
+  /** `response` is an error code. With `to`, the job moves to that topic, where later actions look for it. */
+  z.strictObject({
+    redrive: name,
+    fromStep: name.optional(),
+    to: name.optional(),
+    response: name.optional(),
+  }),
   z.strictObject({ cancel: name }),
   z.strictObject({ cancelKey: name }),
   z.strictObject({ purge: name }),
@@ -136,6 +144,11 @@ const action = z.union([
   z.strictObject({ update: name, settings }),
   /** Receives a job from the topic, and lets its lease expire. */
   z.strictObject({ abandon: name }),
+
+  /** Makes the proxy of a `proxied` worker refuse its steps as a node with a full disk does, or ends that. */
+  z.strictObject({ disk: z.enum(['full', 'free']) }),
+  /** Waits until the proxy has refused this many requests in total. */
+  z.strictObject({ untilRefusals: z.number() }),
 
   z.strictObject({ open: name }),
   z.strictObject({ close: name }),

@@ -1,4 +1,5 @@
 /** The TypeScript interpreter of `support/handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
+import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { writeSync } from 'node:fs';
@@ -14,6 +15,7 @@ import {
   RetryLater,
   Snooze,
   type StandardSchema,
+  type StepContext,
   connect,
 } from '@rrmq/client';
 import type {
@@ -105,7 +107,9 @@ class Worker {
   readonly #effects: unknown[];
   readonly #openGates: Set<string>;
   readonly #opened = new EventEmitter();
+  readonly #keyPrefixes: string[] = [];
   #permit: Promise<unknown> = Promise.resolve();
+  #context: AsyncResource | undefined;
 
   constructor(number: number, { prefix, consumers, effects, openGates }: WorkerSetup) {
     this.prefix = prefix;
@@ -139,6 +143,17 @@ class Worker {
     const result = this.#permit.then(task);
     this.#permit = result.catch(() => undefined);
     return result;
+  }
+
+  inherit(task: () => unknown): unknown {
+    return (this.#context ??= new AsyncResource('inherit')).runInAsyncScope(task);
+  }
+
+  shortenKey(key = ''): string {
+    return key.replace(/^[^:]+:\d+/, (prefix) => {
+      if (!this.#keyPrefixes.includes(prefix)) this.#keyPrefixes.push(prefix);
+      return `job${this.#keyPrefixes.indexOf(prefix) + 1}`;
+    });
   }
 
   async stop(): Promise<void> {
@@ -186,7 +201,7 @@ interface Scope {
   readonly branches: Map<string, Promise<unknown>>;
   readonly caught?: unknown;
   /** The argument of the enclosing step function, if its step has a policy. */
-  readonly step?: { readonly signal: AbortSignal; readonly attempt: number } | undefined;
+  readonly step?: StepContext | undefined;
 }
 
 function getDelivery({ job }: Scope): Delivery {
@@ -225,6 +240,21 @@ async function runTry(op: Having<'try'>, scope: Scope): Promise<unknown> {
     return await run(op.catch, { ...scope, caught });
   } finally {
     if (op.finally !== undefined) await run(op.finally, scope);
+  }
+}
+
+async function hold(op: Having<'hold'>, scope: Scope): Promise<unknown> {
+  const { signal } = getDelivery(scope);
+  let isHeld = true;
+  const release = (): void => {
+    if (isHeld) scope.worker.note(op.hold);
+    isHeld = false;
+  };
+  signal.addEventListener('abort', release);
+  try {
+    return await run(op.do, scope);
+  } finally {
+    release();
   }
 }
 
@@ -271,7 +301,7 @@ function run(op: Program, scope: Scope): unknown {
   if ('race' in op) return Promise.race(op.race.map((each) => run(each, scope)));
   if ('fork' in op) {
     const branch = start(op.do);
-    branch.catch(() => undefined);
+    if (op.unguarded === undefined) branch.catch(() => undefined);
     return void branches.set(op.fork, branch);
   }
   if ('join' in op) return branches.get(op.join);
@@ -280,6 +310,8 @@ function run(op: Program, scope: Scope): unknown {
   if ('if' in op)
     return start(op.if).then((value) => run(value === op.is ? op.do : (op.else ?? []), scope));
   if ('limit' in op) return worker.limit(() => run(op.limit, scope));
+  if ('inherit' in op) return worker.inherit(() => run(op.inherit, scope));
+  if ('hold' in op) return hold(op, scope);
   if ('effect' in op) return perform(op.effect, op, scope);
   if ('note' in op) return start(op.note).then((value) => worker.note(value ?? null));
   if ('gate' in op) return worker.pass(op.gate);
@@ -294,6 +326,7 @@ function run(op: Program, scope: Scope): unknown {
     return typeof op.emit === 'string'
       ? job().emit(op.emit)
       : start(op.emit).then((value) => job().emit(value));
+  if ('stepEmit' in op) return scope.step?.emit(op.stepEmit);
   if ('update' in op) return job().update(op.update);
   if ('next' in op) return scope.next?.();
   if ('followUp' in op) return job().publish(`${worker.prefix}child`, op.followUp);
@@ -306,6 +339,7 @@ function run(op: Program, scope: Scope): unknown {
   if ('field' in op) return Reflect.get(scope.job, op.field);
   if ('reasonHas' in op) return 'death' in scope.job && scope.job.reason.includes(op.reasonHas);
   if ('read' in op) {
+    if (op.read === 'idempotencyKey') return worker.shortenKey(scope.step?.idempotencyKey);
     if (op.read === 'result') return scope.result;
     if (op.read === 'stepAttempt') return scope.step?.attempt;
     return op.read === 'error' ? describeError(scope.caught) : job()[op.read];
@@ -334,6 +368,11 @@ async function obey(request: Request): Promise<void> {
   }
   report({ done: request.id });
 }
+
+// Like many applications, the process ends at an unhandled rejection.
+process.on('unhandledRejection', (error) => {
+  throw error;
+});
 
 createInterface(process.stdin)
   .on('line', (line) => void obey(JSON.parse(line) as Request))
