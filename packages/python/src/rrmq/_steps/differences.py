@@ -23,7 +23,7 @@ def describe_mismatch(order: ReplayOrder, call: Call | None) -> RrmqError:
     """Returns the error for a run that may not continue with `call`, or complete, because it is behind."""
     action = f"called {_describe(call.key)}" if call else "returned"
     if order.doubt:
-        overtaken, by = (_describe(each.key) for each in order.doubt)
+        overtaken, by = _describe(order.doubt.overtaken.key), _describe(order.doubt.by.key)
         text = f"The handler got {by} without having called {overtaken}, which finished first in an earlier"
         text += f" run. It then {action}, so it may be on another branch."
     else:

@@ -58,7 +58,7 @@ class Ledger:
         self.outbox = Outbox()
         self.failures = Failures(self.outbox)
         self._differences = Differences(self.outbox, warn)
-        self.root = Scope(None, ReplayOrder(self._by_key, is_strict=is_strict))
+        self.root = Scope(None, ReplayOrder(delivery, self._by_key, is_strict=is_strict))
         # The number of unfinished children in each topic, and of those that share the job's topic and key.
         self.children: Counter[str] = Counter()
         self.children_with_key = 0
@@ -149,25 +149,17 @@ class Ledger:
         """Returns the earliest turn that is not held back."""
         scopes = (each for each in self._queued_by_scope if each.is_in_function or not is_nested_only)
         turns = (turn for each in scopes for turn in each.order.list_first() if not each.order.holds(turn))
-        return min(turns, key=lambda turn: turn.order, default=None)
+        turn = min(turns, key=lambda turn: turn.order, default=None)
+        return turn.call.scope.order.find_earlier(turn) if turn and turn.call.place == "added" else turn
 
     def find_stalled(self, *, is_nested_only: bool = False) -> Scope | None:
         """Returns a scope that waits for a missing call, provided that no turn is free."""
-        # The next run must know whether a deploy has added a wait, so its job is not suspended yet.
-        waits = (each for each in self._unplaced if each.state is CallState.WAITING)
-        calls = chain(self._by_state[CallState.BLOCKED], waits)
-        scopes = chain(self._queued_by_scope, (each.scope for each in calls))
-        return next(
-            (each for each in scopes if each.order.missing and (each.is_in_function or not is_nested_only)),
-            None,
-        )
+        scopes = chain(self._queued_by_scope, (each.scope for each in self._list_postponed()))
+        return next((each for each in scopes if each.is_in_function or not is_nested_only), None)
 
     def list_stalled(self, scope: Scope) -> list[Call]:
-        waits = (each for each in self._unplaced if each.state is CallState.WAITING)
         return [
-            each
-            for each in (*self.list_in(CallState.BLOCKED, CallState.QUEUED), *waits)
-            if each.scope is scope
+            each for each in (*self._list_postponed(), *self.list_in(CallState.QUEUED)) if each.scope is scope
         ]
 
     def end_stall(self, scope: Scope, *, has_returned: bool) -> None:
@@ -194,6 +186,9 @@ class Ledger:
             # The child has done its work, so the handler must not see a failure.
             self.stop(call)
             raise Reject(f'The result of step "{call.name}" cannot be recorded: {step.fields.get("reason")}')
+        if step.kind in ("signal", "sleep") and step.phase == "failed":
+            self.stop(call)
+            raise RrmqError("The job has ended without this run.", "lease-lost")
         if call.place == "added" and order.doubt and step.order > self._old_order and not turn.is_rerun:
             # The run gave up on a result while it waited for this step. The next run can keep the order.
             self.stop(call)
@@ -215,7 +210,7 @@ class Ledger:
     def start(self, call: Call) -> None:
         if call.inner:
             self._abandon(call.inner)
-        call.inner = Scope(call, ReplayOrder(self._by_key, is_strict=self._is_strict))
+        call.inner = Scope(call, ReplayOrder(self._delivery, self._by_key, is_strict=self._is_strict))
         call.inner.order.expect(self.journal.steps, self.journal.list_within(call.name))
         self._move(call, CallState.RUNNING)
         call.reply(Start(self._count_failures(call) + 1, call.inner, self.journal.identify(call.name)))
@@ -252,7 +247,7 @@ class Ledger:
 
     def record_skipped(self) -> None:
         """Records the skipped steps as removed, unless a rollback or a retry may still need their order."""
-        if not self.root.order.doubt:
+        if not (self.root.order.doubt or self.root.order.missing):
             self._differences.mark_removed(self.journal, self.root.order)
 
     def may_complete(self) -> bool:
@@ -302,6 +297,13 @@ class Ledger:
         for call in self.list_in(*self._by_state):
             call.reply(Unwind())
 
+    def _list_postponed(self) -> list[Call]:
+        """Returns the blocked calls, and the waits of which later runs must know whether they are added."""
+        waits = (
+            each for each in self._unplaced if each.state is CallState.WAITING and each.scope.order.missing
+        )
+        return [*self._by_state[CallState.BLOCKED], *waits]
+
     def _check(self, call: Call, step: Step | None) -> None:
         if call.misuse:
             raise call.misuse
@@ -331,8 +333,8 @@ class Ledger:
         if not call.is_old:
             self._differences.note_new(self.journal, call)
             # A later run must also know the functions that this call may have competed with.
-            for each in self.list_in(CallState.RUNNING) if call.follows_work else ():
-                if each.scope is call.scope:
+            for each in self.list_in(CallState.RUNNING):
+                if each.scope is call.scope and (call.follows_work or each.after < call.after):
                     self._record_start(each)
         # The first output of a function records its step without a place.
         if step is None or not call.is_old or (step.phase == "running" and "after" not in step.fields):

@@ -5,8 +5,9 @@ import itertools
 import math
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
+from .._delivery import Delivery
 from .journal import Key, Step
 
 if TYPE_CHECKING:
@@ -35,6 +36,15 @@ class Turn:
         return math.inf if self.is_rerun else self.step.order
 
 
+class Doubt(NamedTuple):
+    """A result that was not received, and a later one that was, although both were pending together."""
+
+    overtaken: Step
+    by: Step
+    # Whether the earlier run made a call between the two results, as it would after a race.
+    was_acted_on: bool
+
+
 class ReplayOrder:
     """Holds each result back until the code has made every call that preceded it in the earlier run.
 
@@ -43,13 +53,13 @@ class ReplayOrder:
     of two competing results overtake the other, the run is *in doubt*, and starts nothing while it is behind.
     """
 
-    def __init__(self, called: Container[Key], *, is_strict: bool) -> None:
+    def __init__(self, delivery: Delivery, called: Container[Key], *, is_strict: bool) -> None:
         # The highest order that was received. Each new call records it as `after`.
         self.latest = 0
         # The missing calls that were given up, until they are made or recorded as removed.
         self.skipped: dict[Key, Step] = {}
-        # A result that was not received, and a later one that was, although both were pending together.
-        self.doubt: tuple[Step, Step] | None = None
+        self.doubt: Doubt | None = None
+        self._delivery = delivery
         self._called = called
         self._is_strict = is_strict
         self._steps: Mapping[Key, Step] = {}
@@ -75,6 +85,10 @@ class ReplayOrder:
     @property
     def is_guarded(self) -> bool:
         """Whether calls must have no effect, because the run could be on another branch."""
+        has_free_retry = self._delivery.attempt == 1 and not self._delivery.is_last_attempt
+        # A retry shows whether the code was only slow, or whether a deploy has removed the step.
+        if self.doubt and self.doubt.was_acted_on and has_free_retry:
+            return True
         return (self._is_strict or self.doubt is not None) and self.missing is not None
 
     @property
@@ -109,6 +123,12 @@ class ReplayOrder:
                 heapq.heappop(heap)
         return [*(heap[0][2] for heap in self._heaps.values() if heap), *filter(None, [self._released])]
 
+    def find_earlier(self, added: Turn) -> Turn:
+        """Returns the first turn that precedes both that of an added step and every missing result."""
+        limit = min((each.order for each in self._list_missing() if each.order), default=math.inf)
+        earlier = (each for each in self.list_first() if each.order < limit)
+        return min((added, *earlier), key=lambda turn: turn.order)
+
     def list_due(self) -> list[Step]:
         """Returns the calls that are missing although the code has all the results that preceded them."""
         return [each for each in self._list_missing() if each.after <= self._position]
@@ -119,14 +139,14 @@ class ReplayOrder:
         if turn.call.place == "added":
             self._patience /= 2
         else:
-            self.doubt = self.doubt or self._find_doubt(step, self.skipped.values())
+            self._note_doubt(step, self.skipped.values())
         if step.order > self._position and not self._is_early(step.order, self._expected):
             self._position, self._in_sequence = step.order, step
 
-    def find_deadline(self, now: float, failures: int, list_stalled: Callable[[], list["Call"]]) -> float:
+    def find_deadline(self, now: float, list_stalled: Callable[[], list["Call"]]) -> float:
         """Returns when the stalled calls will have waited long enough, as far as that is needed at `now`."""
         since = self._stalled_since = now if self._stalled_since is None else self._stalled_since
-        factor: int = 2 ** min(failures, DOUBLINGS_MAX)
+        factor: int = 1 if self.doubt else 2 ** min(self._delivery.current_attempt - 1, DOUBLINGS_MAX)
         patience = max(self._patience, PATIENCE_SECONDS_MIN)
         if now < since + patience * factor:
             return since + patience * factor
@@ -136,7 +156,7 @@ class ReplayOrder:
         times += [self._in_sequence.read_time("finishedAt")] if self._in_sequence else []
         gap = min(max(2 * (called_at - min(times, default=math.inf)), 0), GAP_SECONDS_MAX)
         # The step that would put the run in doubt is worth the full wait.
-        is_risky = not self.doubt and any(self._find_doubt(step, due) for step in old)
+        is_risky = not self.doubt and any(_overtakes(step, each) for step in old for each in due)
         return since + (PATIENCE_SECONDS if is_risky else patience) * factor + gap
 
     def find_way_out(self, unplaced: Sequence["Call"]) -> bool:
@@ -146,7 +166,6 @@ class ReplayOrder:
         first = min(held, key=lambda turn: turn.order, default=None)
         if first is None or (first.is_rerun and unplaced):
             return False
-        missing = self._list_missing()
         # A call that is made before the results that used to precede it shows that steps were removed.
         has_passed = any(
             each.call.is_old
@@ -155,12 +174,11 @@ class ReplayOrder:
             for each in held
         )
         if unplaced and not has_passed:
-            if any(0 < each.order < first.order for each in missing):
-                return False
-        elif first.is_rerun:
+            return False
+        if first.is_rerun:
             self._patience /= 2
         else:
-            self._skip_for(first, missing)
+            self._skip_for(first)
         self._released = first
         return True
 
@@ -179,22 +197,25 @@ class ReplayOrder:
         self._expected, self._added = [], []
         return True
 
-    def _skip_for(self, turn: Turn, missing: list[Step]) -> None:
+    def _skip_for(self, turn: Turn) -> None:
         """Gives up on the calls that were made no later than that of `turn`."""
         is_added = turn.call.place == "added"
-        candidates = [each for each in missing if not is_added or each.place == "added"]
+        candidates = [each for each in self._list_missing() if not is_added or each.place == "added"]
         after = max(turn.step.after, self.latest if is_added else self._position)
         self.skipped.update((each.key, each) for each in candidates if each.after <= after)
         if not is_added:
             self._position = after
         self._expected = [each for each in self._expected if each.key not in self.skipped]
         self._added = [each for each in self._added if each.key not in self.skipped]
-        self.doubt = self.doubt or self._find_doubt(turn.step, candidates)
+        self._note_doubt(turn.step, candidates)
         self._patience /= 2
 
-    def _find_doubt(self, by: Step, others: Iterable[Step]) -> tuple[Step, Step] | None:
-        current = (self._steps[each.key] for each in others)
-        return next(((each, by) for each in current if each.order and by.after < each.order < by.order), None)
+    def _note_doubt(self, by: Step, others: Iterable[Step]) -> None:
+        overtaken = [step for each in others if _overtakes(by, step := self._steps[each.key])]
+        if overtaken and not (self.doubt and self.doubt.was_acted_on):
+            first, within = min(overtaken, key=lambda step: step.order), by.fields.get("within")
+            calls = (each for each in self._steps.values() if each.fields.get("within") == within)
+            self.doubt = Doubt(first, by, any(first.order <= each.after < by.order for each in calls))
 
     def _is_early(self, order: float, expected: list[Step]) -> bool:
         missing = self._find_missing(expected)
@@ -209,6 +230,11 @@ class ReplayOrder:
             expected.pop()
             self._stalled_since = None
         return expected[-1] if expected else None
+
+
+def _overtakes(step: Step, other: Step) -> bool:
+    """Returns whether `other` finished while `step` was pending, so that their order could decide a race."""
+    return step.after < other.order < step.order
 
 
 def _name_holder(turn: Turn) -> str:

@@ -324,8 +324,7 @@ class Run:
             self._wait_for_missing(scope)
 
     def _wait_for_missing(self, scope: Scope) -> None:
-        failures, list_stalled = self.delivery.current_attempt - 1, partial(self._ledger.list_stalled, scope)
-        deadline = scope.order.find_deadline(monotonic(), failures, list_stalled)
+        deadline = scope.order.find_deadline(monotonic(), partial(self._ledger.list_stalled, scope))
         if self._turns.has_passed(deadline) and self._is_settled():
             self._ledger.end_stall(scope, has_returned=scope is self.root and self._closed is not None)
             self._turns.schedule()
