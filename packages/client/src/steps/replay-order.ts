@@ -59,6 +59,8 @@ export class ReplayOrder {
   /** The steps of the missing calls that were skipped, until they are called or recorded as removed. */
   readonly #skipped = new Map<string, RecordedStep>();
   doubt: Doubt | undefined;
+  /** Whether a call was made at once although a missing result used to precede it, which only changed code does. */
+  hasPassed = false;
   readonly #called: ReadonlyMap<string, unknown>;
   #steps: ReadonlyMap<string, RecordedStep> = new Map();
   /** The recorded steps that this run is expected to call, with the earliest one last. */
@@ -150,11 +152,11 @@ export class ReplayOrder {
     const [first] = results.toSorted((a, b) => byOrder(a.step, b.step));
     if (first === undefined) return undefined;
     const { call, step } = first;
-    // A call that is made before the results that used to precede it shows that steps were removed.
     const hasPassed = results.some(
-      (each) => each.call.isOld && !each.call.followsWork && afterOf(each.step) > this.latest,
+      (each) => each.call.isOld && each.call.isPrompt && afterOf(each.step) > this.latest,
     );
     if (unplaced.length > 0 && !hasPassed) return undefined;
+    this.hasPassed ||= hasPassed;
     const isAdded = call.place === 'added';
     const candidates = this.#listMissing().filter((each) => !isAdded || placeOf(each) === 'added');
     const after = Math.max(afterOf(step), isAdded ? this.latest : this.#position);

@@ -61,10 +61,10 @@ export interface StepCall extends StepName {
   readonly after: number;
   /** Whether the call follows a step failure in the job's current attempt. Such a step does not reset the failure count. */
   readonly isCleanup: boolean;
-  /** Whether the call followed work outside a step, such as a timer, while other calls were pending. */
-  readonly followsWork: boolean;
+  /** Whether the call is among the first ones or directly followed a result, and not work outside a step, such as a timer. */
+  readonly isPrompt: boolean;
   /**
-   * Whether the call followed such work, a signal or a sleep, which may have won a race against the pending calls. This
+   * Whether the call followed such work, a signal or a sleep, which may have won a race against pending calls. This
    * call is then the only evidence of the branch that the handler took, so it is recorded before any step function starts.
    */
   readonly mayDecideRace: boolean;

@@ -188,7 +188,7 @@ export class StepCalls {
         order,
         after: order.latest,
         isCleanup: this.#run.failures.isCleaningUp,
-        followsWork: hasRivals && cause === undefined,
+        isPrompt: cause !== undefined || (!hasRivals && order.latest === 0),
         mayDecideRace: hasRivals && cause?.kind !== 'run' && cause?.kind !== 'call',
         resolve,
         reject: key === '' ? () => void refuse(misuse).catch(reject) : reject,
@@ -436,10 +436,10 @@ export class StepCalls {
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
-  #isGuarded({ doubt, missing }: ReplayOrder): boolean {
+  #isGuarded({ doubt, missing, hasPassed }: ReplayOrder): boolean {
     const { host } = this.#run;
     // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
-    if (doubt?.wasActedOn === true && host.hasFreeRetry()) return true;
+    if (doubt?.wasActedOn === true && !hasPassed && host.hasFreeRetry()) return true;
     return missing !== undefined && (doubt !== undefined || host.options.isStrict);
   }
 
@@ -478,7 +478,7 @@ export class StepCalls {
     if (call.state === 'encoding') call.start();
     // A later run must also know the functions that this call may have competed with.
     for (const each of isOld ? [] : this.#running)
-      if (each.order === order && (call.followsWork || each.after < call.after))
+      if (each.order === order && (!call.isPrompt || each.after < call.after))
         this.#recordStart(journal, each, false);
     if (call.kind === 'run' && call.mayDecideRace) this.#recordStart(journal, call);
   }

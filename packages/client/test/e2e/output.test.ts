@@ -145,7 +145,7 @@ describe('a conversation', () => {
   it.each<[string, Handler<unknown>]>([
     ['in a step function', (job) => job.step('a', () => job.signals('m').next())],
     ['already waiting', (job) => Promise.all([job.signals('m').next(), job.signals('m').next()])],
-    ['1 to 120 bytes', (job) => job.signals('m'.repeat(121))],
+    ['1 to 120 bytes', (job) => job.signals('m'.repeat(121)).next()],
   ])('fails a mistaken handler with "%s"', async (text, handler) => {
     await run(handler);
     await expect(topic.waitFor(id)).rejects.toThrow(text);

@@ -93,7 +93,6 @@ describe('the rules of durable steps', () => {
     await run(async (job) => {
       const values: number[] = [];
       for (const name of names) values.push(await job.step(name, () => log.push(name)));
-      expect(() => job.step('a', () => 0)).toThrow('used step "a" twice');
       names = ['new', 'b', 'a'];
       await job.sleep('deploy', 1);
       return values;

@@ -67,6 +67,8 @@ export class Run {
   endedMs = Infinity;
   outcome: string | undefined;
   hasFailedBefore = false;
+  /** Whether the engine has ended the run, because it may have been on another branch. */
+  wasRefused = false;
 
   constructor(number: number, worker: object, signal: AbortSignal) {
     [this.number, this.worker, this.signal] = [number, worker, signal];
@@ -340,7 +342,7 @@ export class Oracle {
     const faults = this.#world.disturbances.filter(
       (each) => each.untilMs >= startedMs && (each.worker ?? run.worker) === run.worker,
     );
-    if (faults.some(({ isFatal }) => isFatal)) return true;
+    if (run.wasRefused || faults.some(({ isFatal }) => isFatal)) return true;
     // A run that is ending waits for a function, unless the function itself has to wait or the cluster is unavailable.
     const hasThrown = isFailure(run.outcome);
     const isEnding = hasThrown || faults.some((each) => each.kind === 'stop');

@@ -288,6 +288,7 @@ class Playthrough implements TrialHost {
           ...this.scenario.options,
           strictSteps: this.scenario.strictSteps,
           ...QUIET,
+          onError: (error, job) => this.#trials[job.body]?.onError(error, job),
         });
       worker.consumers.push(consumer);
     }

@@ -1,4 +1,4 @@
-import { type Delivery, Reject, type Topic } from '@rrmq/client';
+import { type Delivery, Reject, RrmqError, type Topic } from '@rrmq/client';
 import type { Process } from '../../e2e/simulator/simulation.ts';
 import {
   type Attempt,
@@ -230,6 +230,13 @@ export class Trial {
         'ends wrongly',
         `The job is a dead letter, but its last run did not throw. ${death}`,
       );
+  }
+
+  /** Notes that the engine has failed an attempt because its calls did not match the recorded ones. */
+  onError(error: unknown, { signal }: Delivery<number>): void {
+    const run = this.oracle.runs.find((each) => each.signal === signal);
+    if (run !== undefined && error instanceof RrmqError && error.code === 'step-conflict')
+      run.wasRefused = true;
   }
 
   /** Checks that only a deploy or slow work causes a warning about changed steps. */
