@@ -52,7 +52,9 @@ export function replaceGlobals(): void {
   performance.eventLoopUtilization = () => ({ idle: 1, active: 0, utilization: 0 });
   Date.now = () => EPOCH_MS + Simulation.active.nowMs;
   Math.random = () => Simulation.active.random.next();
-  // Workers send the stacks of errors, whose lower frames belong to the real event loop.
+  // Workers send the stacks of errors, whose lower frames belong to the real event loop. The bundle's path also varies.
   Error.stackTraceLimit = 1;
+  Error.prepareStackTrace = (error, frames) =>
+    [String(error), ...frames.map((frame) => frame.getFunctionName())].join('\n    at ');
   syncBuiltinESMExports();
 }
