@@ -120,7 +120,7 @@ export class SuspendedRuns {
     return setTimeout(() => void check(), CHECK_MS.min).unref();
   }
 
-  /** Ends the runs whose jobs have a new result or are gone. Another worker may get such a job. */
+  /** Ends the runs whose jobs have a new result or have ended. Another worker may get such a job. */
   async #check(): Promise<void> {
     const nowMs = performance.now();
     const due = [...this.#runs].filter(([id, { controller, sinceMs, checkedMs, isLegacy }]) => {
@@ -135,10 +135,11 @@ export class SuspendedRuns {
       const text = JSON.stringify({ jobs: items });
       const { jobs } = await sendStepRequest(api, { name: 'getStepChanges', topic, text }, 'jobs');
       for (const run of batch.values()) run.checkedMs = nowMs;
-      for (const { id, changes } of jobs) {
+      for (const { id, changes, stopped } of jobs) {
         const run = batch.get(id);
         if (run === undefined || run !== this.#runs.get(id)) continue;
-        if (changes?.lastOrder === run.lastOrder) run.revision = changes.revision;
+        if (changes?.lastOrder === run.lastOrder && stopped !== true)
+          run.revision = changes.revision;
         else this.end(id);
       }
     }
