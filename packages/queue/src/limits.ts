@@ -189,9 +189,7 @@ export const SPARE_SIGNALS_MAX = 4;
 /** Maximum number of names under which a job can queue signals. The queues share one row. */
 export const SIGNAL_QUEUES_MAX = 32;
 
-/** With `jobUsage`, each unread signal reserves this many steps, which are its wait and one answer. */
-export const STEPS_PER_SIGNAL = 2;
-/** The further steps that an appended signal must leave free, for longer answers and for the end of the handler. */
+/** With `jobUsage`, the steps that an appended signal must leave free, for its answer and for the end of the handler. */
 export const SIGNAL_RESERVE_STEPS = 100;
 /** The output that must be free for the answer to an appended signal. The largest value has this size. */
 export const SIGNAL_RESERVE_OUTPUT_BYTES = 1_048_576;

@@ -7,7 +7,6 @@ import {
   SIGNAL_QUEUES_MAX,
   SIGNAL_RESERVE_OUTPUT_BYTES,
   SIGNAL_RESERVE_STEPS,
-  STEPS_PER_SIGNAL,
 } from '../limits.ts';
 import { type QueueResult, type Refused, refused } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
@@ -115,7 +114,7 @@ function checkReserves(state: QueueState, flow: number, inbox: Inbox): Refused |
   const row = state.flows.find(flow);
   if (measureOutput(state, flow, row) + SIGNAL_RESERVE_OUTPUT_BYTES > OUTPUT_BYTES_MAX)
     return refused('signal-too-late');
-  const reserved = STEPS_PER_SIGNAL * (countUnread(inbox) + 1) + SIGNAL_RESERVE_STEPS;
+  const reserved = countUnread(inbox) + 1 + SIGNAL_RESERVE_STEPS;
   return countJobSteps(row) + reserved > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
 }
 

@@ -44,8 +44,7 @@ export function appendSignal(
   if (has(state, 'jobUsage')) {
     const { isFull = false, bytes = 0 } = flow.output ?? {};
     if (isFull || bytes > 7 * 2 ** 20) return refused('signal-too-late');
-    if ((flow.job?.calls.length ?? 0) + 2 * (countUnread(flow) + 1) > 1900)
-      return refused('too-many-steps');
+    if ((flow.job?.calls.length ?? 0) + countUnread(flow) >= 1900) return refused('too-many-steps');
   }
   if (dedupId !== undefined) flow.job?.signalIds.push({ name, dedupId });
   openQueue(flow, name).unread.push(payload);

@@ -154,9 +154,9 @@ describeRules('an appended signal', (start) => {
     expect([append(t, 'first'), signal(t)]).toMatchObject([{ ok: true, created: false }, accepted]);
   });
 
-  it('is accepted only if the job can answer it and still has 100 steps', async () => {
+  it('is accepted only if its wait leaves the job 100 steps', async () => {
     const t = await leased();
-    recordMany(t, 1894);
+    recordMany(t, 1897);
     const results = ['a', 'b', 'c', 'd', 'a'].map((dedupId) => append(t, dedupId));
     expect(results).toMatchObject([
       accepted,
@@ -165,8 +165,7 @@ describeRules('an appended signal', (start) => {
       { code: 'too-many-steps' },
       { ok: true, created: false },
     ]);
-    for (const turn of [1, 2, 3])
-      t.record('job', [{ ...WAIT, name: `q#${turn}` }, step(`answer ${turn}`)]);
+    for (const turn of [1, 2, 3]) t.record('job', [{ ...WAIT, name: `q#${turn}` }]);
     t.record('job', [{ ...WAIT, name: 'q#4' }]);
     expect([append(t), signal(t)]).toMatchObject([{ code: 'too-many-steps' }, accepted]);
   });

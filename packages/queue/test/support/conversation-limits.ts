@@ -104,7 +104,7 @@ export const CONVERSATION_LIMITS: Record<string, () => Step[]> = {
       ...times(9, (round) => [
         record(times((limits.JOB_STEPS_MAX - 2) / 9, (at) => step(`${round}-${at}`))),
         // The last of these signals exceeds the reserve of steps.
-        ...times(round === 7 ? 63 : 0, () => append('q')),
+        ...times(round === 7 ? 125 : 0, () => append('q')),
       ]),
       ...times(3, () => append('q')),
       waitOn('q'),
