@@ -66,7 +66,7 @@ class StepApi:
         return False
 
     async def poll(self, revisions: dict[str, int], wait: float) -> dict[str, Json | None]:
-        """Waits for jobs to change. Returns their changes, or `None` for a job that is gone or unreadable."""
+        """Waits for jobs to change. Returns their changes, or `None` for a job that is over or unreadable."""
         jobs = [{"id": id, "afterRevision": revision} for id, revision in revisions.items()]
         response = await self._transport.request(
             topic_path(self._topic, "steps", "changes"),
@@ -75,7 +75,8 @@ class StepApi:
             timeout=SILENCE_SECONDS,
             urgent=True,
         )
-        return {job["id"]: job.get("changes") for job in parse_response(response.content)["jobs"]}
+        changed = parse_response(response.content)["jobs"]
+        return {job["id"]: job.get("changes") if wait or "stopped" not in job else None for job in changed}
 
     async def resume(self, token: str, lease: float, timeout: float | None = None) -> str | None:
         """Takes a suspended job back. Returns the new lease token, unless the job needs a new delivery."""

@@ -123,7 +123,7 @@ class Ledger:
         if call.scope.order.is_guarded and (step is None or not call.is_old or self._must_run(call, step)):
             self._move(call, CallState.BLOCKED)
             return step
-        call.follows_work &= has_rivals
+        call.follows_work &= has_rivals or call.after > 0
         self._place(call, step)
         # The branch that an `except` block takes must be final before that branch has any effect.
         self.failures.mark_caught(call.scope)

@@ -59,6 +59,8 @@ class ReplayOrder:
         # The missing calls that were given up, until they are made or recorded as removed.
         self.skipped: dict[Key, Step] = {}
         self.doubt: Doubt | None = None
+        # Whether a call came at once although a missing result used to precede it, so the code has changed.
+        self._has_passed = False
         self._delivery = delivery
         self._called = called
         self._is_strict = is_strict
@@ -87,7 +89,7 @@ class ReplayOrder:
         """Whether calls must have no effect, because the run could be on another branch."""
         has_free_retry = self._delivery.attempt == 1 and not self._delivery.is_last_attempt
         # A retry shows whether the code was only slow, or whether a deploy has removed the step.
-        if self.doubt and self.doubt.was_acted_on and has_free_retry:
+        if self.doubt and self.doubt.was_acted_on and has_free_retry and not self._has_passed:
             return True
         return (self._is_strict or self.doubt is not None) and self.missing is not None
 
@@ -166,7 +168,6 @@ class ReplayOrder:
         first = min(held, key=lambda turn: turn.order, default=None)
         if first is None or (first.is_rerun and unplaced):
             return False
-        # A call that is made before the results that used to precede it shows that steps were removed.
         has_passed = any(
             each.call.is_old
             and not (each.is_rerun or each.call.follows_work)
@@ -175,6 +176,7 @@ class ReplayOrder:
         )
         if unplaced and not has_passed:
             return False
+        self._has_passed |= has_passed
         if first.is_rerun:
             self._patience /= 2
         else:
