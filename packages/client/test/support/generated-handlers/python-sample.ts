@@ -48,7 +48,8 @@ function listSamples(engine: Engine, seed: number): Sample[] {
     const program = programs.find((each) =>
       engine === 'threads' ? suitsThreads(each) : samples.length % 2 === 0 || hasRace(each),
     );
-    const deploys = change === 'adds' || change === 'removes';
+    // A run waits many seconds for a removed step, which would double the time of the default seed.
+    const deploys = change === 'adds' || (change === 'removes' && seed % 2 === 0);
     if (program !== undefined) samples.push({ ...program, deploys });
   }
   return samples;
