@@ -417,7 +417,7 @@ export class Execution {
     // If a full or paused topic has refused children, only another child in that topic can wake a suspended job to send them.
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
     if (unsent.size > 0) return this.#handBack(BLOCKED_DELAY_MS);
-    this.#calls.recordSkipped(journal);
+    this.#calls.differences.recordSkipped(journal);
     const reported = this.#host.flushProgress();
     if (reported !== undefined) this.#request(() => reported);
     else if (this.#recorder.hasWork) this.#send(journal);
@@ -497,13 +497,13 @@ export class Execution {
     const hasReturned = ending.kind === 'returned';
     if (journal === undefined)
       return hasReturned && !calls.isEmpty ? this.#openJournal() : this.#finish(ending);
-    const isBehind = hasReturned && !calls.mayComplete(journal);
+    const isBehind = hasReturned && !calls.differences.mayComplete(journal);
     calls.match(journal, !hasReturned);
     if (this.#ending !== ending) return undefined;
     const survey = calls.survey(journal, !hasReturned);
     const offered = hasReturned ? { ...survey, next: undefined, stalled: [] } : survey;
     const hasWork = ending.kind !== 'lost' && this.#serve(journal, offered);
-    if (ending.kind === 'handed-back') calls.recordSkipped(journal);
+    if (ending.kind === 'handed-back') calls.differences.recordSkipped(journal);
     this.#send(journal);
     if (this.#isSending) return undefined;
     if (isBehind) return void this.#endStall(journal, []);

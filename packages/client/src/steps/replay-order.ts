@@ -1,5 +1,4 @@
 import { performance } from '../platform/timers.ts';
-import type { StepCall } from './step-call.ts';
 import type { RecordedStep } from './step-journal.ts';
 
 /** How long a run waits for a missing call, in addition to twice the time that the earlier run took to make it. */
@@ -13,6 +12,20 @@ const GAP_MS_MAX = 60_000;
 
 /** Each failure of the job doubles the patience, so that a slow run succeeds on a retry. This limits it to six minutes. */
 const DOUBLINGS_MAX = 7;
+
+/** What the order needs to know about a call. */
+export interface OrderedCall {
+  readonly key: string;
+  /** Whether the call is among the first ones or directly followed a result, and not work outside a step, such as a timer. */
+  readonly isPrompt: boolean;
+  /** Whether the step was recorded before the call was made. */
+  isOld: boolean;
+  /**
+   * The call's place among the recorded ones. It is `unknown` if the call was first made while the run was behind. It becomes
+   * `added` if the handler then waits for this call instead of making the missing ones.
+   */
+  place: 'ordered' | 'unknown' | 'added';
+}
 
 /** A result that was not received, and a later one that was received although both were pending at the same time. */
 interface Doubt {
@@ -36,7 +49,7 @@ const overtakes = (step: RecordedStep, { order = Infinity }: RecordedStep): bool
   afterOf(step) < order && order < (step.order ?? 0);
 
 /** Returns the place that a recorded step has in the order. */
-export const placeOf = ({ behind, optional }: RecordedStep): StepCall['place'] =>
+export const placeOf = ({ behind, optional }: RecordedStep): OrderedCall['place'] =>
   behind ? (optional ? 'added' : 'unknown') : 'ordered';
 
 const isExpected = (step: RecordedStep): boolean =>
@@ -61,6 +74,8 @@ export class ReplayOrder {
   doubt: Doubt | undefined;
   /** Whether a call was made at once although a missing result used to precede it, which only changed code does. */
   hasPassed = false;
+  /** Whether an added step's result has overtaken an earlier one. Later runs repeat that only if the same calls are missing. */
+  needsMissing = false;
   readonly #called: ReadonlyMap<string, unknown>;
   #steps: ReadonlyMap<string, RecordedStep> = new Map();
   /** The recorded steps that this run is expected to call, with the earliest one last. */
@@ -72,6 +87,8 @@ export class ReplayOrder {
   /** When the result at `#position` finished, on the cluster's clock. */
   #finishedAt: string | undefined;
   #differences = 0;
+  /** The order of the latest result of an added step. */
+  #addedOrder = 0;
   /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
   #stalledSinceMs: number | undefined;
 
@@ -106,23 +123,24 @@ export class ReplayOrder {
   }
 
   /** Returns whether a call's result must be held back. */
-  holds({ place }: StepCall, { order = 0, optional }: RecordedStep): boolean {
+  holds({ place }: OrderedCall, { order = 0, optional }: RecordedStep): boolean {
     if (place === 'added') return this.#isEarly(order, this.#added);
     return optional !== true && this.#isEarly(order, this.#expected);
   }
 
   /** Notes that the application has received a result. */
-  receive({ place }: StepCall, step: RecordedStep): void {
+  receive({ place }: OrderedCall, step: RecordedStep): void {
     const { order = 0, finishedAt } = step;
     [this.latest, this.#stalledSinceMs] = [Math.max(this.latest, order), undefined];
-    if (place === 'added') this.#differences++;
+    this.needsMissing ||= place !== 'added' && order < this.#addedOrder;
+    if (place === 'added') [this.#differences, this.#addedOrder] = [this.#differences + 1, order];
     else if (this.#skipped.size > 0) this.#noteDoubt(step, [...this.#skipped.values()]);
     if (order <= this.#position || this.#isEarly(order, this.#expected)) return;
     [this.#position, this.#finishedAt] = [order, finishedAt];
   }
 
   /** Returns the time at which the `stalled` calls have waited long enough for the missing ones. */
-  deadlineOf(stalled: readonly StepCall[], failures: number): number {
+  deadlineOf(stalled: readonly OrderedCall[], failures: number): number {
     const due = this.#listMissing().filter((step) => afterOf(step) <= this.#position);
     const calledAt = Math.max(...due.map(({ startedAt }) => Date.parse(startedAt)));
     const starts = stalled.flatMap(({ key, isOld }) => (isOld ? (this.#steps.get(key) ?? []) : []));
@@ -142,9 +160,12 @@ export class ReplayOrder {
 
   /**
    * Decides how a run continues after its timeout. Returns the `held` call whose result it gets now, or `undefined` if
-   * the `unplaced` calls count as steps that a deploy has added before the missing ones.
+   * the calls with an unknown place count as steps that a deploy has added before the missing ones.
    */
-  findWayOut(held: readonly StepCall[], unplaced: readonly StepCall[]): StepCall | undefined {
+  findWayOut<Call extends OrderedCall>(
+    held: readonly Call[],
+    hasUnplaced: boolean,
+  ): Call | undefined {
     this.#stalledSinceMs = undefined;
     const results = held
       .filter(({ place }) => place !== 'unknown')
@@ -155,7 +176,7 @@ export class ReplayOrder {
     const hasPassed = results.some(
       (each) => each.call.isOld && each.call.isPrompt && afterOf(each.step) > this.latest,
     );
-    if (unplaced.length > 0 && !hasPassed) return undefined;
+    if (hasUnplaced && !hasPassed) return undefined;
     this.hasPassed ||= hasPassed;
     const isAdded = call.place === 'added';
     const candidates = this.#listMissing().filter((each) => !isAdded || placeOf(each) === 'added');
@@ -169,14 +190,13 @@ export class ReplayOrder {
     return call;
   }
 
-  /** Returns the earliest `stalled` call whose result precedes both an added step's `order` and every missing result. */
-  findEarlier(stalled: readonly StepCall[], order: number): StepCall | undefined {
+  /** Returns the earliest `held` call whose result precedes both an added step's `order` and every missing result. */
+  findEarlier<Call extends OrderedCall>(held: readonly Call[], order: number): Call | undefined {
     let first = Math.min(order, ...this.#listMissing().map((step) => step.order ?? Infinity));
-    let found: StepCall | undefined;
-    for (const call of stalled) {
+    let found: Call | undefined;
+    for (const call of held) {
       const own = this.#steps.get(call.key)?.order ?? Infinity;
-      if (call.order === this && call.state === 'recorded' && own < first)
-        [found, first] = [call, own];
+      if (own < first) [found, first] = [call, own];
     }
     return found;
   }

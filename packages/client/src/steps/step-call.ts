@@ -1,6 +1,6 @@
 import { excuseRejection } from '../platform/runtime.ts';
 import type { Operation } from './operations.ts';
-import type { ReplayOrder } from './replay-order.ts';
+import type { OrderedCall, ReplayOrder } from './replay-order.ts';
 import type { FunctionOutcome } from './step-function.ts';
 import type { StepName } from './step-journal.ts';
 
@@ -52,8 +52,7 @@ export const createScope = (owner?: StepCall): Scope => ({
 });
 
 /** One call of `job.step`, `job.call`, `job.waitForSignal` or `job.sleep` in one run. */
-export interface StepCall extends StepName {
-  readonly key: string;
+export interface StepCall extends StepName, OrderedCall {
   readonly operation: Operation;
   readonly scope: Scope;
   readonly order: ReplayOrder;
@@ -61,10 +60,8 @@ export interface StepCall extends StepName {
   readonly after: number;
   /** Whether the call follows a step failure in the job's current attempt. Such a step does not reset the failure count. */
   readonly isCleanup: boolean;
-  /** Whether the call is among the first ones or directly followed a result, and not work outside a step, such as a timer. */
-  readonly isPrompt: boolean;
   /**
-   * Whether the call followed such work, a signal or a sleep, which may have won a race against pending calls. This
+   * Whether the call followed ordinary work, a signal or a sleep, which may have won a race against pending calls. This
    * call is then the only evidence of the branch that the handler took, so it is recorded before any step function starts.
    */
   readonly mayDecideRace: boolean;
@@ -73,13 +70,6 @@ export interface StepCall extends StepName {
   /** Runs the step function or encodes the update, in the async context of the caller. */
   start: () => void;
   state: CallState;
-  /** Whether the step was recorded before the call was made. */
-  isOld: boolean;
-  /**
-   * The call's place among the recorded ones. It is `unknown` if the call was first made while the run was behind. It becomes
-   * `added` if the handler then waits for this call instead of making the missing ones.
-   */
-  place: 'ordered' | 'unknown' | 'added';
   /** The JSON members that tell a later run when the call was made, and in which step function. */
   context: string;
   /** Whether an update that records the start of the step function has been queued. */

@@ -3,7 +3,6 @@ import { has } from '@rrmq/contract/features';
 import { invalidCall } from '../common/error.ts';
 import { isShortText } from '../common/job-ref.ts';
 import { Reject } from '../handlers/handler-errors.ts';
-import { performance } from '../platform/timers.ts';
 import { describeOutdated } from '../transport/feature-support.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { Operation, RunOperation, WaitOperation } from './operations.ts';
@@ -18,7 +17,7 @@ import {
   isNested,
   refuse,
 } from './step-call.ts';
-import { StepDifferences, describeMismatch } from './step-differences.ts';
+import { StepDifferences } from './step-differences.ts';
 import type { StepFailures } from './step-failures.ts';
 import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
@@ -76,7 +75,7 @@ const RUNNABLE = new Set<RecordedStep['phase'] | undefined>([
 export class StepCalls {
   readonly #run: Run;
   readonly #attempts: StepAttempts;
-  readonly #differences: StepDifferences;
+  readonly differences: StepDifferences;
   /** The highest `usage` among the results that the handler has received. */
   usage = 0;
   /** The scope of the handler itself. */
@@ -88,7 +87,6 @@ export class StepCalls {
   /** The calls that have been compared with the journal and are not settled. */
   readonly #open = new Set<StepCall>();
   readonly #running = new Set<StepCall>();
-  readonly #blocked: StepCall[] = [];
   /** The keys of new steps, which may not be in the journal yet. */
   readonly #added = new Set<string>();
   #journal: StepJournal | undefined;
@@ -102,7 +100,7 @@ export class StepCalls {
   constructor(run: Run) {
     this.#run = run;
     this.#attempts = new StepAttempts(run.host, run.failures, run.emit);
-    this.#differences = new StepDifferences(run.host, run.recorder);
+    this.differences = new StepDifferences(run, this.#order);
     this.root.order = this.#order;
   }
 
@@ -138,7 +136,7 @@ export class StepCalls {
 
   /** Whether the handler has yet to repeat a call of an earlier run, or to receive a result that predates this run. */
   get isReplaying(): boolean {
-    if (this.#order.missing !== undefined) return !this.#differences.hasLeft;
+    if (this.#order.missing !== undefined) return !this.differences.hasLeft;
     if (this.#oldOrder === 0) return false;
     const isOld = ({ key }: StepCall): boolean =>
       (this.#journal?.steps.get(key)?.order ?? Infinity) <= this.#oldOrder;
@@ -219,9 +217,7 @@ export class StepCalls {
 
   /** Compares the new calls with the journal. With `isNestedOnly`, only the calls of running step functions proceed. */
   match(journal: StepJournal, isNestedOnly: boolean): void {
-    if (this.#blocked.some((call) => !this.#isGuarded(call.order)))
-      for (const call of this.#blocked.splice(0))
-        if (call.state === 'blocked') this.#matchOne(journal, call);
+    for (const call of this.differences.takeUnblocked()) this.#matchOne(journal, call);
     for (const call of this.#called.splice(0)) {
       if (call.state === 'settled') continue;
       this.#open.add(call);
@@ -252,7 +248,7 @@ export class StepCalls {
       survey.isBusy ||= call.state === 'encoding' || call.state === 'validating';
       if (isNestedOnly && !isNested(call)) continue;
       const step = call.state === 'recorded' ? journal.steps.get(call.key) : undefined;
-      if (step?.phase === 'due' && !this.#block(call)) call.state = 'startable';
+      if (step?.phase === 'due' && !this.differences.block(call)) call.state = 'startable';
       if (call.state === 'blocked') survey.stalled.push(call);
       if (call.state === 'startable') survey.startable.push(call);
       if (call.state !== 'recorded') continue;
@@ -264,52 +260,17 @@ export class StepCalls {
       else if (step.order < orderMin) [survey.next, orderMin] = [call, step.order];
     }
     const { next, stalled } = survey;
-    if (next?.place === 'added') survey.next = next.order.findEarlier(stalled, orderMin) ?? next;
+    if (next?.place !== 'added') return survey;
+    const held = stalled.filter(({ order, state }) => order === next.order && state === 'recorded');
+    survey.next = next.order.findEarlier(held, orderMin) ?? next;
     return survey;
   }
 
-  /**
-   * Waits for the missing calls on which the `stalled` ones depend, and returns the time at which that wait ends. After that
-   * time, this ends the run, marks new calls as added, or returns a call that gets its result out of order.
-   */
+  /** See `StepDifferences.endStall`. */
   endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | number | undefined {
-    const { host, recorder } = this.#run;
-    const order = stalled[0]?.order ?? this.#order;
-    const calls = stalled.filter((call) => call.order === order);
-    const deadlineMs = order.deadlineOf(calls, recorder.failures);
-    if (performance.now() < deadlineMs) return deadlineMs;
-    const blocked = calls.find(({ state }) => state === 'blocked');
-    if (blocked !== undefined || host.options.isStrict || calls.length === 0) {
-      for (const call of calls) call.state = 'stopped';
-      const error = describeMismatch(order, blocked ?? calls.at(-1));
-      return void this.#run.interrupt({ kind: 'threw', error });
-    }
-    const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
-    const unplaced = [...this.#open].filter(
-      (call) => call.order === order && call.place === 'unknown',
+    return this.differences.endStall(journal, stalled, [...this.#open], (call) =>
+      this.#recordStart(journal, call),
     );
-    const next = order.findWayOut(held, unplaced);
-    for (const call of next === undefined ? unplaced : []) {
-      if (call.state === 'running') this.#recordStart(journal, call);
-      this.#differences.markAdded(journal, call);
-    }
-    return next;
-  }
-
-  /** Records the skipped steps as removed, unless a rollback or a retry may still need their order. */
-  recordSkipped(journal: StepJournal): void {
-    const order = this.#order;
-    if ((order.doubt ?? order.missing) === undefined) this.#differences.markRemoved(journal, order);
-  }
-
-  /** Returns whether a handler that has returned may complete its job, and then records the steps that it left out. */
-  mayComplete(journal: StepJournal): boolean {
-    const order = this.#order;
-    // Other calls may be missing only because the losers of races no longer get their results.
-    if (this.#isGuarded(order) && (order.doubt !== undefined || order.isOverdue)) return false;
-    order.finish();
-    this.#differences.markRemoved(journal, order);
-    return true;
   }
 
   start(call: StepCall): void {
@@ -435,22 +396,6 @@ export class StepCalls {
     return { kind: 'threw', error: new Reject(text) };
   }
 
-  /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
-  #isGuarded({ doubt, missing, hasPassed }: ReplayOrder): boolean {
-    const { host } = this.#run;
-    // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
-    if (doubt?.wasActedOn === true && !hasPassed && host.hasFreeRetry()) return true;
-    return missing !== undefined && (doubt !== undefined || host.options.isStrict);
-  }
-
-  /** Postpones a call if its scope is guarded, and returns whether it did. */
-  #block(call: StepCall): boolean {
-    if (!this.#isGuarded(call.order)) return false;
-    call.state = 'blocked';
-    this.#blocked.push(call);
-    return true;
-  }
-
   /** Decides whether a call uses its recorded step, runs its step function, or records a new wait. */
   #matchOne(journal: StepJournal, call: StepCall): void {
     const { host, failures } = this.#run;
@@ -461,19 +406,19 @@ export class StepCalls {
     const mustRun = call.kind === 'run' && (wasRedriven || RUNNABLE.has(step?.phase));
     if (call.state === 'called' && isOld) {
       [call.isOld, call.place] = [true, placeOf(step)];
-      this.#differences.noteRepeated(journal, call);
+      this.differences.noteRepeated(journal, call);
       this.#run.onReplay();
     }
-    if ((mustRun || !isOld) && this.#block(call)) return;
+    if ((mustRun || !isOld) && this.differences.block(call)) return;
     // A redrive from a step forgets all later steps, which must include its nested steps. The enclosing step is therefore
     // recorded first. Nested step functions wait for that, because their first output would record them earlier.
     if (scope.owner !== undefined) this.#recordStart(journal, scope.owner);
     // This call may come from a `catch` block. The failure must be recorded as caught before the call has any effect.
     failures.markCaught(scope);
-    if (!isOld) this.#differences.noteNew(journal, call);
+    if (!isOld) this.differences.noteNew(journal, call);
     // The first output of a step function can record its step without a place.
     if (!isOld || (step.phase === 'running' && step.after === undefined))
-      this.#place(journal, call);
+      this.differences.place(journal, call);
     call.state = mustRun ? 'startable' : isOld ? 'recorded' : 'encoding';
     if (call.state === 'encoding') call.start();
     // A later run must also know the functions that this call may have competed with.
@@ -481,14 +426,6 @@ export class StepCalls {
       if (each.order === order && (!call.isPrompt || each.after < call.after))
         this.#recordStart(journal, each, false);
     if (call.kind === 'run' && call.mayDecideRace) this.#recordStart(journal, call);
-  }
-
-  /** Gives a call its place among the recorded ones. */
-  #place(journal: StepJournal, call: StepCall): void {
-    if (call.order.missing === undefined) return this.#differences.markRemoved(journal, call.order);
-    call.place = 'unknown';
-    if (journal.keepsDifferences) call.context += ',"behind":true';
-    return undefined;
   }
 
   /** Records that a step function has been called, unless the cluster knows that. A barrier delays all step functions. */

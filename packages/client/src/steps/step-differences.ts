@@ -1,5 +1,6 @@
 import { type RrmqError, invalidCall } from '../common/error.ts';
-import type { ExecutionHost } from './execution-host.ts';
+import { performance } from '../platform/timers.ts';
+import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { ReplayOrder } from './replay-order.ts';
 import type { StepCall } from './step-call.ts';
 import { type Difference, type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
@@ -11,19 +12,30 @@ const TEXTS: Readonly<Record<Difference, string>> = {
   moved: 'is recorded, but the handler called it later than before',
 };
 
-/** Reports how the calls of a run differ from the recorded steps, in the worker and on the job's timeline. */
+interface Run {
+  readonly host: ExecutionHost;
+  readonly recorder: StepRecorder;
+  interrupt(interruption: Interruption): void;
+}
+
+/**
+ * Handles calls that differ from the recorded steps. It keeps a run that may be on another branch from having an effect, and
+ * reports all other differences in the worker and on the job's timeline.
+ */
 export class StepDifferences {
-  readonly #host: ExecutionHost;
-  readonly #recorder: StepRecorder;
+  readonly #run: Run;
+  /** The order of the handler itself. */
+  readonly #root: ReplayOrder;
+  readonly #blocked: StepCall[] = [];
   /**
    * The added calls since the handler last repeated a recorded one. Only the first is reported at once, because the others
    * are simply the job's next steps if a deploy has removed the rest of its recorded ones.
    */
   #detour: StepCall[] = [];
 
-  constructor(host: ExecutionHost, recorder: StepRecorder) {
-    this.#host = host;
-    this.#recorder = recorder;
+  constructor(run: Run, root: ReplayOrder) {
+    this.#run = run;
+    this.#root = root;
   }
 
   /** Whether the handler seems to have left the recorded steps for good. */
@@ -43,34 +55,113 @@ export class StepDifferences {
   noteNew(journal: StepJournal, { key }: StepCall): void {
     if (journal.deadLetterTopic === undefined || !journal.completedElsewhere.has(key)) return;
     const text = `has completed in another topic, and runs again because the handler of a dead-letter topic has its own steps. To continue the job instead, redrive it.`;
-    this.#host.warn(`The ${key}`, text, 'RRMQ_STEP_REPEATED');
+    this.#run.host.warn(`The ${key}`, text, 'RRMQ_STEP_REPEATED');
+  }
+
+  /** Gives a new call its place among the recorded ones. */
+  place(journal: StepJournal, call: StepCall): void {
+    if (call.order.missing === undefined) return this.#markRemoved(journal, call.order);
+    call.place = 'unknown';
+    if (journal.keepsDifferences) call.context += ',"behind":true';
+    return undefined;
+  }
+
+  /** Postpones a call that would have an effect if its scope is guarded, and returns whether it did. */
+  block(call: StepCall): boolean {
+    if (!this.#isGuarded(call.order)) return false;
+    call.state = 'blocked';
+    this.#blocked.push(call);
+    return true;
+  }
+
+  /** Returns the blocked calls once any of them may proceed. */
+  takeUnblocked(): StepCall[] {
+    if (this.#blocked.every(({ order }) => this.#isGuarded(order))) return [];
+    return this.#blocked.splice(0).filter(({ state }) => state === 'blocked');
+  }
+
+  /**
+   * Waits for the missing calls on which the `stalled` ones depend, and returns the time at which that wait ends. After that
+   * time, this ends the run, marks new calls as added, or returns a call that gets its result out of order. Without stalled
+   * calls, it is the handler's return that waits.
+   */
+  endStall(
+    journal: StepJournal,
+    stalled: readonly StepCall[],
+    open: readonly StepCall[],
+    recordStart: (call: StepCall) => void,
+  ): StepCall | number | undefined {
+    const { host, recorder } = this.#run;
+    const order = stalled[0]?.order ?? this.#root;
+    const calls = stalled.filter((call) => call.order === order);
+    const deadlineMs = order.deadlineOf(calls, recorder.failures);
+    if (performance.now() < deadlineMs) return deadlineMs;
+    const blocked = calls.find(({ state }) => state === 'blocked');
+    if (blocked !== undefined || host.options.isStrict || calls.length === 0) {
+      for (const call of calls) call.state = 'stopped';
+      const error = describeMismatch(order, blocked ?? calls.at(-1));
+      return void this.#run.interrupt({ kind: 'threw', error });
+    }
+    const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
+    const unplaced = open.filter((call) => call.order === order && call.place === 'unknown');
+    const next = order.findWayOut(held, unplaced.length > 0);
+    for (const call of next === undefined ? unplaced : []) {
+      // Only a recorded step can be marked.
+      if (call.state === 'running') recordStart(call);
+      this.#markAdded(journal, call);
+    }
+    return next;
+  }
+
+  /** Records the skipped steps as removed, unless a rollback or a retry may still need their order. */
+  recordSkipped(journal: StepJournal): void {
+    const root = this.#root;
+    if ((root.doubt ?? root.missing) === undefined) this.#markRemoved(journal, root);
+  }
+
+  /** Returns whether a handler that has returned may complete its job, and then records the steps that it left out. */
+  mayComplete(journal: StepJournal): boolean {
+    const root = this.#root;
+    // Calls that are not overdue may be missing only because the losers of races no longer get their results.
+    if (this.#isGuarded(root) && (root.doubt !== undefined || root.isOverdue)) return false;
+    root.finish();
+    this.#markRemoved(journal, root);
+    return true;
+  }
+
+  /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
+  #isGuarded({ doubt, missing, hasPassed }: ReplayOrder): boolean {
+    const { host } = this.#run;
+    // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
+    if (doubt?.wasActedOn === true && !hasPassed && host.hasFreeRetry()) return true;
+    return missing !== undefined && (doubt !== undefined || host.options.isStrict);
   }
 
   /** Lets a call's result precede those of the missing calls, in this run and in later ones. */
-  markAdded(journal: StepJournal, call: StepCall): void {
+  #markAdded(journal: StepJournal, call: StepCall): void {
     call.place = 'added';
-    this.#recorder.mark(call, { isOptional: true });
+    this.#run.recorder.mark(call, { isOptional: true });
     if (this.#detour.push(call) === 1) this.#report(journal, call, 'added');
   }
 
   /** Records the skipped steps, so that later runs do not wait for them. */
-  markRemoved(journal: StepJournal, order: ReplayOrder): void {
+  #markRemoved(journal: StepJournal, order: ReplayOrder): void {
     for (const step of order.takeSkipped()) {
-      this.#recorder.mark(step, { isOptional: true });
+      if (!order.needsMissing) this.#run.recorder.mark(step, { isOptional: true });
       this.#report(journal, step, 'removed');
     }
   }
 
   #report(journal: StepJournal, step: StepCall | RecordedStep, difference: Difference): void {
     if (journal.steps.get(step.key)?.difference === difference) return;
-    this.#recorder.mark(step, { difference });
+    this.#run.recorder.mark(step, { difference });
     const text = `${TEXTS[difference]}. If a deploy has renamed steps, their work runs again. To refuse changed steps, set strictSteps.`;
-    this.#host.warn(`The ${step.key}`, text, 'RRMQ_STEPS_CHANGED');
+    this.#run.host.warn(`The ${step.key}`, text, 'RRMQ_STEPS_CHANGED');
   }
 }
 
 /** Returns the error for a run that may not continue with `call`, or may not complete, because it is behind. */
-export function describeMismatch({ doubt, missing }: ReplayOrder, call?: StepCall): RrmqError {
+function describeMismatch({ doubt, missing }: ReplayOrder, call?: StepCall): RrmqError {
   const next = call === undefined ? 'returned' : `called ${call.key}`;
   const problem =
     doubt === undefined

@@ -195,11 +195,11 @@ export class Oracle {
     const earlier = executions.findLast((each) => each.attempt >= attempt);
     if (earlier !== undefined && !this.#mayRepeat(activity, earlier, attempt))
       this.#world.report('repeats work', `Attempt ${attempt} of ${name} ran again.`);
-    const failed = executions.find(
-      (each) => each.attempt === attempt - 1 && isFailure(each.outcome),
-    );
+    const failedMs = executions
+      .filter((each) => each.attempt === attempt - 1 && isFailure(each.outcome))
+      .map(({ endedMs }) => endedMs);
     const backoffMs = this.#world.durationOf(backoffName(name, attempt - 1));
-    if (attempt > 1 && startedMs < (failed?.endedMs ?? Infinity) + backoffMs)
+    if (attempt > 1 && startedMs < Math.min(...failedMs) + backoffMs)
       this.#world.report('repeats work', `Attempt ${attempt} of ${name} was not due.`);
     const times = { startedMs, endedMs: Infinity };
     const execution = { name, run, attempt, ...times, emissions: [], outcome: undefined };

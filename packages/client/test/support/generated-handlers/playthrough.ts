@@ -88,7 +88,7 @@ class Playthrough implements TrialHost {
   readonly #faultTimes: number[] = [];
   /** The number of points since the previous fault. */
   #points = 0;
-  #refusals = 0;
+  readonly #refusals: ('disk-full' | 'overloaded')[] = [];
   #isOver = false;
   #hasChildren = false;
   #wake: () => void = () => undefined;
@@ -218,7 +218,7 @@ class Playthrough implements TrialHost {
       trial.isFinished = true;
       return undefined;
     }
-    if (this.#refusals > 0) return undefined;
+    if (this.#refusals.length > 0) return undefined;
     redriven.add(trial);
     return this.#redrive(trial, job.topic, job.id);
   }
@@ -302,7 +302,10 @@ class Playthrough implements TrialHost {
   ): Disturbance {
     const fromMs = performance.now();
     const disturbance = { kind, worker, fromMs, untilMs: fromMs + ms + RECOVERY_MS, isFatal };
+    // A job whose lease has expired twice runs alone, which keeps all other jobs waiting.
+    const isRepeated = isFatal && this.disturbances.some((each) => each.isFatal);
     this.disturbances.push(disturbance);
+    if (isRepeated) this.#disturb('crowding', undefined, Infinity, false);
     return disturbance;
   }
 
@@ -331,10 +334,11 @@ class Playthrough implements TrialHost {
         if (kind === 'disk-full') this.situations.add('a full disk');
         else if (isLong) this.situations.add('an outage');
         this.#disturb(kind, undefined, ms + LEASE_MS, isLong && kind === 'overloaded');
-        this.#refusals++;
+        this.#refusals.push(kind);
         this.#cluster.node.refuse(kind);
         return void this.main.after(ms, () => {
-          if (--this.#refusals === 0) this.#cluster.node.refuse(undefined);
+          this.#refusals.splice(this.#refusals.indexOf(kind), 1);
+          this.#cluster.node.refuse(this.#refusals.at(-1));
         });
     }
   }

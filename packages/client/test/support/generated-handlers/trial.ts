@@ -250,9 +250,9 @@ export class Trial {
     for (const [name, value] of last?.seen ?? [])
       if (value === 'undefined' && this.#sender.accepted.has(name))
         this.report('gets a wrong result', `${name} timed out, but its signal was accepted.`);
-    // A full disk drops output, and other code or another attempt emits other values.
+    // A full disk drops output, and other code, another attempt or a slow loser of a race emits other values.
     const { situations } = this.#host;
-    const mayDiffer = situations.has('a full disk') || situations.has('a deploy') || this.#mayGuess;
+    const mayDiffer = situations.has('a full disk') || this.#mayGiveUp;
     if (!last || !job || this.program.emitChance === 0 || mayDiffer || oracle.hasRetried) return;
     const difference = findDifference(oracle, last, await readShown(job.topic, job.id));
     if (difference !== undefined) this.report('has wrong output', difference);

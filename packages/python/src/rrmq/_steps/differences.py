@@ -73,7 +73,8 @@ class Differences:
     def mark_removed(self, journal: Journal, order: ReplayOrder) -> None:
         """Records the skipped steps that the handler has never called, so that later runs do not wait."""
         for step in order.take_skipped():
-            self._mark_optional(journal, step.name, step.kind)
+            if not order.needs_missing:
+                self._mark_optional(journal, step.name, step.kind)
             self._report(journal, step.key, step.kind, "removed")
 
     def _mark_optional(self, journal: Journal, name: str, kind: str) -> None:

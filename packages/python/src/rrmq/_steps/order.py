@@ -61,6 +61,10 @@ class ReplayOrder:
         self.doubt: Doubt | None = None
         # Whether a call came at once although a missing result used to precede it, so the code has changed.
         self._has_passed = False
+        # Whether an added step's result has overtaken an earlier one. Later runs repeat that only if the
+        # same calls are missing.
+        self.needs_missing = False
+        self._added_order = 0
         self._delivery = delivery
         self._called = called
         self._is_strict = is_strict
@@ -139,8 +143,9 @@ class ReplayOrder:
         step = turn.step
         self.latest, self._stalled_since = max(self.latest, step.order), None
         if turn.call.place == "added":
-            self._patience /= 2
+            self._patience, self._added_order = self._patience / 2, step.order
         else:
+            self.needs_missing |= step.order < self._added_order
             self._note_doubt(step, self.skipped.values())
         if step.order > self._position and not self._is_early(step.order, self._expected):
             self._position, self._in_sequence = step.order, step
