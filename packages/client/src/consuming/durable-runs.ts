@@ -202,6 +202,7 @@ class RunHost implements ExecutionHost {
 
   onSuspended(journal: StepJournal, willReturn: boolean): void {
     this.#runs.suspended.add(journal, this.#record.controller, this.#record.token);
+    if (this.#runs.consumer.isStopping()) this.#runs.suspended.abortAll();
     if (!willReturn) this.#runs.remove(this);
     this.#leases.extender.drop(this.#record);
     this.#record.onRunEnd?.();

@@ -246,7 +246,10 @@ export class Execution {
 
   #emitterOf({ state, owner }: Scope): Emitter | undefined {
     if (state !== 'live') return undefined;
-    if (owner !== undefined) return { step: owner.name };
+    if (owner !== undefined) {
+      this.#calls.noteOutput(owner);
+      return { step: owner.name };
+    }
     // An earlier run that caught this failure stored the output of its `catch` block before it recorded the catch.
     const repeatsCatch = this.#freshResult?.phase === 'caught';
     return { isReplaying: this.#mayRepeatOutput || repeatsCatch };
@@ -368,11 +371,10 @@ export class Execution {
     const host = this.#host;
     const lease = host.checkLease();
     const mustYield = this.#ending === undefined && !calls.every(isNested);
-    if (lease === 'lost') this.#interrupt({ kind: 'lost' });
-    else if (lease === 'settled' || (host.isStopping() && (mustYield || lease !== 'held'))) {
+    const isGone = lease === 'lost' || lease === 'settled';
+    if (isGone || (host.isStopping() && (mustYield || lease !== 'held'))) {
       for (const call of calls) if (lease !== 'held' || !isNested(call)) call.state = 'stopped';
-      this.#handBack(0);
-      this.wake();
+      this.#interrupt(lease === 'lost' ? { kind: 'lost' } : { kind: 'handed-back', delayMs: 0 });
     } else if (lease === 'unconfirmed') this.#request(() => host.confirmLease());
     else if (this.#refusedSinceMs === undefined || !this.#recorder.hasWork)
       return !this.#recorder.hasBarrier && this.#takeSlot();

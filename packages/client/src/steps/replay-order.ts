@@ -48,9 +48,8 @@ const byOrder = (a: RecordedStep, b: RecordedStep): number => (a.order ?? 0) - (
 const overtakes = (step: RecordedStep, { order = Infinity }: RecordedStep): boolean =>
   afterOf(step) < order && order < (step.order ?? 0);
 
-/** Returns the place that a recorded step has in the order. */
-export const placeOf = ({ behind, optional }: RecordedStep): OrderedCall['place'] =>
-  behind ? (optional ? 'added' : 'unknown') : 'ordered';
+const isAdded = ({ behind, optional }: RecordedStep): boolean =>
+  behind === true && optional === true;
 
 const isExpected = (step: RecordedStep): boolean =>
   (step.optional !== true || (step.behind === true && step.difference !== 'removed')) &&
@@ -82,6 +81,8 @@ export class ReplayOrder {
   #expected: RecordedStep[] = [];
   /** Those of them that a deploy has added. Only these hold back the result of an added step. */
   #added: RecordedStep[] = [];
+  /** The order up to which added steps are known to lead back to the recorded ones. */
+  #rejoinedOrder = 0;
   /** The order up to which results were received in sequence. */
   #position = 0;
   /** When the result at `#position` finished, on the cluster's clock. */
@@ -108,7 +109,17 @@ export class ReplayOrder {
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
       .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
-    this.#added = this.#expected.filter((step) => placeOf(step) === 'added');
+    this.#added = this.#expected.filter(isAdded);
+    if (this.#added.length === 0) return;
+    const hasRemoved = [...steps.values()].some(({ difference }) => difference === 'removed');
+    const last = this.#expected.find(({ behind }) => behind !== true);
+    this.#rejoinedOrder = last === undefined || hasRemoved ? 0 : afterOf(last);
+  }
+
+  /** Returns the place of a call whose step is recorded. Any added step but a proven one waits for the missing calls again. */
+  placeOf(step: RecordedStep): OrderedCall['place'] {
+    if (step.behind !== true) return 'ordered';
+    return isAdded(step) && (step.order ?? Infinity) <= this.#rejoinedOrder ? 'added' : 'unknown';
   }
 
   /** The earliest missing call. */
@@ -125,7 +136,7 @@ export class ReplayOrder {
   /** Returns whether a call's result must be held back. */
   holds({ place }: OrderedCall, { order = 0, optional }: RecordedStep): boolean {
     if (place === 'added') return this.#isEarly(order, this.#added);
-    return optional !== true && this.#isEarly(order, this.#expected);
+    return (place === 'unknown' || optional !== true) && this.#isEarly(order, this.#expected);
   }
 
   /** Notes that the application has received a result. */
@@ -134,7 +145,8 @@ export class ReplayOrder {
     [this.latest, this.#stalledSinceMs] = [Math.max(this.latest, order), undefined];
     this.needsMissing ||= place !== 'added' && order < this.#addedOrder;
     if (place === 'added') [this.#differences, this.#addedOrder] = [this.#differences + 1, order];
-    else if (this.#skipped.size > 0) this.#noteDoubt(step, [...this.#skipped.values()]);
+    else if (this.#skipped.size > 0 && this.doubt?.wasActedOn !== true)
+      this.doubt = this.#findDoubt(step, [...this.#skipped.values()]) ?? this.doubt;
     if (order <= this.#position || this.#isEarly(order, this.#expected)) return;
     [this.#position, this.#finishedAt] = [order, finishedAt];
   }
@@ -176,16 +188,16 @@ export class ReplayOrder {
     const hasPassed = results.some(
       (each) => each.call.isOld && each.call.isPrompt && afterOf(each.step) > this.latest,
     );
-    if (hasUnplaced && !hasPassed) return undefined;
+    if (hasUnplaced && (!hasPassed || this.#findDoubt(step, this.#expected)?.wasActedOn === true))
+      return undefined;
     this.hasPassed ||= hasPassed;
-    const isAdded = call.place === 'added';
-    const candidates = this.#listMissing().filter((each) => !isAdded || placeOf(each) === 'added');
-    const after = Math.max(afterOf(step), isAdded ? this.latest : this.#position);
+    const wasAdded = call.place === 'added';
+    const candidates = this.#listMissing().filter((each) => !wasAdded || isAdded(each));
+    const after = Math.max(afterOf(step), wasAdded ? this.latest : this.#position);
     for (const each of candidates) if (afterOf(each) <= after) this.#skipped.set(each.key, each);
-    if (!isAdded) this.#position = after;
+    if (!wasAdded) this.#position = after;
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
     this.#added = this.#added.filter(({ key }) => !this.#skipped.has(key));
-    this.#noteDoubt(step, candidates);
     this.#differences++;
     return call;
   }
@@ -219,15 +231,15 @@ export class ReplayOrder {
     [this.#expected, this.#added] = [[], []];
   }
 
-  #noteDoubt(by: RecordedStep, others: readonly RecordedStep[]): void {
-    if (this.doubt?.wasActedOn === true) return;
-    const current = others.flatMap(({ key }) => this.#steps.get(key) ?? []);
+  /** Returns the doubt that receiving `by` raises while the calls of `others` are missing. */
+  #findDoubt(by: RecordedStep, others: readonly RecordedStep[]): Doubt | undefined {
+    const current = this.#listMissing(others);
     const [overtaken] = current.filter((each) => overtakes(by, each)).toSorted(byOrder);
-    if (overtaken === undefined) return;
+    if (overtaken === undefined) return undefined;
     const isBetween = (step: RecordedStep): boolean =>
       afterOf(step) >= (overtaken.order ?? 0) && afterOf(step) < (by.order ?? 0);
     const calls = [...this.#steps.values()].filter(({ within }) => within === by.within);
-    this.doubt = { overtaken, by, wasActedOn: calls.some(isBetween) };
+    return { overtaken, by, wasActedOn: calls.some(isBetween) };
   }
 
   /** Returns whether the earlier run made one of these missing calls before it received the result with this order. */
@@ -237,10 +249,8 @@ export class ReplayOrder {
   }
 
   /** Returns the current records of the missing calls, whose waits can end during the run. */
-  #listMissing(): RecordedStep[] {
-    return this.#expected.flatMap(({ key }) =>
-      this.#called.has(key) ? [] : (this.#steps.get(key) ?? []),
-    );
+  #listMissing(steps: readonly RecordedStep[] = this.#expected): RecordedStep[] {
+    return steps.flatMap(({ key }) => (this.#called.has(key) ? [] : (this.#steps.get(key) ?? [])));
   }
 
   #findMissing(expected: RecordedStep[]): RecordedStep | undefined {

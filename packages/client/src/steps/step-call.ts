@@ -72,7 +72,7 @@ export interface StepCall extends StepName, OrderedCall {
   state: CallState;
   /** The JSON members that tell a later run when the call was made, and in which step function. */
   context: string;
-  /** Whether an update that records the start of the step function has been queued. */
+  /** Whether the start of the step function is recorded, or such an update has been queued. */
   isAnnounced: boolean;
   /** The scope of the step function's latest attempt. */
   inner: Scope | undefined;

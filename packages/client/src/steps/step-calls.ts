@@ -6,7 +6,7 @@ import { Reject } from '../handlers/handler-errors.ts';
 import { describeOutdated } from '../transport/feature-support.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { Operation, RunOperation, WaitOperation } from './operations.ts';
-import { ReplayOrder, placeOf } from './replay-order.ts';
+import { ReplayOrder } from './replay-order.ts';
 import { type CallUpdate, type Emit, StepAttempts } from './step-attempts.ts';
 import {
   type Scope,
@@ -273,6 +273,13 @@ export class StepCalls {
     );
   }
 
+  /** Gives an emitting step function its place if it has rivals, because its output records the step without one. */
+  noteOutput(call: StepCall): void {
+    if (this.#journal === undefined || call.isAnnounced || call.scope.openCount < 2) return;
+    this.#recordStart(this.#journal, call, false);
+    this.#run.onChange();
+  }
+
   start(call: StepCall): void {
     call.state = 'running';
     call.start();
@@ -405,7 +412,7 @@ export class StepCalls {
     const wasRedriven = step?.phase === 'exhausted' && step.failedIn?.id !== host.job.id;
     const mustRun = call.kind === 'run' && (wasRedriven || RUNNABLE.has(step?.phase));
     if (call.state === 'called' && isOld) {
-      [call.isOld, call.place] = [true, placeOf(step)];
+      [call.isOld, call.place] = [true, order.placeOf(step)];
       this.differences.noteRepeated(journal, call);
       this.#run.onReplay();
     }
@@ -432,8 +439,9 @@ export class StepCalls {
   #recordStart(journal: StepJournal, call: StepCall, isBarrier = true): void {
     const step = journal.steps.get(call.key);
     const needsPlace = step === undefined || (step.phase === 'running' && step.after === undefined);
-    if (journal.isLegacy || !needsPlace || call.isAnnounced) return;
+    if (call.isAnnounced) return;
     call.isAnnounced = true;
+    if (journal.isLegacy || !needsPlace) return;
     const extras = `,"started":true${call.context}`;
     this.#run.recorder.add({
       name: call.name,

@@ -45,10 +45,10 @@ export class StepDifferences {
 
   /** Notes a call that an earlier run has recorded. */
   noteRepeated(journal: StepJournal, call: StepCall): void {
-    if (call.place === 'added') return void this.#detour.push(call);
+    if (call.place === 'added') this.#detour.push(call);
+    if (call.place !== 'ordered') return;
     for (const each of this.#detour.splice(0)) this.#report(journal, each, 'added');
     if (call.order.unskip(call.key)) this.#report(journal, call, 'moved');
-    return undefined;
   }
 
   /** Warns if the handler of a dead-letter topic repeats the work of the job's own handler. */

@@ -186,7 +186,9 @@ class Generator {
     const random = this.#random;
     const fails = this.#fails(place);
     const pace = random.pick(['slow', 'slow', 'quick'] as const);
-    const sharedLimiter = random.chance(0.6) ? this.#features.sharedLimiter : undefined;
+    // A stopping worker waits for an enclosing step, whose permit a step that will not start could hold.
+    const mayLimit = !place.isInStep || this.#features.sharedLimiter === 'inside';
+    const sharedLimiter = random.chance(0.6) && mayLimit ? this.#features.sharedLimiter : undefined;
     const step = { kind: 'step', name: this.#name('step'), pace, sharedLimiter, body: [] } as const;
     if (random.chance(0.55)) return { ...step, maxFailures: undefined, failures: fails ? 1 : 0 };
     const maxFailures = random.integer(1, 3);

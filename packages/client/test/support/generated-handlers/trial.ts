@@ -212,7 +212,8 @@ export class Trial {
    * the work runs again only when a wait ends.
    */
   onWorkerLost(): void {
-    if (this.program.listens && this.#workingUntilMs >= performance.now() - 1000)
+    const mayBeQueued = this.#host.scenario.sharedLimiter === 'around';
+    if (this.program.listens && (mayBeQueued || this.#workingUntilMs >= performance.now() - 1000))
       void this.#sender.send('stop', 0);
   }
 

@@ -48,7 +48,9 @@ class Differences:
 
     def note_repeated(self, journal: Journal, call: Call) -> None:
         if call.place == "added":
-            return self._detour.append(call)
+            self._detour.append(call)
+        if call.place != "ordered":
+            return
         detour, self._detour = self._detour, []
         for each in detour:
             self._report(journal, each.key, each.kind, "added")

@@ -118,7 +118,7 @@ class Ledger:
         self._move(call, CallState.STOPPED)
         self._check(call, step)
         if step and step.phase != "kept" and is_new:
-            call.is_old, call.place = True, step.place
+            call.is_old, call.place = True, call.scope.order.find_place(step)
             self._differences.note_repeated(self.journal, call)
         if call.scope.order.is_guarded and (step is None or not call.is_old or self._must_run(call, step)):
             self._move(call, CallState.BLOCKED)
@@ -228,6 +228,10 @@ class Ledger:
             retry = {} if self.journal.is_legacy else self._plan_retry(call, outcome.raised)
             encoded = self._encode(call, runMs=outcome.run_ms, error=outcome.error, **retry)
         self._record(Update(call, "outcome", encoded))
+
+    def note_output(self, call: Call) -> bool:
+        """Gives an emitting function its place if it has rivals, and returns whether that needs a request."""
+        return call.scope.open_count > 1 and self._record_start(call)
 
     def stop(self, call: Call) -> None:
         self._move(call, CallState.STOPPED)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from .._delivery import Delivery
-from .journal import Key, Step
+from .journal import Key, Place, Step
 
 if TYPE_CHECKING:
     from .calls import Call
@@ -65,6 +65,8 @@ class ReplayOrder:
         # same calls are missing.
         self.needs_missing = False
         self._added_order = 0
+        # The order up to which added steps are known to lead back to the recorded ones.
+        self._rejoined_order = 0.0
         self._delivery = delivery
         self._called = called
         self._is_strict = is_strict
@@ -106,6 +108,13 @@ class ReplayOrder:
         self._steps = steps
         self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
         self._added = [each for each in self._expected if each.place == "added"]
+        if self._added and all(each.fields.get("difference") != "removed" for each in steps.values()):
+            self._rejoined_order = next((each.after for each in self._expected if each.place == "ordered"), 0)
+
+    def find_place(self, step: Step) -> Place:
+        """Returns the place of a recorded call. Any added step but a proven one waits for the missing calls."""
+        is_proven = 0 < step.order <= self._rejoined_order
+        return "unknown" if step.place == "added" and not is_proven else step.place
 
     def add(self, turn: Turn) -> None:
         self._turns[turn.call] = turn
@@ -146,7 +155,8 @@ class ReplayOrder:
             self._patience, self._added_order = self._patience / 2, step.order
         else:
             self.needs_missing |= step.order < self._added_order
-            self._note_doubt(step, self.skipped.values())
+            if self.skipped and not (self.doubt and self.doubt.was_acted_on):
+                self.doubt = self._find_doubt(step, self.skipped.values()) or self.doubt
         if step.order > self._position and not self._is_early(step.order, self._expected):
             self._position, self._in_sequence = step.order, step
 
@@ -179,7 +189,8 @@ class ReplayOrder:
             and each.step.after > self.latest
             for each in held
         )
-        if unplaced and not has_passed:
+        doubt = self._find_doubt(first.step, self._list_missing())
+        if unplaced and (not has_passed or (doubt and doubt.was_acted_on)):
             return False
         self._has_passed |= has_passed
         if first.is_rerun:
@@ -214,15 +225,16 @@ class ReplayOrder:
             self._position = after
         self._expected = [each for each in self._expected if each.key not in self.skipped]
         self._added = [each for each in self._added if each.key not in self.skipped]
-        self._note_doubt(turn.step, candidates)
         self._patience /= 2
 
-    def _note_doubt(self, by: Step, others: Iterable[Step]) -> None:
+    def _find_doubt(self, by: Step, others: Iterable[Step]) -> Doubt | None:
+        """Returns the doubt that receiving `by` raises while the calls of `others` are missing."""
         overtaken = [step for each in others if _overtakes(by, step := self._steps[each.key])]
-        if overtaken and not (self.doubt and self.doubt.was_acted_on):
-            first, within = min(overtaken, key=lambda step: step.order), by.fields.get("within")
-            calls = (each for each in self._steps.values() if each.fields.get("within") == within)
-            self.doubt = Doubt(first, by, any(first.order <= each.after < by.order for each in calls))
+        if not overtaken:
+            return None
+        first, within = min(overtaken, key=lambda step: step.order), by.fields.get("within")
+        calls = (each for each in self._steps.values() if each.fields.get("within") == within)
+        return Doubt(first, by, any(first.order <= each.after < by.order for each in calls))
 
     def _is_early(self, order: float, expected: list[Step]) -> bool:
         missing = self._find_missing(expected)
@@ -247,4 +259,5 @@ def _overtakes(step: Step, other: Step) -> bool:
 def _name_holder(turn: Turn) -> str:
     if turn.call.place == "added":
         return "added"
-    return "nothing" if "optional" in turn.step.fields and not turn.is_rerun else "expected"
+    is_optional = turn.call.place == "ordered" and "optional" in turn.step.fields
+    return "nothing" if is_optional and not turn.is_rerun else "expected"

@@ -170,6 +170,8 @@ class Run:
             output.add(value, is_replaying=is_past or repeats_reaction)
         elif scope.is_in_function and self.state is not RunState.ENDED:
             output.add(value, scope.owner.name)
+            if self._ledger.note_output(scope.owner):
+                self._turns.schedule()
         elif is_inferred and self._ledger.has(CallState.RUNNING) and not self._has_lost_output:
             self._has_lost_output = True
             text = "Job %s in %r dropped a value, because job.emit() ran in a failed attempt of step %r. %s"
