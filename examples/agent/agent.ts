@@ -44,9 +44,9 @@ export async function converse(job: Job): Promise<void> {
   const unread = [...(job.body.unread ?? [])];
   const read = (timeoutMs: number) => job.signals('message', { schema: textSchema, timeoutMs });
   // The chat of a redriven job may have a newer job, as whose duplicate a rollover would be dropped.
-  const wasRedriven = job.id !== job.originalId;
+  const usageMax = job.id === job.originalId ? USAGE_MAX : Infinity;
   // A turn is one call of the model, so even a long series of tool calls can roll over.
-  for (let turn = 1; job.usage < USAGE_MAX || wasRedriven; turn++) {
+  for (let turn = 1; job.usage < usageMax; turn++) {
     if (history.at(-1)?.role !== 'tool') {
       const text = unread.shift() ?? ((await read(DAY_MS).next()).value as string | undefined);
       if (text === undefined) return;

@@ -77,7 +77,7 @@ export function excuseRejection(error: object): void {
   if (typeof emit === 'function' && emit !== filteredEmit) {
     filteredEmit = function (this: unknown, ...args: unknown[]): unknown {
       const isHidden = args[0] === 'unhandledRejection' && isExcused(args[1]);
-      return isHidden || Reflect.apply(emit, this, args);
+      return isHidden || (Reflect.apply(emit, this, args) as unknown);
     };
     Reflect.set(process, 'emit', filteredEmit);
   }

@@ -143,7 +143,8 @@ export class Execution {
     this.#hasDroppedOutput = true;
     const text =
       'job.emit() dropped a value, because its caller has the async context of a failed attempt of a step. If a limiter or a shared connection has passed that context to another step, use the emit function in the argument of that step.';
-    return void this.#host.report(invalidCall('aborted', text));
+    this.#host.report(invalidCall('aborted', text));
+    return undefined;
   }
 
   /** The largest share of a limit that the job had used when the handler's latest result was recorded. */

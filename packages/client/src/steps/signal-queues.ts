@@ -48,7 +48,7 @@ export class SignalQueues {
 
   #wait(name: string, options: WaitForSignalOptions): Promise<unknown> {
     const count = (this.#waitCounts.get(name) ?? 0) + 1;
-    const received = this.#run.add(`${String(name)}#${count}`, 'signal', () => {
+    const received = this.#run.add(`${name}#${count}`, 'signal', () => {
       this.#check(name);
       return queueOperation(this.#parts, name, options);
     });

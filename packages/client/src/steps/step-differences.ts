@@ -100,7 +100,8 @@ export class StepDifferences {
     if (blocked !== undefined || host.options.isStrict || calls.length === 0) {
       for (const call of calls) call.state = 'stopped';
       const error = describeMismatch(order, blocked ?? calls.at(-1));
-      return void this.#run.interrupt({ kind: 'threw', error });
+      this.#run.interrupt({ kind: 'threw', error });
+      return undefined;
     }
     const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
     const unplaced = open.filter((call) => call.order === order && call.place === 'unknown');

@@ -170,7 +170,8 @@ export class Trial {
       this.activeUntilMs,
       performance.now() + 6000 * (2 ** delivery.failures - 1),
     );
-    if (this.program.listens) void (async () => void (await delivery.waitForSignal('stop')))();
+    const listen = async (): Promise<unknown> => [await delivery.waitForSignal('stop')];
+    if (this.program.listens) void listen();
     const job = this.#jobOf(delivery, run, worker);
     try {
       const value = await runProgram(this.program, job, this.#worldOf(run, worker));
