@@ -66,7 +66,12 @@ describeRules('a redrive', (start) => {
       death: undefined,
       message: {
         ...before,
-        job: { links: { original: { topicNumber: 1, sequence: 1, dedupId: 'd' } } },
+        job: {
+          links: {
+            original: { topicNumber: 1, sequence: 1, dedupId: 'd' },
+            publishedAt: t.at - 1000,
+          },
+        },
         sequence: 4,
         publishedAt: t.at,
         expiresAt: t.at + 5000,
