@@ -190,7 +190,8 @@ export class ReplayOrder {
     );
     if (hasUnplaced && (!hasPassed || this.#findDoubt(step, this.#expected)?.wasActedOn === true))
       return undefined;
-    this.hasPassed ||= hasPassed;
+    // After a skip, such a call can also be the code that follows both branches of a race.
+    this.hasPassed ||= hasPassed && this.#skipped.size === 0 && this.doubt === undefined;
     const wasAdded = call.place === 'added';
     const candidates = this.#listMissing().filter((each) => !wasAdded || isAdded(each));
     const after = Math.max(afterOf(step), wasAdded ? this.latest : this.#position);

@@ -66,7 +66,8 @@ export class Run {
   replacedMs = Infinity;
   endedMs = Infinity;
   outcome: string | undefined;
-  hasFailedBefore = false;
+  /** The job's failure count when the run started. */
+  failures = 0;
   /** Whether the engine has ended the run, because it may have been on another branch. */
   wasRefused = false;
 
@@ -299,7 +300,7 @@ export class Oracle {
       const isRace = winner.within === loser.within && calledIn(earlier, loser) <= won;
       return isRace && indexIn(run, loser) < indexIn(run, winner) && activities.some(isReaction);
     };
-    const earlierRuns = run.hasFailedBefore ? [] : this.runs.slice(0, run.number - 1);
+    const earlierRuns = run.failures > 0 ? [] : this.runs.slice(0, run.number - 1);
     return earlierRuns.some((earlier) =>
       activities.some((winner) => activities.some((loser) => isIgnored(earlier, winner, loser))),
     );

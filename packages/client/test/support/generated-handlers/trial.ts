@@ -157,7 +157,7 @@ export class Trial {
     if (this.violation !== undefined) throw new Reject('The job has broken a rule.');
     if (worker.process.hasExited) return never();
     const run = this.oracle.start(worker, delivery.signal);
-    run.hasFailedBefore = delivery.failures > 0;
+    run.failures = delivery.failures;
     this.#checkFailures(delivery);
     const release = (): void => void this.#holders.delete(run);
     if (this.program.holdsResource) {
@@ -165,11 +165,6 @@ export class Trial {
       delivery.signal.addEventListener('abort', release);
     }
     this.#note(run, worker, 'starts');
-    // A run waits longer for missing calls after each failure.
-    this.activeUntilMs = Math.max(
-      this.activeUntilMs,
-      performance.now() + 6000 * (2 ** delivery.failures - 1),
-    );
     const listen = async (): Promise<unknown> => [await delivery.waitForSignal('stop')];
     if (this.program.listens) void listen();
     const job = this.#jobOf(delivery, run, worker);
@@ -318,7 +313,9 @@ export class Trial {
 
   #note(run: Run, worker: TrialWorker, text: string): void {
     this.notedMs = performance.now();
-    this.activeUntilMs = Math.max(this.activeUntilMs, this.notedMs);
+    // A run waits longer for missing calls after each failure.
+    const patienceMs = 6000 * (2 ** run.failures - 1);
+    this.activeUntilMs = Math.max(this.activeUntilMs, this.notedMs + patienceMs);
     this.#log(`run ${run.number} ${text}`);
     this.#host.onPoint(worker);
   }
@@ -340,7 +337,7 @@ export class Trial {
   #io(run: Run, worker: TrialWorker, name: string, mayBeSlow: boolean): Promise<void> {
     const random = new Random('io', this.program.seed, name, run.number);
     // Without strict steps, work that is slow again on a retry cannot be told from a deploy.
-    const isPersistent = run.hasFailedBefore && !this.#host.scenario.strictSteps;
+    const isPersistent = run.failures > 0 && !this.#host.scenario.strictSteps;
     const isSlow =
       mayBeSlow &&
       !isPersistent &&

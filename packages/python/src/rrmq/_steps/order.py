@@ -192,7 +192,8 @@ class ReplayOrder:
         doubt = self._find_doubt(first.step, self._list_missing())
         if unplaced and (not has_passed or (doubt and doubt.was_acted_on)):
             return False
-        self._has_passed |= has_passed
+        # After a skip, such a call can also be the code that follows both branches of a race.
+        self._has_passed |= has_passed and not (self.skipped or self.doubt)
         if first.is_rerun:
             self._patience /= 2
         else:
