@@ -73,6 +73,8 @@ export class ReplayOrder {
   doubt: Doubt | undefined;
   /** Whether a call was made at once although a missing result used to precede it, which only changed code does. */
   hasPassed = false;
+  /** Whether the overtaken call has been made after all, following work outside a step. */
+  wasSlow = false;
   /** Whether an added step's result has overtaken an earlier one. Later runs repeat that only if the same calls are missing. */
   needsMissing = false;
   readonly #called: ReadonlyMap<string, unknown>;
@@ -214,9 +216,11 @@ export class ReplayOrder {
     return found;
   }
 
-  /** Returns whether a call had been skipped before the handler made it. */
-  unskip(key: string): boolean {
-    return this.#skipped.delete(key);
+  /** Notes that the handler has repeated a call. Returns whether it had been skipped, and seems to have moved in the code. */
+  unskip({ key, isPrompt }: OrderedCall): boolean {
+    const isWinner = this.doubt?.wasActedOn === true && this.doubt.overtaken.key === key;
+    this.wasSlow ||= isWinner && !isPrompt;
+    return this.#skipped.delete(key) && !this.wasSlow;
   }
 
   /** Returns and forgets the skipped steps that the handler has not called. */

@@ -48,7 +48,7 @@ export class StepDifferences {
     if (call.place === 'added') this.#detour.push(call);
     if (call.place !== 'ordered') return;
     for (const each of this.#detour.splice(0)) this.#report(journal, each, 'added');
-    if (call.order.unskip(call.key)) this.#report(journal, call, 'moved');
+    if (call.order.unskip(call)) this.#report(journal, call, 'moved');
   }
 
   /** Warns if the handler of a dead-letter topic repeats the work of the job's own handler. */
@@ -131,8 +131,9 @@ export class StepDifferences {
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
-  #isGuarded({ doubt, missing, hasPassed }: ReplayOrder): boolean {
+  #isGuarded({ doubt, missing, hasPassed, wasSlow }: ReplayOrder): boolean {
     const { host } = this.#run;
+    if (wasSlow) return true;
     // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
     if (doubt?.wasActedOn === true && !hasPassed && host.hasFreeRetry()) return true;
     return missing !== undefined && (doubt !== undefined || host.options.isStrict);

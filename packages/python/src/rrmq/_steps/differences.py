@@ -54,7 +54,7 @@ class Differences:
         detour, self._detour = self._detour, []
         for each in detour:
             self._report(journal, each.key, each.kind, "added")
-        if call.scope.order.skipped.pop(call.key, None):
+        if call.scope.order.unskip(call):
             self._report(journal, call.key, call.kind, "moved")
 
     def note_new(self, journal: Journal, call: Call) -> None:

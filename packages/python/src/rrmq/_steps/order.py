@@ -61,6 +61,8 @@ class ReplayOrder:
         self.doubt: Doubt | None = None
         # Whether a call came at once although a missing result used to precede it, so the code has changed.
         self._has_passed = False
+        # Whether the overtaken call has been made after all, following work outside a step.
+        self._was_slow = False
         # Whether an added step's result has overtaken an earlier one. Later runs repeat that only if the
         # same calls are missing.
         self.needs_missing = False
@@ -97,7 +99,8 @@ class ReplayOrder:
         # A retry shows whether the code was only slow, or whether a deploy has removed the step.
         if self.doubt and self.doubt.was_acted_on and has_free_retry and not self._has_passed:
             return True
-        return (self._is_strict or self.doubt is not None) and self.missing is not None
+        is_careful = self._is_strict or self.doubt is not None
+        return self._was_slow or (is_careful and self.missing is not None)
 
     @property
     def is_rerun_blocked(self) -> bool:
@@ -200,6 +203,12 @@ class ReplayOrder:
             self._skip_for(first)
         self._released = first
         return True
+
+    def unskip(self, call: "Call") -> bool:
+        """Notes a repeated call. Returns whether it had been skipped, and seems to have moved in the code."""
+        is_winner = bool(self.doubt and self.doubt.was_acted_on and self.doubt.overtaken.key == call.key)
+        self._was_slow |= is_winner and call.follows_work
+        return self.skipped.pop(call.key, None) is not None and not self._was_slow
 
     def take_skipped(self) -> list[Step]:
         """Returns and forgets the skipped steps that the code has not called."""
