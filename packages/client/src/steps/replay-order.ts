@@ -83,6 +83,8 @@ export class ReplayOrder {
   #expected: RecordedStep[] = [];
   /** Those of them that a deploy has added. Only these hold back the result of an added step. */
   #added: RecordedStep[] = [];
+  /** When a run last made a call without being behind. It had not needed the unmarked steps from before that time. */
+  #caughtUpAt = '';
   /** The order up to which added steps are known to lead back to the recorded ones. */
   #rejoinedOrder = 0;
   /** The order up to which results were received in sequence. */
@@ -112,6 +114,9 @@ export class ReplayOrder {
       .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
     this.#added = this.#expected.filter(isAdded);
+    for (const { behind, startedAt, failures } of this.#expected)
+      if (!behind && failures === undefined && startedAt > this.#caughtUpAt)
+        this.#caughtUpAt = startedAt;
     if (this.#added.length === 0) return;
     const hasRemoved = [...steps.values()].some(({ difference }) => difference === 'removed');
     const last = this.#expected.find(({ behind }) => behind !== true);
@@ -120,7 +125,8 @@ export class ReplayOrder {
 
   /** Returns the place of a call whose step is recorded. Any added step but a proven one waits for the missing calls again. */
   placeOf(step: RecordedStep): OrderedCall['place'] {
-    if (step.behind !== true) return 'ordered';
+    if (step.behind !== true || (!isAdded(step) && step.startedAt <= this.#caughtUpAt))
+      return 'ordered';
     return isAdded(step) && (step.order ?? Infinity) <= this.#rejoinedOrder ? 'added' : 'unknown';
   }
 

@@ -204,7 +204,11 @@ class Generator {
     if ((step.maxFailures ?? 1) === 1)
       return { ...step, body: this.#block(place, { isInStep: true, hasLimiter: false }) };
     // A retry makes the same calls again. They succeed in sequence, so that every attempt gets the same results.
-    const inner = { ...this.#step(place), failures: 0, pace: 'slow' } as const;
+    const inner = {
+      ...this.#step({ ...place, isInStep: true }),
+      failures: 0,
+      pace: 'slow',
+    } as const;
     const sleep = { kind: 'sleep', name: this.#name('sleep') } as const;
     return { ...step, body: this.#random.chance(0.5) ? [inner] : [inner, sleep] };
   }

@@ -46,7 +46,7 @@ interface Surroundings {
   /** Returns whether a run may see results in another order, as long as it does not act on them. */
   mayGiveUp(): boolean;
   /** Returns whether the engine may have to guess whether a call is late or has been removed. */
-  mayGuess(): boolean;
+  mayGuess(run: Run): boolean;
   durationOf(name: string): number;
   report(kind: ViolationKind, text: string): void;
 }
@@ -274,7 +274,7 @@ export class Oracle {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
       if (fact === value) continue;
-      if (this.#world.mayGuess() && !this.#hasIgnoredWinner(run)) return this.#forget([name]);
+      if (this.#world.mayGuess(run) && !this.#hasIgnoredWinner(run)) return this.#forget([name]);
       const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
       this.#world.report('takes another branch', text);
     }

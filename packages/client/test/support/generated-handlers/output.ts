@@ -26,8 +26,16 @@ const listTexts = (emissions: readonly Emission[]): string[] => emissions.map(({
 const count = (texts: readonly string[], text: string): number =>
   texts.filter((each) => each === text).length;
 
-/** Describes the first difference, if there is one. `last` is the run that completed the job. */
-export function findDifference(oracle: Oracle, last: Run, shown: Shown): string | undefined {
+/**
+ * Describes the first difference, if there is one. `last` is the run that completed the job. The handler's own
+ * values keep their order unless an ordinary timer lets it emit new ones before it has repeated the stored ones.
+ */
+export function findDifference(
+  oracle: Oracle,
+  last: Run,
+  keepsOrder: boolean,
+  shown: Shown,
+): string | undefined {
   const shownIn = (step: string | undefined): string[] =>
     shown.filter((each) => each.step === step).map(({ value }) => value.text);
   for (const { name, executions, isReceived } of oracle.activities.values()) {
@@ -53,7 +61,7 @@ export function findDifference(oracle: Oracle, last: Run, shown: Shown): string 
   const lost = ownIn(last).find((text) => count(texts, text) < count(ownIn(last), text));
   if (lost !== undefined) return `The output lacks "${lost}".`;
   const main = last.emissions.filter(({ branch }) => branch === '');
-  return findDisorder(main, texts);
+  return keepsOrder ? findDisorder(main, texts) : undefined;
 }
 
 /** Describes two unique values of one branch that are shown in the wrong order, if there are any. */

@@ -118,7 +118,7 @@ export class Trial {
       disturbances: host.disturbances,
       drainMs: host.scenario.options.drainMs,
       mayGiveUp: () => this.#mayGiveUp,
-      mayGuess: () => this.#mayGuess,
+      mayGuess: (run) => this.#mayGuess || this.#hasNewRival(run),
       durationOf: (name) => this.#durationOf(name),
       report: (kind, text) => this.report(kind, text),
     });
@@ -238,7 +238,10 @@ export class Trial {
 
   /** Checks that only a deploy or slow work causes a warning about changed steps. */
   onWarning(text: string): void {
-    if (!this.#mayGiveUp) this.report('reports a change', text);
+    // A handler can return before the loser of a race has repeated its last call.
+    const hasLoser =
+      isConcurrent(this.program.body) && this.oracle.runs.at(-1)?.outcome !== undefined;
+    if (!this.#mayGiveUp && !hasLoser) this.report('reports a change', text);
   }
 
   async checkCompleted(result: unknown): Promise<void> {
@@ -251,7 +254,12 @@ export class Trial {
     const { situations } = this.#host;
     const mayDiffer = situations.has('a full disk') || this.#mayGiveUp;
     if (!last || !job || this.program.emitChance === 0 || mayDiffer || oracle.hasRetried) return;
-    const difference = findDifference(oracle, last, await readShown(job.topic, job.id));
+    const difference = findDifference(
+      oracle,
+      last,
+      this.#timers.size === 0,
+      await readShown(job.topic, job.id),
+    );
     if (difference !== undefined) this.report('has wrong output', difference);
   }
 
@@ -272,6 +280,14 @@ export class Trial {
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
     const isSlow = this.situations.has('slow ordinary work');
     return !scenario.strictSteps && (isSlow || (isChanged && situations.has('a deploy')));
+  }
+
+  /** Returns whether a deploy's steps ran beside a call that no earlier run had made, which looks like one of them. */
+  #hasNewRival(run: Run): boolean {
+    const { scenario, situations } = this.#host;
+    const isNew = ([name]: Run['seen'][number]): boolean =>
+      !name.startsWith('changed') && this.oracle.activities.get(name)?.calls[0]?.run === run;
+    return !scenario.strictSteps && situations.has('a deploy') && run.seen.some(isNew);
   }
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */

@@ -69,6 +69,8 @@ class ReplayOrder:
         self._added_order = 0
         # The order up to which added steps are known to lead back to the recorded ones.
         self._rejoined_order = 0.0
+        # When a run last made a call without being behind. It had not needed the earlier unmarked steps.
+        self._caught_up_at = ""
         self._delivery = delivery
         self._called = called
         self._is_strict = is_strict
@@ -111,11 +113,15 @@ class ReplayOrder:
         self._steps = steps
         self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
         self._added = [each for each in self._expected if each.place == "added"]
+        ordered = (each.fields for each in self._expected if each.place == "ordered")
+        self._caught_up_at = max((each["startedAt"] for each in ordered if "failures" not in each), default="")
         if self._added and all(each.fields.get("difference") != "removed" for each in steps.values()):
             self._rejoined_order = next((each.after for each in self._expected if each.place == "ordered"), 0)
 
     def find_place(self, step: Step) -> Place:
         """Returns the place of a recorded call. Any added step but a proven one waits for the missing calls."""
+        if step.place == "unknown" and step.fields["startedAt"] <= self._caught_up_at:
+            return "ordered"
         is_proven = 0 < step.order <= self._rejoined_order
         return "unknown" if step.place == "added" and not is_proven else step.place
 
