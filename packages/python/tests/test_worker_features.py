@@ -55,12 +55,13 @@ def test_an_unknown_name_is_retried_even_if_its_body_is_invalid(
 
 def test_a_child_can_have_a_name_but_cannot_be_unique(topic: rrmq.Topic) -> None:
     def parent(job: rrmq.Job) -> object:
-        with pytest.raises(TypeError, match="dedup_until"):
-            job.call("bad", topic, rrmq.Message(1, dedup_id="d", dedup_until="started"))
-        return job.call("step", topic, rrmq.Message(1, name="child"))
+        return job.call("step", topic, rrmq.Message(1, name="child", **job.body))
 
     topic.start({"parent": parent, "child": lambda job: job.name})
-    assert topic.publish_and_wait(None, name="parent", timeout=TIMEOUT) == "child"
+    assert topic.publish_and_wait({}, name="parent", timeout=TIMEOUT) == "child"
+    unique = {"dedup_id": "d", "dedup_until": "started"}
+    with pytest.raises(rrmq.JobFailed, match="dedup_until"):
+        topic.publish_and_wait(unique, name="parent", max_failures=1, timeout=TIMEOUT)
 
 
 @pytest.mark.parametrize(

@@ -114,9 +114,9 @@ export class ReplayOrder {
       .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
     this.#added = this.#expected.filter(isAdded);
-    for (const { behind, startedAt, failures } of this.#expected)
-      if (!behind && failures === undefined && startedAt > this.#caughtUpAt)
-        this.#caughtUpAt = startedAt;
+    // The start of a step function changes when it runs again, so only waits count.
+    for (const { behind, startedAt, kind } of this.#expected)
+      if (!behind && kind !== 'run' && startedAt > this.#caughtUpAt) this.#caughtUpAt = startedAt;
     if (this.#added.length === 0) return;
     const hasRemoved = [...steps.values()].some(({ difference }) => difference === 'removed');
     const last = this.#expected.find(({ behind }) => behind !== true);
@@ -159,8 +159,14 @@ export class ReplayOrder {
     [this.#position, this.#finishedAt] = [order, finishedAt];
   }
 
-  /** Returns the time at which the `stalled` calls have waited long enough for the missing ones. */
+  /** Returns a time until which the `stalled` calls must wait for the missing ones. Ask again at that time. */
   deadlineOf(stalled: readonly OrderedCall[], failures: number): number {
+    const sinceMs = (this.#stalledSinceMs ??= performance.now());
+    const factor = this.doubt ? 1 : 2 ** Math.min(failures, DOUBLINGS_MAX);
+    const earliestMs =
+      sinceMs + Math.max(PATIENCE_MS / 2 ** this.#differences, PATIENCE_MS_MIN) * factor;
+    // Most stalls end before this time, and a wide fan-out has many of them.
+    if (performance.now() < earliestMs) return earliestMs;
     const due = this.#listMissing().filter((step) => afterOf(step) <= this.#position);
     const calledAt = Math.max(...due.map(({ startedAt }) => Date.parse(startedAt)));
     const starts = stalled.flatMap(({ key, isOld }) => (isOld ? (this.#steps.get(key) ?? []) : []));
@@ -169,22 +175,16 @@ export class ReplayOrder {
     const gapMs = Math.min(Math.max(2 * (calledAt - stalledAt), 0), GAP_MS_MAX);
     // The step that would put the run in doubt is worth the full wait.
     const isRisky = !this.doubt && starts.some((step) => due.some((each) => overtakes(step, each)));
-    const patienceMs = Math.max(
-      PATIENCE_MS / 2 ** (isRisky ? 0 : this.#differences),
-      PATIENCE_MS_MIN,
-    );
-    const doublings = this.doubt ? 0 : Math.min(failures, DOUBLINGS_MAX);
-    this.#stalledSinceMs ??= performance.now();
-    return this.#stalledSinceMs + patienceMs * 2 ** doublings + gapMs;
+    return (isRisky ? sinceMs + PATIENCE_MS * factor : earliestMs) + gapMs;
   }
 
   /**
    * Decides how a run continues after its timeout. Returns the `held` call whose result it gets now, or `undefined` if
-   * the calls with an unknown place count as steps that a deploy has added before the missing ones.
+   * the `open` calls with an unknown place count as steps that a deploy has added before the missing ones.
    */
   findWayOut<Call extends OrderedCall>(
     held: readonly Call[],
-    hasUnplaced: boolean,
+    open: readonly OrderedCall[],
   ): Call | undefined {
     this.#stalledSinceMs = undefined;
     const results = held
@@ -193,8 +193,13 @@ export class ReplayOrder {
     const [first] = results.toSorted((a, b) => byOrder(a.step, b.step));
     if (first === undefined) return undefined;
     const { call, step } = first;
-    const hasPassed = results.some(
-      (each) => each.call.isOld && each.call.isPrompt && afterOf(each.step) > this.latest,
+    const hasUnplaced = open.some(({ place }) => place === 'unknown');
+    const hasPassed = open.some(
+      ({ key, place, isOld, isPrompt }) =>
+        place === 'ordered' &&
+        isOld &&
+        isPrompt &&
+        (this.#steps.get(key)?.after ?? 0) > this.latest,
     );
     if (hasUnplaced && (!hasPassed || this.#findDoubt(step, this.#expected)?.wasActedOn === true))
       return undefined;

@@ -99,13 +99,15 @@ export class StepDifferences {
     const blocked = calls.find(({ state }) => state === 'blocked');
     if (blocked !== undefined || host.options.isStrict || calls.length === 0) {
       for (const call of calls) call.state = 'stopped';
-      const error = describeMismatch(order, blocked ?? calls.at(-1));
+      const call = blocked ?? calls.at(-1);
+      const error = describeMismatch(order, call === undefined ? 'returned' : `called ${call.key}`);
       this.#run.interrupt({ kind: 'threw', error });
       return undefined;
     }
     const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
-    const unplaced = open.filter((call) => call.order === order && call.place === 'unknown');
-    const next = order.findWayOut(held, unplaced.length > 0);
+    const own = open.filter((call) => call.order === order);
+    const unplaced = own.filter(({ place }) => place === 'unknown');
+    const next = order.findWayOut(held, own);
     for (const call of next === undefined ? unplaced : []) {
       // Only a recorded step can be marked.
       if (call.state === 'running') recordStart(call);
@@ -128,6 +130,12 @@ export class StepDifferences {
     root.finish();
     this.#markRemoved(journal, root);
     return true;
+  }
+
+  /** Returns the error that replaces the handler's own, if the handler may have thrown only because it is on another branch. */
+  findMismatch(): RrmqError | undefined {
+    const root = this.#root;
+    return root.doubt && this.#isGuarded(root) ? describeMismatch(root, 'threw') : undefined;
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
@@ -162,9 +170,8 @@ export class StepDifferences {
   }
 }
 
-/** Returns the error for a run that may not continue with `call`, or may not complete, because it is behind. */
-function describeMismatch({ doubt, missing }: ReplayOrder, call?: StepCall): RrmqError {
-  const next = call === undefined ? 'returned' : `called ${call.key}`;
+/** Returns the error for a run that is behind, and whose handler has done `next`. */
+function describeMismatch({ doubt, missing }: ReplayOrder, next: string): RrmqError {
   const problem =
     doubt === undefined
       ? `The handler ${next} instead of the recorded ${missing && stepKey(missing)}, and strictSteps is set.`

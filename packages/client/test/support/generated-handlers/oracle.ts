@@ -120,12 +120,14 @@ export class Oracle {
   hasRetried = false;
   readonly #world: Surroundings;
   readonly #facts = new Map<string, string>();
+  readonly #thrown: Run[] = [];
 
   constructor(world: Surroundings) {
     this.#world = world;
   }
 
   start(worker: object, signal: AbortSignal): Run {
+    this.confirmErrors();
     const previous = this.runs.at(-1);
     if (previous !== undefined) previous.replacedMs = performance.now();
     const run = new Run(this.runs.length + 1, worker, signal);
@@ -221,8 +223,19 @@ export class Oracle {
   end(run: Run, outcome: string): void {
     [run.outcome, run.endedMs] = [outcome, performance.now()];
     if (!isFailure(outcome) || run.replacedMs < Infinity) return;
+    // The engine replaces the error of a run that may be on another branch, so that error has no effect yet.
+    if (this.#world.mayGiveUp()) this.#thrown.push(run);
+    else this.#fail(run);
+  }
+
+  /** Notes the errors that have failed their attempts, as the next run or a dead letter shows. */
+  confirmErrors(): void {
+    for (const run of this.#thrown.splice(0)) if (!run.wasRefused) this.#fail(run);
+  }
+
+  #fail(run: Run): void {
     this.#verify(run, run.seen.length);
-    this.#release(run, undefined, outcome);
+    this.#release(run, undefined, run.outcome ?? '');
   }
 
   /** Gives new attempts to the failed steps and children, unless the handler has done something about their failure. */
@@ -285,7 +298,9 @@ export class Oracle {
    * pending, and then recorded its reaction to the winner. No deploy or delay excuses that.
    */
   #hasIgnoredWinner(run: Run): boolean {
-    const activities = [...this.activities.values()];
+    const activities = [...this.activities.values()].filter(
+      ({ name }) => !name.startsWith('changed'),
+    );
     const indexIn = ({ seen }: Run, { name }: Activity): number =>
       (seen.findIndex(([each]) => each === name) + 1 || Infinity) - 1;
     const calledIn = (other: Run, { calls }: Activity): number =>

@@ -217,6 +217,7 @@ export class Trial {
   checkDead(death: string): void {
     const { scenario, situations } = this.#host;
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
+    this.oracle.confirmErrors();
     if (this.oracle.runs.at(-1)?.outcome?.startsWith('threw') === true) return;
     // A run that has given up on a competing step may not continue while a later removed step is missing too.
     const removed = [...this.oracle.activities.keys()].filter((name) => name.startsWith('changed'));
@@ -286,7 +287,9 @@ export class Trial {
   #hasNewRival(run: Run): boolean {
     const { scenario, situations } = this.#host;
     const isNew = ([name]: Run['seen'][number]): boolean =>
-      !name.startsWith('changed') && this.oracle.activities.get(name)?.calls[0]?.run === run;
+      !name.startsWith('changed') &&
+      this.oracle.activities.get(name)?.calls.find((call) => call.atMs < call.run.endedMs)?.run ===
+        run;
     return !scenario.strictSteps && situations.has('a deploy') && run.seen.some(isNew);
   }
 

@@ -19,9 +19,9 @@ def _describe(key: Key) -> str:
     return f'{"signal" if key[0] else "step"} "{key[1]}"'
 
 
-def describe_mismatch(order: ReplayOrder, call: Call | None) -> RrmqError:
-    """Returns the error for a run that may not continue with `call`, or complete, because it is behind."""
-    action = f"called {_describe(call.key)}" if call else "returned"
+def describe_mismatch(order: ReplayOrder, call: Call | str) -> RrmqError:
+    """Returns the error for a run that is behind, and whose handler has made `call` or has ended."""
+    action = call if isinstance(call, str) else f"called {_describe(call.key)}"
     if order.doubt:
         overtaken, by = _describe(order.doubt.overtaken.key), _describe(order.doubt.by.key)
         text = f"The handler got {by} without having called {overtaken}, which finished first in an earlier"

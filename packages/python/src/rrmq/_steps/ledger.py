@@ -170,8 +170,8 @@ class Ledger:
         if blocked or self._is_strict or has_returned or order.is_rerun_blocked:
             for call in stalled:
                 self.stop(call)
-            raise describe_mismatch(order, None if has_returned else (blocked or stalled)[0])
-        for call in () if order.find_way_out(unplaced) else unplaced:
+            raise describe_mismatch(order, "returned" if has_returned else (blocked or stalled)[0])
+        for call in () if order.find_way_out(scope.calls, unplaced) else unplaced:
             del self._unplaced[call]
             self._differences.mark_added(self.journal, call)
             if call.state in (CallState.STARTABLE, CallState.RUNNING):

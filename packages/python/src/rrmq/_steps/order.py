@@ -113,13 +113,14 @@ class ReplayOrder:
         self._steps = steps
         self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
         self._added = [each for each in self._expected if each.place == "added"]
-        ordered = (each.fields for each in self._expected if each.place == "ordered")
-        self._caught_up_at = max((each["startedAt"] for each in ordered if "failures" not in each), default="")
+        # The start of a function changes when it runs again, so only waits count.
+        waits = (each for each in self._expected if each.place == "ordered" and each.kind != "run")
+        self._caught_up_at = max((each.fields["startedAt"] for each in waits), default="")
         if self._added and all(each.fields.get("difference") != "removed" for each in steps.values()):
             self._rejoined_order = next((each.after for each in self._expected if each.place == "ordered"), 0)
 
     def find_place(self, step: Step) -> Place:
-        """Returns the place of a recorded call. Any added step but a proven one waits for the missing calls."""
+        """Returns the place of a recorded call. An unproven added step waits for the missing calls again."""
         if step.place == "unknown" and step.fields["startedAt"] <= self._caught_up_at:
             return "ordered"
         is_proven = 0 < step.order <= self._rejoined_order
@@ -185,7 +186,7 @@ class ReplayOrder:
         is_risky = not self.doubt and any(_overtakes(step, each) for step in old for each in due)
         return since + (PATIENCE_SECONDS if is_risky else patience) * factor + gap
 
-    def find_way_out(self, unplaced: Sequence["Call"]) -> bool:
+    def find_way_out(self, calls: Sequence["Call"], unplaced: Sequence["Call"]) -> bool:
         """Releases a held turn, or returns `False` if a deploy seems to have added the `unplaced` calls."""
         self._stalled_since = None
         held = [each for each in self._turns.values() if each.call.place != "unknown" and self.holds(each)]
@@ -193,10 +194,9 @@ class ReplayOrder:
         if first is None or (first.is_rerun and unplaced):
             return False
         has_passed = any(
-            each.call.is_old
-            and not (each.is_rerun or each.call.follows_work)
-            and each.step.after > self.latest
-            for each in held
+            self._steps[each.key].fields.get("after", 0) > self.latest
+            for each in calls
+            if each.is_old and each.place == "ordered" and not each.follows_work
         )
         doubt = self._find_doubt(first.step, self._list_missing())
         if unplaced and (not has_passed or (doubt and doubt.was_acted_on)):

@@ -12,6 +12,7 @@ from .._delivery import Delivery
 from .._errors import Reject, RrmqError, Snooze
 from .._settler import LOST_CODES, is_outage, log
 from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
+from .differences import describe_mismatch
 from .host import Memory, StepHost
 from .ledger import Ledger
 from .link import Link
@@ -454,6 +455,9 @@ class Run:
             self._link.stop_watching()
             if isinstance(self._own_error, Snooze):
                 self._ledger.record_skipped()
+            elif self._handler_error and self.root.order.doubt and self.root.order.is_guarded:
+                # The handler may have raised only because it is on another branch.
+                self._own_error = self._own_error or describe_mismatch(self.root.order, "raised")
             elif self._handler_error and not self._own_error:
                 failures = self._ledger.failures
                 failures.release(self.root, self._handler_error, self._ledger.journal)
