@@ -99,7 +99,7 @@ export class SuspendedRuns {
     this.#runs.clear();
     this.#wakesUntilMs = Math.min(this.#wakesUntilMs, startedMs + WAKING.ms);
     const wake = async ({ token }: SuspendedRun): Promise<void> => {
-      const item = await resumeJob(parts, token, extender.leaseMs);
+      const item = await resumeJob(parts, token, extender.leaseMs, WAKING.ms);
       if (item !== undefined) settler.add({ kind: 'release', item }, UNOBSERVED);
     };
     do await Promise.allSettled(runs.splice(-WAKING.jobs).map(wake));

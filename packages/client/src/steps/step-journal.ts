@@ -200,10 +200,11 @@ export async function resumeJob(
   { api, topic }: JobParts,
   token: string,
   leaseMs: number,
+  timeoutMs?: number,
 ): Promise<string | undefined> {
   const request = { name: 'resumeJob', params: { topic }, body: { token, leaseMs } } as const;
   const headers = api.withWorker({});
-  const { body } = await api.pending.runUncounted({}, (scope) =>
+  const { body } = await api.pending.runUncounted({ timeoutMs }, (scope) =>
     api.call({ ...request, headers }, scope),
   );
   return body.token;
