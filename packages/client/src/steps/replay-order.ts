@@ -141,6 +141,11 @@ export class ReplayOrder {
     return missing !== undefined && afterOf(missing) <= this.#position;
   }
 
+  /** Returns whether a step is optional, but fits into the order. One that a deploy has added does not. */
+  mayRequire({ optional, behind, order = 0 }: RecordedStep): boolean {
+    return optional === true && behind !== true && !this.#isEarly(order, this.#expected);
+  }
+
   /** Returns whether a call's result must be held back. */
   holds({ place }: OrderedCall, { order = 0, optional }: RecordedStep): boolean {
     if (place === 'added') return this.#isEarly(order, this.#added);

@@ -413,7 +413,7 @@ export class StepCalls {
     const mustRun = call.kind === 'run' && (wasRedriven || RUNNABLE.has(step?.phase));
     if (call.state === 'called' && isOld) {
       [call.isOld, call.place] = [true, order.placeOf(step)];
-      this.differences.noteRepeated(journal, call);
+      this.differences.noteRepeated(journal, call, step);
       this.#run.onReplay();
     }
     if ((mustRun || !isOld) && this.differences.block(call)) return;

@@ -44,7 +44,10 @@ export class StepDifferences {
   }
 
   /** Notes a call that an earlier run has recorded. */
-  noteRepeated(journal: StepJournal, call: StepCall): void {
+  noteRepeated(journal: StepJournal, call: StepCall, step: RecordedStep): void {
+    // A failed attempt has made the step optional, but this attempt needs its place in the order again.
+    if (journal.keepsDifferences && call.order.mayRequire(step))
+      this.#run.recorder.mark(call, { after: call.after });
     if (call.place === 'added') this.#detour.push(call);
     if (call.place !== 'ordered') return;
     for (const each of this.#detour.splice(0)) this.#report(journal, each, 'added');

@@ -78,6 +78,14 @@ const referenceFields = {
 /** Identifies a step of a job. */
 export const stepReferenceSchema = strictObject(referenceFields);
 
+export const requiredStepSchema = strictObject({
+  ...referenceFields,
+  after: [
+    wholeNumber(0, COUNT_MAX),
+    'The highest `order` that the handler had received at this call.',
+  ],
+});
+
 export const stepDifferenceSchema = strictObject({
   ...referenceFields,
   difference: [oneOf(differences), 'How the call differs from an earlier run of the handler.'],

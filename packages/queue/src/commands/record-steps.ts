@@ -47,6 +47,7 @@ import {
   DIFFERENT_STEP,
   type DecodedUpdate,
   type DifferentStep,
+  type RequiredStep,
   STEP_KEY,
   STEP_UPDATE,
   type StepKey,
@@ -79,6 +80,8 @@ export interface RecordSteps<Message = NewMessage> {
   readonly optional?: readonly StepKey[];
   /** At most `RECORDED_STEPS_MAX` steps to mark with a difference. Unknown steps and kept signals are ignored. */
   readonly differences?: readonly DifferentStep[];
+  /** At most `RECORDED_STEPS_MAX` optional steps that lose that mark and get a new `after`. Other steps are ignored. */
+  readonly required?: readonly RequiredStep[];
 }
 
 type Decoded = RecordSteps<IncomingMessage>;
@@ -105,6 +108,7 @@ const DEFINITION = defineCommand<Decoded>({
     resetFailures: optional(16, BOOLEAN),
     optional: optional(32, listOf(STEP_COUNT, struct<StepKey>(STEP_KEY))),
     differences: optional(64, listOf(STEP_COUNT, DIFFERENT_STEP)),
+    required: optional(128, listOf(STEP_COUNT, struct<RequiredStep>({ ...STEP_KEY, after: U64 }))),
   },
   isValid: ({ steps }) =>
     new Set(steps.map(({ kind, name }) => `${kind === 'signal'}${name}`)).size === steps.length,
@@ -117,8 +121,9 @@ export const RECORD_STEPS: CommandDefinition<RecordSteps, Decoded> = {
 };
 
 function stepsFeature(command: Decoded): Feature {
-  const { steps, ordered, resetFailures, optional: skipped, differences } = command;
-  if (differences !== undefined || steps.some(({ behind }) => behind)) return 'stepDifferences';
+  const { steps, ordered, resetFailures, optional: skipped, differences, required } = command;
+  if ((differences ?? required) !== undefined || steps.some(({ behind }) => behind))
+    return 'stepDifferences';
   if (steps.some(({ queue }) => queue !== undefined)) return 'repeatedSignals';
   if (steps.some(({ result }) => countLargeBytes(result) > 0)) return 'largeResults';
   const isDetailed = (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails);
@@ -190,6 +195,7 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   const owner = { topic, sequence, flow, recordedIn, attempt: held.history.failures + 1 };
   if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);
   const ids = applyUpdates(state, owner, planned);
+  for (const each of command.required ?? []) requireStep(state, owner, each);
   for (const key of command.optional ?? []) markStep(state, owner, key, { optional: true });
   for (const { difference, ...key } of command.differences ?? [])
     markStep(state, owner, key, { difference });
@@ -376,6 +382,14 @@ function markStep(
   if (isSame || durable.phase === 'kept') return;
   const after: StepRow = { ...known.step, durable: marked };
   changeStep(state, known.id, { before: known.step, after });
+}
+
+function requireStep(state: QueueState, owner: Owner, required: RequiredStep): void {
+  const known = findStep(state, owner, required);
+  if (known?.step.durable?.kind !== required.kind) return;
+  const { optional: isOptional, ...durable } = known.step.durable;
+  const after: StepRow = { ...known.step, durable: { ...durable, after: required.after } };
+  if (isOptional) changeStep(state, known.id, { before: known.step, after });
 }
 
 function addStep(state: QueueState, owner: Owner, update: Planned): StepId {

@@ -35,6 +35,10 @@ export interface DifferentStep extends StepKey {
   readonly difference: StepDifference;
 }
 
+export interface RequiredStep extends StepKey {
+  readonly after: number;
+}
+
 /** The fields of an update that need `stepProtocol`. */
 interface UpdateDetails {
   /** See `DurableStep.after`. A step keeps the first value that it gets. */

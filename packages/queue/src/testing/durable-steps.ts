@@ -103,6 +103,12 @@ export function recordSteps(
   for (const { durable } of command.ordered ? [] : (flow.job?.calls ?? []))
     if (durable.phase === 'kept') [durable.phase, durable.optional] = ['completed', true];
   for (const update of sorted) applyUpdate(state, job, update);
+  for (const { after, ...key } of command.required ?? []) {
+    const { durable } = findStep(job, key) ?? {};
+    if (durable?.kind !== key.kind || !durable.optional) continue;
+    delete durable.optional;
+    durable.after = after;
+  }
   for (const key of command.optional ?? []) {
     const { durable } = findStep(job, key) ?? {};
     if (durable?.kind === key.kind && durable.phase !== 'kept') durable.optional = true;

@@ -89,6 +89,22 @@ describeRules('a step', (start) => {
     ]);
   });
 
+  it('gets a new place when it is required again, unless the same command makes it optional', async () => {
+    const t = await leased();
+    const keyOf = (name: string) => ({ kind: 'run', name }) as const;
+    const [a, b, c] = [keyOf('a'), keyOf('b'), keyOf('c')];
+    t.record('job', [step('a'), step('b'), step('c')], { optional: [a, b] });
+    t.record('job', [], {
+      required: [a, b, c].map((key) => ({ ...key, after: 7 })),
+      optional: [b],
+    });
+    expect([1, 2, 3].map((at) => [durableOf(t, at)?.optional, durableOf(t, at)?.after])).toEqual([
+      [undefined, 7],
+      [true, 7],
+      [undefined, undefined],
+    ]);
+  });
+
   it('has the number of redrives from a step that preceded its first record', async () => {
     const t = await leased();
     t.record('job', [failed('run', 'a', false), step('b')]);

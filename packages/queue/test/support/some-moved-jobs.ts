@@ -29,6 +29,11 @@ const someRecording = joined(
       ),
   }),
   onceIn(3, fc.record({ differences: someDifferences })),
+  onceIn(3, fc.record({ optional: someKeys })),
+  onceIn(
+    3,
+    fc.record({ required: someKeys.map((keys) => keys.map((key) => ({ ...key, after: 1 }))) }),
+  ),
 );
 
 /** Enough steps for a usage above 0. */

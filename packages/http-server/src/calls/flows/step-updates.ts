@@ -33,7 +33,7 @@ export function parseJobRequest(
     steps.push(step);
   }
   const { suspend, lastOrder, afterRevision, ordered, resetFailures, optional = [] } = body;
-  const { differences = [] } = body;
+  const { differences = [], required = [] } = body;
   const { token, part } = parseLeaseToken(body.token);
   const command: JobRequest['command'] = {
     kind: 'record-steps',
@@ -47,6 +47,7 @@ export function parseJobRequest(
     ...(resetFailures !== undefined && { resetFailures }),
     ...(optional.length > 0 && { optional }),
     ...(differences.length > 0 && { differences }),
+    ...(required.length > 0 && { required }),
   };
   const feature = newerFeature(
     commandFeature(command),

@@ -47,6 +47,9 @@ class Differences:
         return len(self._detour) > 1
 
     def note_repeated(self, journal: Journal, call: Call) -> None:
+        if journal.keeps_differences and call.scope.order.may_require(journal.steps[call.key]):
+            # A failed attempt has made the step optional, but this attempt needs its place again.
+            self._outbox.add_note(call.name, call.kind, after=call.after)
         if call.place == "added":
             self._detour.append(call)
         if call.place != "ordered":

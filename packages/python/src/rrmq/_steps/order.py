@@ -126,6 +126,11 @@ class ReplayOrder:
         is_proven = 0 < step.order <= self._rejoined_order
         return "unknown" if step.place == "added" and not is_proven else step.place
 
+    def may_require(self, step: Step) -> bool:
+        """Returns whether a step is optional, but fits into the order. An added one does not."""
+        is_optional = "optional" in step.fields and "behind" not in step.fields
+        return is_optional and not self._is_early(step.order, self._expected)
+
     def add(self, turn: Turn) -> None:
         self._turns[turn.call] = turn
         heapq.heappush(self._heaps[_name_holder(turn)], (turn.order, next(self._ties), turn))

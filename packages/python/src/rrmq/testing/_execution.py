@@ -141,7 +141,9 @@ class _Api(StepApi):
                 self._cluster.add_child(job, update["name"], update["message"])
         for each in batch.notes:
             key = (each["kind"] == "signal", each["name"])
-            if "difference" not in each:
+            if "after" in each:
+                job.steps.require(key, each["after"])
+            elif "difference" not in each:
                 job.steps.mark_optional(key)
             elif each["difference"] == "removed":
                 self.removed.append(key)

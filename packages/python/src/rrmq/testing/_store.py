@@ -85,6 +85,10 @@ class StepStore:
         if key in self.by_key and self.by_key[key]["phase"] != "kept":
             self._change(self.by_key[key], optional=True)
 
+    def require(self, key: Key, after: int) -> None:
+        if self.by_key[key].pop("optional", None):
+            self._change(self.by_key[key], after=after)
+
     def signal(self, name: str, payload: object) -> None:
         is_early = (True, name) not in self.by_key
         step = self._open(name, "signal")
