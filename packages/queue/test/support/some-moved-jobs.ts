@@ -16,6 +16,8 @@ const someDifferences = fc
   .tuple(someKeys, someDifference)
   .map(([keys, difference]) => keys.map((key) => ({ ...key, difference })));
 
+const someRequired = someKeys.map((keys) => keys.map((key) => ({ ...key, after: 1 })));
+
 /** These recordings have no children, so that the job is the only message. */
 const someRecording = joined(
   fc.record({
@@ -28,11 +30,12 @@ const someRecording = joined(
         updates.filter(({ kind }) => kind !== 'call').map((update) => ({ ...update, ...behind })),
       ),
   }),
-  onceIn(3, fc.record({ differences: someDifferences })),
-  onceIn(3, fc.record({ optional: someKeys })),
   onceIn(
-    3,
-    fc.record({ required: someKeys.map((keys) => keys.map((key) => ({ ...key, after: 1 }))) }),
+    2,
+    fc.record(
+      { differences: someDifferences, optional: someKeys, required: someRequired },
+      { requiredKeys: [] },
+    ),
   ),
 );
 
