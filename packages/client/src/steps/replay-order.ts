@@ -42,6 +42,10 @@ const afterOf = ({ after, order = Infinity }: RecordedStep): number => after ?? 
 const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): boolean =>
   phase === 'kept' || (kind === 'signal' && after === undefined && startedAt === finishedAt);
 
+/** Returns when a result is received. That of a step which was required again can follow results with higher orders. */
+export const rankOf = ({ order = 0, after = 0 }: RecordedStep): number =>
+  Math.max(order, after + 0.5);
+
 const byOrder = (a: RecordedStep, b: RecordedStep): number => (a.order ?? 0) - (b.order ?? 0);
 
 /** Returns whether `other` finished while `step` was pending, so that receiving `step` first could change a race. */
@@ -147,7 +151,8 @@ export class ReplayOrder {
   }
 
   /** Returns whether a call's result must be held back. */
-  holds({ place }: OrderedCall, { order = 0, optional }: RecordedStep): boolean {
+  holds({ place }: OrderedCall, step: RecordedStep): boolean {
+    const [order, { optional }] = [Math.floor(rankOf(step)), step];
     if (place === 'added') return this.#isEarly(order, this.#added);
     return (place === 'unknown' || optional !== true) && this.#isEarly(order, this.#expected);
   }

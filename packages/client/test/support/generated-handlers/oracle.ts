@@ -177,7 +177,7 @@ export class Oracle {
     }
     const recordedMs = this.#findRecordedMs(activity);
     const isLate = nowMs - recordedMs > DELIVERY_MS && this.excusedUntilMs < recordedMs;
-    if (isLate && this.#wasCalm(recordedMs, nowMs))
+    if (isLate && !this.#world.mayGiveUp() && this.#wasCalm(recordedMs, nowMs))
       this.#world.report('gets a result late', `${name} was ready at ${recordedMs} ms.`);
   }
 

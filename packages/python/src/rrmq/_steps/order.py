@@ -33,7 +33,9 @@ class Turn:
 
     @property
     def order(self) -> float:
-        return math.inf if self.is_rerun else self.step.order
+        # The result of a step that was required again can follow results with higher orders.
+        after: int = self.step.fields.get("after", 0)
+        return math.inf if self.is_rerun else max(self.step.order, after + 0.5)
 
 
 class Doubt(NamedTuple):
@@ -143,7 +145,8 @@ class ReplayOrder:
         holder = _name_holder(turn)
         if turn is self._released or holder == "nothing":
             return False
-        is_early = self._is_early(turn.order, self._added if holder == "added" else self._expected)
+        order = turn.order if turn.is_rerun else math.floor(turn.order)
+        is_early = self._is_early(order, self._added if holder == "added" else self._expected)
         return is_early or (turn.is_rerun and self.is_guarded)
 
     def list_first(self) -> list[Turn]:
