@@ -33,6 +33,8 @@ interface Doubt {
   readonly by: RecordedStep;
   /** Whether the earlier run made a call between the two results, as it would after a race. */
   readonly wasActedOn: boolean;
+  /** Whether such a call is missing too, so that the handler has not simply gone on without the overtaken step. */
+  readonly lacksReaction: boolean;
 }
 
 /** Returns the highest order that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
@@ -211,7 +213,10 @@ export class ReplayOrder {
         isPrompt &&
         (this.#steps.get(key)?.after ?? 0) > this.latest,
     );
-    if (hasUnplaced && (!hasPassed || this.#findDoubt(step, this.#expected)?.wasActedOn === true))
+    if (
+      hasUnplaced &&
+      (!hasPassed || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
+    )
       return undefined;
     // After a skip, such a call can also be the code that follows both branches of a race.
     this.hasPassed ||= hasPassed && this.#skipped.size === 0 && this.doubt === undefined;
@@ -265,7 +270,9 @@ export class ReplayOrder {
     const isBetween = (step: RecordedStep): boolean =>
       afterOf(step) >= (overtaken.order ?? 0) && afterOf(step) < (by.order ?? 0);
     const calls = [...this.#steps.values()].filter(({ within }) => within === by.within);
-    return { overtaken, by, wasActedOn: calls.some(isBetween) };
+    const reactions = calls.filter(isBetween);
+    const lacksReaction = this.#listMissing(reactions).length > 0;
+    return { overtaken, by, wasActedOn: reactions.length > 0, lacksReaction };
   }
 
   /** Returns whether the earlier run made one of these missing calls before it received the result with this order. */

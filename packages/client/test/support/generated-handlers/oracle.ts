@@ -70,6 +70,8 @@ export class Run {
   failures = 0;
   /** Whether the engine has ended the run, because it may have been on another branch. */
   wasRefused = false;
+  /** Whether ordinary work has taken no time at all, as if it had hit a cache. */
+  hasInstantWork = false;
 
   constructor(number: number, worker: object, signal: AbortSignal) {
     [this.number, this.worker, this.signal] = [number, worker, signal];
@@ -118,6 +120,8 @@ export class Oracle {
   excusedUntilMs = 0;
   /** Whether an error has escaped, so that a later attempt may take another branch. */
   hasRetried = false;
+  /** Whether the engine has taken the first call of a slow branch for an added step, which is a documented limit. */
+  hasMistakenStep = false;
   readonly #world: Surroundings;
   readonly #facts = new Map<string, string>();
   readonly #thrown: Run[] = [];
@@ -287,7 +291,8 @@ export class Oracle {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
       if (fact === value) continue;
-      if (this.#world.mayGuess(run) && !this.#hasIgnoredWinner(run)) return this.#forget([name]);
+      if (this.#world.mayGuess(run) && (this.hasMistakenStep || !this.#hasIgnoredWinner(run)))
+        return this.#forget([name]);
       const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
       this.#world.report('takes another branch', text);
     }

@@ -28,7 +28,7 @@ const count = (texts: readonly string[], text: string): number =>
 
 /**
  * Describes the first difference, if there is one. `last` is the run that completed the job. The handler's own
- * values keep their order unless an ordinary timer lets it emit new ones before it has repeated the stored ones.
+ * values keep their order unless a resumed branch can emit new ones before another has repeated its stored ones.
  */
 export function findDifference(
   oracle: Oracle,

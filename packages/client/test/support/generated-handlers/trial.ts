@@ -118,7 +118,7 @@ export class Trial {
       disturbances: host.disturbances,
       drainMs: host.scenario.options.drainMs,
       mayGiveUp: () => this.#mayGiveUp,
-      mayGuess: (run) => this.#mayGuess || this.#hasNewRival(run),
+      mayGuess: (run) => this.#mayGuess || this.#hasLookalike(run),
       durationOf: (name) => this.#durationOf(name),
       report: (kind, text) => this.report(kind, text),
     });
@@ -208,7 +208,8 @@ export class Trial {
    * the work runs again only when a wait ends.
    */
   onWorkerLost(): void {
-    const mayBeQueued = this.#host.scenario.sharedLimiter === 'around';
+    const { scenario, situations } = this.#host;
+    const mayBeQueued = scenario.sharedLimiter === 'around' || situations.has('an outage');
     if (this.program.listens && (mayBeQueued || this.#workingUntilMs >= performance.now() - 1000))
       void this.#sender.send('stop', 0);
   }
@@ -219,6 +220,8 @@ export class Trial {
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
     this.oracle.confirmErrors();
     if (this.oracle.runs.at(-1)?.outcome?.startsWith('threw') === true) return;
+    // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
+    if (scenario.sharedLimiter === 'around' && this.oracle.runs.at(-1)?.wasRefused === true) return;
     // A run that has given up on a competing step may not continue while a later removed step is missing too.
     const removed = [...this.oracle.activities.keys()].filter((name) => name.startsWith('changed'));
     const isDoubtful =
@@ -239,6 +242,7 @@ export class Trial {
 
   /** Checks that only a deploy or slow work causes a warning about changed steps. */
   onWarning(text: string): void {
+    this.oracle.hasMistakenStep ||= text.includes(' is new') && !text.includes('"changed');
     // A handler can return before the loser of a race has repeated its last call.
     const hasLoser =
       isConcurrent(this.program.body) && this.oracle.runs.at(-1)?.outcome !== undefined;
@@ -258,7 +262,7 @@ export class Trial {
     const difference = findDifference(
       oracle,
       last,
-      this.#timers.size === 0,
+      !isConcurrent(this.program.body) || oracle.runs.length === 1,
       await readShown(job.topic, job.id),
     );
     if (difference !== undefined) this.report('has wrong output', difference);
@@ -270,27 +274,35 @@ export class Trial {
       if (holder === worker) this.report('leaks a resource', `Run ${run.number} still holds it.`);
   }
 
+  /** Whether ordinary work may have outlasted the engine's patience. An outage delays `job.progress`. */
+  get #wasSlow(): boolean {
+    return this.situations.has('slow ordinary work') || this.#host.situations.has('an outage');
+  }
+
   /** Whether a resumed run may give up waiting for a call of an earlier run, and fail its attempt for that reason. */
   get #mayGiveUp(): boolean {
-    return this.#host.situations.has('a deploy') || this.situations.has('slow ordinary work');
+    return this.#host.situations.has('a deploy') || this.#wasSlow;
   }
 
   /** Whether the engine may get calls for which no order of results is certainly right, and is allowed to continue. */
   get #mayGuess(): boolean {
     const { scenario, situations } = this.#host;
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
-    const isSlow = this.situations.has('slow ordinary work');
-    return !scenario.strictSteps && (isSlow || (isChanged && situations.has('a deploy')));
+    return !scenario.strictSteps && (this.#wasSlow || (isChanged && situations.has('a deploy')));
   }
 
-  /** Returns whether a deploy's steps ran beside a call that no earlier run had made, which looks like one of them. */
-  #hasNewRival(run: Run): boolean {
+  /** Returns whether a deploy's steps ran beside a new call, which looks added, or instant work, which looks removed. */
+  #hasLookalike(run: Run): boolean {
     const { scenario, situations } = this.#host;
     const isNew = ([name]: Run['seen'][number]): boolean =>
       !name.startsWith('changed') &&
       this.oracle.activities.get(name)?.calls.find((call) => call.atMs < call.run.endedMs)?.run ===
         run;
-    return !scenario.strictSteps && situations.has('a deploy') && run.seen.some(isNew);
+    return (
+      !scenario.strictSteps &&
+      situations.has('a deploy') &&
+      (run.hasInstantWork || run.seen.some(isNew))
+    );
   }
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
@@ -346,7 +358,11 @@ export class Trial {
 
   #end(run: Run, worker: TrialWorker, outcome: string): void {
     if (!this.#isLive(run, worker)) return;
-    if (outcome.startsWith('threw')) this.#throws++;
+    if (outcome.startsWith('threw')) {
+      this.#throws++;
+      const drainedMs = performance.now() + this.#host.scenario.options.drainMs;
+      this.oracle.excusedUntilMs = Math.max(this.oracle.excusedUntilMs, drainedMs);
+    }
     this.oracle.end(run, outcome);
     this.#note(run, worker, outcome);
     this.#host.onEnd();
@@ -363,7 +379,10 @@ export class Trial {
       this.#host.scenario.isSlow &&
       random.chance(run.number > 1 ? 0.4 : 0.1);
     if (isSlow) this.situations.add('slow ordinary work');
-    else if (random.chance(0.25)) return Promise.resolve();
+    else if (random.chance(0.25)) {
+      run.hasInstantWork = true;
+      return Promise.resolve();
+    }
     return this.#delay(worker, pickMs(random, isSlow ? SLOW_MS : IO_MS));
   }
 

@@ -45,6 +45,8 @@ class Doubt(NamedTuple):
     by: Step
     # Whether the earlier run made a call between the two results, as it would after a race.
     was_acted_on: bool
+    # Whether such a call is missing too, so that the code has not simply gone on without the overtaken step.
+    lacks_reaction: bool
 
 
 class ReplayOrder:
@@ -207,7 +209,7 @@ class ReplayOrder:
             if each.is_old and each.place == "ordered" and not each.follows_work
         )
         doubt = self._find_doubt(first.step, self._list_missing())
-        if unplaced and (not has_passed or (doubt and doubt.was_acted_on)):
+        if unplaced and (not has_passed or (doubt and doubt.lacks_reaction)):
             return False
         # After a skip, such a call can also be the code that follows both branches of a race.
         self._has_passed |= has_passed and not (self.skipped or self.doubt)
@@ -258,7 +260,8 @@ class ReplayOrder:
             return None
         first, within = min(overtaken, key=lambda step: step.order), by.fields.get("within")
         calls = (each for each in self._steps.values() if each.fields.get("within") == within)
-        return Doubt(first, by, any(first.order <= each.after < by.order for each in calls))
+        reactions = [each.key for each in calls if first.order <= each.after < by.order]
+        return Doubt(first, by, bool(reactions), any(key not in self._called for key in reactions))
 
     def _is_early(self, order: float, expected: list[Step]) -> bool:
         missing = self._find_missing(expected)
