@@ -194,7 +194,9 @@ function openStepSection(state: QueueState, emitter: Emitter, name: string): Out
   if (output?.run === head.run)
     return (head.current = { step: name, section: output.section, attempt: output.attempt });
   if (output !== undefined) writer.supersede(name, output);
-  const attempt = Math.max(output?.attempt ?? 0, countFailures(head.writer, step.durable)) + 1;
+  const previous = Math.max(output?.attempt ?? 0, countFailures(head.writer, step.durable));
+  // A worker can report any number of failures that fits into 32 bits, and so must this number.
+  const attempt = Math.min(previous + 1, 0xffff_ffff);
   head.current = writer.addSection(name, attempt);
   const opened = { section: head.current.section, attempt, run: head.run };
   state.flows.updateStep(id, { ...step, output: opened });

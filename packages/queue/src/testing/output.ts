@@ -107,7 +107,8 @@ export class ModelOutput {
     this.supersede(step);
     const { topicNumber, sequence, failures = 0 } = step.durable?.failedIn ?? {};
     const counts = topicNumber === this.#writer.topicNumber && sequence === this.#writer.sequence;
-    return this.open(step.name, Math.max(last?.attempt ?? 0, counts ? failures : 0) + 1, step);
+    const attempt = Math.max(last?.attempt ?? 0, counts ? failures : 0) + 1;
+    return this.open(step.name, Math.min(attempt, 2 ** 32 - 1), step);
   }
 
   open(step: string, attempt: number, owner?: Section['owner']): OutputSection {

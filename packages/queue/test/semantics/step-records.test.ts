@@ -105,6 +105,16 @@ describeRules('a step', (start) => {
     ]);
   });
 
+  it('can emit after the highest number of failures that a worker can report', async () => {
+    const t = await leased();
+    const attempt = 2 ** 32 - 1;
+    t.record('job', [{ ...failed('run', 'a', false), retry: { attempt } }]);
+    const items = [{ kind: 'value', value: Buffer.from('1'), step: 'a' }] as const;
+    const { token } = t.delivery('job');
+    t.run({ kind: 'append-output', topic: 't', jobs: [{ token, offset: 0, items }] });
+    expect(t.outputs.read(1, { page: 0, index: 0 })?.events).toMatchObject([{ attempt }]);
+  });
+
   it('has the number of redrives from a step that preceded its first record', async () => {
     const t = await leased();
     t.record('job', [failed('run', 'a', false), step('b')]);
