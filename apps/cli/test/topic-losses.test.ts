@@ -161,12 +161,12 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
       'the suspension',
       async () => (await topic.message(id)).state === 'waiting' || undefined,
     );
-    await consumer.stop();
     if (state === 'dead') {
       const body = JSON.stringify({ action: 'reject', state: 'waiting' });
       const headers = { 'content-type': 'application/json' };
       await fetch(`${real.url}/v1/topics/${name}/bulk`, { method: 'POST', headers, body });
     }
+    await consumer.stop();
     const { err } = await change(name, [flags, {}, after], '--dry-run');
     expect(err).toContain(`This also ${counted} child jobs in "${children}".`);
   });
