@@ -6,7 +6,7 @@ import * as contract from '../packages/contract/src/limits.ts';
 import { JSON_DEPTH_MAX } from '../packages/http-server/src/json/value-end.ts';
 import { PRIORITY_DEFAULT, SPARE_SIGNALS_MAX } from '../packages/queue/src/limits.ts';
 
-const MODULE = new URL('../packages/python/src/rrmq/_contract.py', import.meta.url);
+const MODULE = new URL('../packages/python/src/rrmq/_common/contract.py', import.meta.url);
 
 const LIMITS = [
   'COMPLETED_MS_MAX',

@@ -1,7 +1,11 @@
+import shutil
+import socket
+import subprocess
 from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
 
 import pytest
-from cluster import Cluster, until
+from cluster import Cluster, find_free_ports, until
 
 import rrmq
 
@@ -14,10 +18,31 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
+@pytest.fixture(scope="session")
+def redis_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """Starts a Redis server on loopback. The URL has no database number."""
+    if not shutil.which("redis-server"):
+        pytest.skip("Redis is not installed.")
+    [port] = find_free_ports(1)
+
+    def is_listening() -> bool:
+        with suppress(OSError), socket.create_connection(("127.0.0.1", port)):
+            return True
+        return False
+
+    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
+    with subprocess.Popen(command, cwd=tmp_path_factory.mktemp("redis"), stdout=subprocess.DEVNULL) as server:
+        try:
+            until(is_listening)
+            yield f"redis://127.0.0.1:{port}"
+        finally:
+            server.kill()
+
+
 @pytest.fixture(autouse=True)
 def short_polls(monkeypatch: pytest.MonkeyPatch) -> None:
     """Lets workers stop sooner. The tests that start worker processes use the default."""
-    monkeypatch.setattr("rrmq._consumer.POLL_SECONDS", 0.05)
+    monkeypatch.setattr("rrmq._consuming.consumer.POLL_SECONDS", 0.05)
 
 
 @pytest.fixture

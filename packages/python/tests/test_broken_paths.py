@@ -46,8 +46,8 @@ class Gateway:
 
 @pytest.fixture
 async def gateway(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Gateway]:
-    monkeypatch.setattr("rrmq._transport.RESPONSE_SECONDS", 0.4)
-    monkeypatch.setattr("rrmq._transport.SEARCH_SECONDS", 0.1)
+    monkeypatch.setattr("rrmq._transport.transport.RESPONSE_SECONDS", 0.4)
+    monkeypatch.setattr("rrmq._transport.transport.SEARCH_SECONDS", 0.1)
     gateway = Gateway(until(cluster.find_leader))
     server = await asyncio.start_server(gateway.accept, "127.0.0.1", 0)
     gateway.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"

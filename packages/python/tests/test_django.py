@@ -21,7 +21,7 @@ from django.test import override_settings
 from postgres import Postgres, start_postgres
 
 import rrmq
-from rrmq._middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
+from rrmq._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from rrmq.django import get_async_client, get_client, publish_on_commit
 
 DATABASES: dict[str, dict[str, object]] = {

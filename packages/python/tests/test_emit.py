@@ -17,7 +17,7 @@ import pytest
 from cluster import TIMEOUT, Cluster
 
 import rrmq
-from rrmq._transport import Transport
+from rrmq._transport.transport import Transport
 from rrmq.testing import Emitted, run_handler
 
 RETRY = rrmq.StepPolicy(backoff_initial=0.001)
@@ -191,7 +191,7 @@ def test_a_stopping_worker_sends_the_output_of_all_its_jobs(cluster: Cluster, to
 def test_a_value_that_the_cluster_refuses_fails_only_its_job(
     topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._job.VALUE_DEPTH_MAX", 600)
+    monkeypatch.setattr("rrmq._consuming.job.VALUE_DEPTH_MAX", 600)
     bad, good = topic.publish_many([600, 1])
     topic.start(lambda job: job.emit(json.loads("[" * job.body + "]" * job.body)), concurrency=2)
     assert read(topic, good.id) == [Emitted([])]

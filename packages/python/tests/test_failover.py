@@ -11,7 +11,7 @@ import rrmq
 def test_a_frozen_node_is_skipped(
     cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._transport.RESPONSE_SECONDS", 0.2)
+    monkeypatch.setattr("rrmq._transport.transport.RESPONSE_SECONDS", 0.2)
     cluster.nodes[0].send_signal(signal.SIGSTOP)
     try:
         topic.publish(1)

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from rrmq import Reject
-from rrmq._contract import FAILURE_REASON_BYTES_MAX
-from rrmq._failures import describe
+from rrmq._common.contract import FAILURE_REASON_BYTES_MAX
+from rrmq._handlers.failures import describe
 
 SHARED = json.loads((Path(__file__).parents[3] / "test/failure-reasons.json").read_text())
 

@@ -6,8 +6,8 @@ import pytest
 from cluster import Cluster, until
 
 import rrmq
-import rrmq._transport
-from rrmq._messages import Json
+import rrmq._transport.transport
+from rrmq._common.json import Json
 
 
 def test_a_stopping_worker_gives_up_a_refused_result_without_a_failure(
@@ -15,7 +15,7 @@ def test_a_stopping_worker_gives_up_a_refused_result_without_a_failure(
 ) -> None:
     codes: list[str] = []
     charges: list[int] = []
-    parse = rrmq._transport.parse_problem
+    parse = rrmq._transport.transport.parse_problem
 
     def note_problem(body: Json) -> rrmq.RrmqError:
         codes.append(body["code"])
@@ -28,7 +28,7 @@ def test_a_stopping_worker_gives_up_a_refused_result_without_a_failure(
             id = producer.topic(topic.name).publish(1).id
         # With a reserve of 1 TiB, any ordinary disk counts as full.
         cluster.restart("--reserve-bytes", str(2**40))
-        monkeypatch.setattr("rrmq._transport.parse_problem", note_problem)
+        monkeypatch.setattr("rrmq._transport.transport.parse_problem", note_problem)
         with topic.start(lambda job: job.step("charge", charges.append, 1)):
             until(lambda: codes.count("disk-full") >= 2)
         message = cluster.message(topic.name, id)

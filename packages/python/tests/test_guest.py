@@ -16,17 +16,17 @@ from cluster import ROOT, TIMEOUT, Cluster, until
 from scenarios import run_selected
 
 import rrmq
-from rrmq._json import Unparsed, parse_response
+from rrmq._common.json import Unparsed, parse_response
 
 HEAD = """
 import asyncio, multiprocessing, os, signal, sys, threading, time, rrmq
 from concurrent.futures import ProcessPoolExecutor
-rrmq._consumer.POLL_SECONDS = 0.05
+rrmq._consuming.consumer.POLL_SECONDS = 0.05
 client = rrmq.connect(sys.argv[1])
 topic, async_topic = client.topic(sys.argv[2]), rrmq.connect_async(sys.argv[1]).topic(sys.argv[2])
 seen = []
 def terminate(*_):
-    while signal.getsignal(signal.SIGTERM) not in rrmq._signals._active:
+    while signal.getsignal(signal.SIGTERM) not in rrmq._platform.signals._active:
         time.sleep(0.01)
     os.kill(os.getpid(), signal.SIGTERM)
 async def terminate_async(job):
@@ -64,7 +64,7 @@ assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 async def ignore(job):
     pass
 def signal_this_thread():
-    while signal.getsignal(signal.SIGTERM) not in rrmq._signals._active:
+    while signal.getsignal(signal.SIGTERM) not in rrmq._platform.signals._active:
         time.sleep(0.01)
     # The main thread needs this time to finish the job and to fall asleep.
     time.sleep(0.5)
@@ -147,8 +147,8 @@ def test_a_timed_out_thread_blocks_neither_later_jobs_nor_the_shutdown(target: r
 def test_the_number_of_hung_threads_is_limited(
     target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("rrmq._consumer.HUNG_MAX", 1)
-    monkeypatch.setattr("rrmq._consumer.UNWIND_SECONDS", 0)
+    monkeypatch.setattr("rrmq._consuming.consumer.HUNG_MAX", 1)
+    monkeypatch.setattr("rrmq._consuming.consumer.UNWIND_SECONDS", 0)
     finish, started = threading.Event(), list[int]()
 
     def handle(job: rrmq.Job) -> None:
@@ -167,7 +167,7 @@ def test_the_number_of_hung_threads_is_limited(
 async def test_a_task_that_ignores_its_cancellation_does_not_block_the_shutdown(
     async_topic: rrmq.AsyncTopic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._consumer.UNWIND_SECONDS", 0.1)
+    monkeypatch.setattr("rrmq._consuming.consumer.UNWIND_SECONDS", 0.1)
     finish = asyncio.Event()
 
     async def handle(job: rrmq.AsyncJob) -> None:

@@ -16,8 +16,8 @@ import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
 
 import rrmq
-from rrmq._output.stream import EventParser
-from rrmq._transport import Transport
+from rrmq._transport.transport import Transport
+from rrmq._waiting.output_stream import EventParser
 
 JOB = "dedup:chat"
 

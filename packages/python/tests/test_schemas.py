@@ -26,7 +26,7 @@ from pydantic import (
 )
 
 import rrmq
-from rrmq._messages import TopicCodec
+from rrmq._messages.codec import TopicCodec
 
 T = TypeVar("T")
 SECRET = "hunter2"

@@ -5,8 +5,8 @@ import pytest
 from cluster import Cluster
 
 import rrmq
-from rrmq._network import LoopNetwork
-from rrmq._transport import SILENCE_SECONDS
+from rrmq._platform.network import LoopNetwork
+from rrmq._transport.transport import SILENCE_SECONDS
 
 pytestmark = pytest.mark.anyio
 

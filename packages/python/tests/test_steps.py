@@ -13,9 +13,9 @@ import pytest
 from cluster import TIMEOUT, Cluster, until
 
 import rrmq
-from rrmq._failures import flatten, list_causes
-from rrmq._messages import encode
-from rrmq._step_errors import dump_error, load_error
+from rrmq._handlers.failures import flatten, list_causes
+from rrmq._handlers.step_errors import dump_error, load_error
+from rrmq._messages.codec import encode
 
 
 class Declined(Exception):

@@ -143,7 +143,7 @@ def test_handlers_and_their_children_share_the_transaction_of_the_test() -> None
 
 
 def test_only_the_given_middleware_surrounds_every_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("rrmq._middleware.HOST_MIDDLEWARE", [fail])
+    monkeypatch.setattr("rrmq._consuming.middleware.HOST_MIDDLEWARE", [fail])
     runs = []
 
     def note(job: rrmq.Job, call_next: Callable[[], object]) -> object:

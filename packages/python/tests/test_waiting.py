@@ -11,8 +11,8 @@ import rrmq
 async def test_waits_outlast_an_outage_that_fails_other_calls(
     cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._producer.POLL_SECONDS", 0.05)
-    monkeypatch.setattr("rrmq._producer.ROUND_SECONDS", 0.3)
+    monkeypatch.setattr("rrmq._publishing.producer.POLL_SECONDS", 0.05)
+    monkeypatch.setattr("rrmq._publishing.producer.ROUND_SECONDS", 0.3)
     id = topic.publish(1, dedup_id="a").id
     async with rrmq.connect_async(cluster.urls, timeout=0.3) as client:
         jobs = client.topic(topic.name)

@@ -10,9 +10,9 @@ import pytest
 from cluster import TIMEOUT, Cluster, until
 
 import rrmq
-from rrmq._consumer import Consumer
-from rrmq._loop import submit
-from rrmq._transport import Transport
+from rrmq._consuming.consumer import Consumer
+from rrmq._platform.loop import submit
+from rrmq._transport.transport import Transport
 from rrmq.testing import run_handler
 
 
@@ -132,7 +132,7 @@ def test_on_completed_takes_no_slot_and_delays_the_stop(
 def test_on_dead_gets_an_invalid_body_and_is_retried(
     cluster: Cluster, client: rrmq.Client, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._dead_hook.CHECK_SECONDS", 0.05)
+    monkeypatch.setattr("rrmq._consuming.dead_hook.CHECK_SECONDS", 0.05)
     calls: list[rrmq.DeadJob] = []
 
     def on_dead(dead: rrmq.DeadJob) -> None:
@@ -195,7 +195,7 @@ def test_the_test_helper_calls_on_failed_before_on_dead() -> None:
 def test_on_dead_unblocks_a_key_in_the_target_of_an_earlier_release(
     cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._dead_hook.CHECK_SECONDS", 0.05)
+    monkeypatch.setattr("rrmq._consuming.dead_hook.CHECK_SECONDS", 0.05)
     cluster.api("PUT", f"topics/{topic.name}.dead", maxFailures="unlimited")
     bodies: Queue[str] = Queue()
 
@@ -277,7 +277,7 @@ async def test_on_dead_can_be_set_up_before_start_returns(
         await worker.stop()
 
     monkeypatch.setattr(Consumer, "set_companions", set_and_report)
-    monkeypatch.setattr("rrmq._consumer.submit", submit_and_stall)
+    monkeypatch.setattr("rrmq._consuming.consumer.submit", submit_and_stall)
     receipt = await async_topic.publish(1)
     worker = async_topic.start(handle, on_dead=print)
     await asyncio.wait_for(worker.wait(), TIMEOUT)
@@ -339,7 +339,7 @@ async def test_asyncio_hooks_can_pause_and_stop_their_worker(async_topic: rrmq.A
 def test_the_pool_of_a_handler_can_pause_and_stop_its_worker(
     topic: rrmq.Topic, method: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("rrmq._sync_worker.DEADLOCK_HINT_SECONDS", 0)
+    monkeypatch.setattr("rrmq._consuming.sync_worker.DEADLOCK_HINT_SECONDS", 0)
 
     def handle(job: rrmq.Job) -> bool:
         pool.submit(getattr(worker, method), wait=False).result(TIMEOUT)

@@ -1,19 +1,20 @@
 """The Python SDK for RRMQ. Start with `connect` or `connect_async`."""
 
+from ._admin.schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
+from ._admin.topics import AsyncTopics, KeyLimits, Rate, TopicInfo, Topics, TopicSettings
 from ._async import AsyncClient, AsyncTopic, connect_async
-from ._async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
-from ._consumer import WorkerOptions
-from ._dead_hook import DeadJob
+from ._common.receipt import Receipt
+from ._consuming.async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
+from ._consuming.dead_hook import DeadJob
+from ._consuming.job import StepContext
+from ._consuming.options import WorkerOptions
+from ._consuming.sync_worker import Job, PolicySteps, Worker, run
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
-from ._job import StepContext
-from ._messages import ChildOptions, Message, MessageOptions, Receipt
-from ._output.reader import OutputEvent, OutputOptions, Superseded, Truncated
-from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
+from ._messages.codec import ChildOptions, Message, MessageOptions
 from ._steps.policy import StepPolicy
 from ._sync import Client, Topic, connect
-from ._sync_worker import Job, PolicySteps, Worker, run
-from ._topics import AsyncTopics, KeyLimits, Rate, TopicInfo, Topics, TopicSettings
-from ._transport import ClientOptions
+from ._transport.transport import ClientOptions
+from ._waiting.output_reader import OutputEvent, OutputOptions, Superseded, Truncated
 
 __all__ = [
     "AsyncClient",

@@ -6,18 +6,20 @@ from weakref import WeakKeyDictionary
 
 from typing_extensions import Never, Self, Unpack
 
-from ._async_worker import AsyncJob, AsyncWorker, run_async
-from ._call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
-from ._consumer import WorkerOptions
-from ._job import current_consumer
-from ._loop import await_on
-from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec, encode_signal
-from ._output.reader import OutputEvent, OutputOptions, OutputReader
-from ._producer import BaseTopic
-from ._schedules import AsyncSchedules
-from ._shutdown import stop_all
-from ._topics import AsyncTopics
-from ._transport import ClientOptions, Transport
+from ._admin.schedules import AsyncSchedules
+from ._admin.topics import AsyncTopics
+from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
+from ._common.durations import Duration
+from ._common.receipt import Receipt
+from ._consuming.async_worker import AsyncJob, AsyncWorker, run_async
+from ._consuming.job import current_consumer
+from ._consuming.options import WorkerOptions
+from ._consuming.shutdown import stop_all
+from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
+from ._platform.loop import await_on
+from ._publishing.producer import BaseTopic
+from ._transport.transport import ClientOptions, Transport
+from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
 
 Handler = Callable[[AsyncJob[Body]], Awaitable[Result | Exception]]
 

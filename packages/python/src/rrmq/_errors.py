@@ -1,9 +1,13 @@
-"""The exceptions that the SDK raises, and those that a handler raises to settle its job."""
+"""The exceptions that the SDK raises, and those that a handler raises to settle its job.
+
+Do not move these classes. Recorded steps and pickles refer to them by the name of this module.
+"""
 
 from collections.abc import Sequence
 from typing import Literal
 
-from ._messages import Duration, Receipt, to_ms
+from ._common.durations import Duration, to_ms
+from ._common.receipt import Receipt
 
 
 class RrmqError(Exception):

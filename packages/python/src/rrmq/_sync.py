@@ -6,19 +6,21 @@ from weakref import WeakKeyDictionary
 
 from typing_extensions import Never, Self, Unpack
 
-from ._call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
-from ._consumer import WorkerOptions
-from ._job import current_consumer
-from ._loop import block_on, has_loop
-from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec, encode_signal
-from ._network import run_blocking
-from ._output.reader import OutputEvent, OutputOptions, OutputReader
-from ._producer import BaseTopic
-from ._schedules import Schedules
-from ._shutdown import stop_all
-from ._sync_worker import Job, Worker, run
-from ._topics import Topics
-from ._transport import ClientOptions, Transport
+from ._admin.schedules import Schedules
+from ._admin.topics import Topics
+from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
+from ._common.durations import Duration
+from ._common.receipt import Receipt
+from ._consuming.job import current_consumer
+from ._consuming.options import WorkerOptions
+from ._consuming.shutdown import stop_all
+from ._consuming.sync_worker import Job, Worker, run
+from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
+from ._platform.loop import block_on, has_loop
+from ._platform.network import run_blocking
+from ._publishing.producer import BaseTopic
+from ._transport.transport import ClientOptions, Transport
+from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
 
 Handler = Callable[[Job[Body]], Result | Exception]
 

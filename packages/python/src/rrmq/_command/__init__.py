@@ -7,8 +7,8 @@ import os
 import sys
 from collections.abc import Sequence
 
-from .._loop import block_on
-from .._signals import stop_on_signals
+from .._platform.loop import block_on
+from .._platform.signals import stop_on_signals
 from .protocol import Settings, enable_logging
 from .supervisor import Supervisor
 

@@ -15,16 +15,16 @@ from contextlib import suppress
 from itertools import count
 from pkgutil import resolve_name
 
-from .._async_worker import AsyncWorker
-from .._consumer import Consumer, Observer
-from .._delivery import Delivery, suspect_ids
+from .._common.log import log
+from .._consuming.async_worker import AsyncWorker
+from .._consuming.consumer import Consumer, Observer
+from .._consuming.shutdown import stop_all, wait_for_any
+from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
-from .._loop import await_awake, block_on, submit
-from .._process import exit_now
-from .._settler import log
-from .._shutdown import stop_all, wait_for_any
-from .._signals import stop_on_signals
-from .._sync_worker import Worker
+from .._messages.delivery import Delivery, suspect_ids
+from .._platform.loop import await_awake, block_on, submit
+from .._platform.process import exit_now
+from .._platform.signals import stop_on_signals
 from .hard_timeout import describe_client
 from .protocol import (
     BEAT_SECONDS,

@@ -10,11 +10,13 @@ from typing import Any
 
 import httpx
 
-from .._contract import MESSAGES_PER_CALL_MAX
+from .._common.contract import MESSAGES_PER_CALL_MAX
+from .._common.durations import to_ms
+from .._common.json import Json
+from .._common.log import log
 from .._errors import RrmqError
-from .._messages import Json, encode, to_ms
-from .._settler import log
-from .._transport import Transport, topic_path
+from .._messages.codec import encode
+from .._transport.transport import Transport, topic_path
 from .protocol import BEAT_SECONDS, EXIT_SECONDS
 
 # A child that is silent for this long has a handler that holds the GIL or blocks the event loop.

@@ -8,8 +8,8 @@ Python code, `hold` and `drop` for each lease, and `start` and `end` when a hand
 import logging
 from dataclasses import dataclass
 
-from .._messages import encode
-from .._settler import log
+from .._common.log import log
+from .._messages.codec import encode
 
 # The exit codes of a child that cannot work. They are EX_UNAVAILABLE and EX_CONFIG of sysexits.h.
 SETUP_FAILED = 69

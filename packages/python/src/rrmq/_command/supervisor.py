@@ -12,8 +12,8 @@ from collections import deque
 from contextlib import suppress
 from time import monotonic
 
-from .._messages import encode
-from .._settler import log
+from .._common.log import log
+from .._messages.codec import encode
 from .hard_timeout import JobTracker, Running
 from .protocol import EXIT_SECONDS, SETUP_FAILED, WORKER_REFUSED, Settings, to_line
 

@@ -7,10 +7,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from zlib import crc32
 
-from .._contract import JSON_DEPTH_MAX, OUTPUT_BYTES_MAX, OUTPUT_EVENT_OVERHEAD_BYTES, OUTPUT_VALUE_BYTES_MAX
-from .._delivery import Delivery
+from .._common.contract import (
+    JSON_DEPTH_MAX,
+    OUTPUT_BYTES_MAX,
+    OUTPUT_EVENT_OVERHEAD_BYTES,
+    OUTPUT_VALUE_BYTES_MAX,
+)
 from .._errors import RrmqError
-from .._messages import encode, with_field
+from .._messages.codec import encode, with_field
+from .._messages.delivery import Delivery
 
 # The request around a value takes five of the levels of nesting that a node accepts.
 VALUE_DEPTH_MAX = JSON_DEPTH_MAX - 5

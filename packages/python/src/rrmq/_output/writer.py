@@ -5,12 +5,12 @@ from asyncio import sleep  # Tests often patch `asyncio.sleep`.
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from .._contract import JOB_OUTPUT_VERSION, OUTPUT_BYTES_MAX, OUTPUT_EVENTS_MAX, OUTPUT_JOBS_MAX
-from .._delivery import Delivery
+from .._common.contract import JOB_OUTPUT_VERSION, OUTPUT_BYTES_MAX, OUTPUT_EVENTS_MAX, OUTPUT_JOBS_MAX
+from .._common.log import log
 from .._errors import RrmqError
-from .._messages import encode, to_array, with_field
-from .._settler import log
-from .._transport import Transport, topic_path
+from .._messages.codec import encode, to_array, with_field
+from .._messages.delivery import Delivery
+from .._transport.transport import Transport, topic_path
 from .buffer import OutputBuffer, ReplayFilter
 
 # A request ends with the event that passes this size. Many proxies accept only 1 MiB.

@@ -2,13 +2,14 @@
 
 from contextlib import suppress
 
-from .._contract import DURABLE_STEPS_VERSION, STEP_PROTOCOL_VERSION
-from .._delivery import Delivery
+from .._common.contract import DURABLE_STEPS_VERSION, STEP_PROTOCOL_VERSION
+from .._common.durations import to_ms
+from .._common.json import Json, parse_response
 from .._errors import RrmqError
-from .._json import parse_response
-from .._messages import Json, encode, to_array, to_ms, with_field
-from .._transport import SILENCE_SECONDS, Transport, topic_path
-from .._version import ClusterVersion
+from .._messages.codec import encode, to_array, with_field
+from .._messages.delivery import Delivery
+from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
+from .._transport.version import ClusterVersion
 from .journal import Journal
 from .outbox import Batch
 

@@ -12,23 +12,24 @@ from traceback import walk_stack
 from types import TracebackType
 from typing import Any, NamedTuple
 
-from .._contract import (
+from .._common.contract import (
     LARGE_RESULT_BYTES_MAX,
     LARGE_RESULTS_VERSION,
     RESULT_BYTES_MAX,
     SIGNAL_QUEUE_NAME_BYTES_MAX,
     STEP_NAME_BYTES_MAX,
 )
-from .._delivery import Delivery, current_delivery, note_wait
+from .._common.durations import Duration, to_ms
+from .._common.log import log
+from .._common.schema import Schema
 from .._errors import Reject, RetryLater, SignalTimeout, Snooze
-from .._failures import flatten, summarize
-from .._messages import CHILD_FIELDS, Duration, Message, encode_value, to_ms, to_request
-from .._process import ending_forks
-from .._producer import TopicRef, to_codec
-from .._schema import Schema
-from .._settler import log
-from .._step_errors import dump_error
-from .._version import explain_large_result
+from .._handlers.failures import flatten, summarize
+from .._handlers.step_errors import dump_error
+from .._messages.codec import CHILD_FIELDS, Message, encode_value, to_request
+from .._messages.delivery import Delivery, current_delivery, note_wait
+from .._platform.process import ending_forks
+from .._publishing.producer import TopicRef, to_codec
+from .._transport.version import explain_large_result
 from .calls import Call, Finished, Outcome, Reply, Start
 from .host import StepHost
 from .journal import Kind

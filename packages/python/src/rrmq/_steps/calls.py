@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from .._messages import Json
+from .._common.json import Json
 from .journal import Key, Kind, Place, Step
 from .order import ReplayOrder
 from .policy import StepPolicy

@@ -2,10 +2,11 @@
 
 from dataclasses import dataclass
 
+from .._common.json import Json
 from .._errors import JobFailed, Reject, RetryLater, Snooze
-from .._failures import list_causes
-from .._messages import Json, encode
-from .._step_errors import load_error
+from .._handlers.failures import list_causes
+from .._handlers.step_errors import load_error
+from .._messages.codec import encode
 from .calls import Call, Scope
 from .journal import Journal, Step
 from .outbox import Outbox, Update

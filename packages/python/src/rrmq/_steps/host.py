@@ -8,14 +8,15 @@ from itertools import islice
 from time import monotonic
 from typing import Protocol
 
-from .._consumer import Consumer, WorkerOptions
-from .._contract import JOBS_PER_BATCH_MAX
-from .._delivery import Delivery
+from .._common.contract import JOBS_PER_BATCH_MAX
+from .._common.durations import to_ms
+from .._common.log import log
+from .._consuming.consumer import Consumer
+from .._consuming.options import WorkerOptions
 from .._errors import RrmqError
-from .._loop import io_loop
-from .._messages import to_ms
-from .._settler import is_outage, log
-from .._transport import SILENCE_SECONDS
+from .._messages.delivery import Delivery
+from .._platform.loop import io_loop
+from .._transport.transport import SILENCE_SECONDS, is_outage
 from .api import StepApi
 from .journal import Journal
 from .policy import StepPolicy, check_policy

@@ -5,8 +5,8 @@ import math
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from .._json import Unparsed, parse_value
-from .._messages import Json, parse_timestamp
+from .._common.durations import parse_timestamp
+from .._common.json import Json, Unparsed, parse_value
 
 Kind = Literal["run", "call", "signal", "sleep"]
 Phase = Literal[

@@ -5,16 +5,17 @@ from collections import Counter
 from collections.abc import Callable
 from itertools import chain
 
-from .._contract import (
+from .._common.contract import (
     JOB_STEPS_MAX,
     REPEATED_SIGNALS_VERSION,
     STEP_DIFFERENCES_VERSION,
     STEP_PROTOCOL_VERSION,
 )
-from .._delivery import Delivery
+from .._common.json import Json
 from .._errors import Reject, RrmqError, Snooze
-from .._messages import Json, encode, with_field
-from .._version import ClusterVersion
+from .._messages.codec import encode, with_field
+from .._messages.delivery import Delivery
+from .._transport.version import ClusterVersion
 from .calls import Call, CallState, Finished, Outcome, Scope, Start, Unwind
 from .differences import Differences, describe_mismatch
 from .failures import Failures

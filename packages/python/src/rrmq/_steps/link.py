@@ -7,11 +7,11 @@ from functools import partial
 from time import monotonic
 from typing import Literal, TypeVar
 
-from .._delivery import Delivery
+from .._common.json import Json
+from .._common.log import log
 from .._errors import RrmqError
-from .._messages import Json
-from .._settler import is_outage, log
-from .._transport import BLOCKED_CODES
+from .._messages.delivery import Delivery
+from .._transport.transport import BLOCKED_CODES, is_outage
 from .host import StepHost
 from .journal import Journal
 from .ledger import Ledger

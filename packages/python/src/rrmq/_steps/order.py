@@ -7,7 +7,7 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
-from .._delivery import Delivery
+from .._messages.delivery import Delivery
 from .journal import Key, Place, Step
 
 if TYPE_CHECKING:

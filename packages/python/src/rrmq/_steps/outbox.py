@@ -5,8 +5,9 @@ from dataclasses import dataclass, field
 from itertools import chain, islice
 from typing import Literal
 
-from .._contract import RECORDED_STEPS_MAX
-from .._messages import Json, count_fitting
+from .._common.contract import RECORDED_STEPS_MAX
+from .._common.json import Json
+from .._messages.codec import count_fitting
 from .calls import Call
 
 # A child that a full or paused topic has refused is tried again after this time.

@@ -5,9 +5,9 @@ import random
 from dataclasses import dataclass
 from typing import Literal
 
-from .._delivery import current_delivery
+from .._common.durations import Duration, inherit_backoff_cap, to_ms
 from .._errors import Reject, RetryLater
-from .._messages import Duration, inherit_backoff_cap, to_ms
+from .._messages.delivery import current_delivery
 
 FAILURES_DEFAULT = 3
 BACKOFF_INITIAL_MS = 1000

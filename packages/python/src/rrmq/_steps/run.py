@@ -8,9 +8,11 @@ from functools import partial
 from time import monotonic
 from typing import Protocol
 
-from .._delivery import Delivery
+from .._common.log import log
 from .._errors import Reject, RrmqError, Snooze
-from .._settler import LOST_CODES, is_outage, log
+from .._handlers.settlements import LOST_CODES
+from .._messages.delivery import Delivery
+from .._transport.transport import is_outage
 from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
 from .differences import describe_mismatch
 from .host import Memory, StepHost

@@ -7,11 +7,11 @@ from functools import partial
 from time import monotonic, thread_time
 from typing import Any
 
-from .._delivery import Delivery
-from .._loop import await_on
-from .._messages import Duration
-from .._returned import resolve
-from .._schema import Schema
+from .._common.durations import Duration
+from .._common.schema import Schema
+from .._handlers.returned import resolve
+from .._messages.delivery import Delivery
+from .._platform.loop import await_on
 from .caller import Attempt, Caller, Children, Inbox, Work
 from .calls import Finished, Reply, Start
 from .host import StepHost

@@ -5,11 +5,11 @@ from collections.abc import Callable
 from queue import SimpleQueue
 from typing import Any
 
-from .._delivery import Delivery
-from .._loop import block_on
-from .._messages import Duration
-from .._returned import require_finished
-from .._schema import Schema
+from .._common.durations import Duration
+from .._common.schema import Schema
+from .._handlers.returned import require_finished
+from .._messages.delivery import Delivery
+from .._platform.loop import block_on
 from .caller import Caller, Children, Suspended, Work
 from .calls import Finished, Reply, Start
 from .host import StepHost

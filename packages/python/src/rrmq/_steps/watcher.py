@@ -5,10 +5,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
 
-from .._contract import JOBS_PER_BATCH_MAX
+from .._common.contract import JOBS_PER_BATCH_MAX
+from .._common.json import Json
 from .._errors import RrmqError
-from .._messages import Json
-from .._transport import POLL_SECONDS
+from .._transport.transport import POLL_SECONDS
 from .api import StepApi
 
 # Each poll occupies a connection. These polls have room for more jobs than a worker keeps idle.

@@ -10,7 +10,7 @@ from django.core.signals import setting_changed
 from django.dispatch import receiver
 
 from .. import AsyncClient, Client, ClientOptions, connect, connect_async
-from .._messages import check_options
+from .._common.call_shapes import check_options
 
 T = TypeVar("T")
 

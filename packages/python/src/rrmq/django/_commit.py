@@ -3,8 +3,8 @@
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 from typing_extensions import Never, Unpack
 
-from .._call_shapes import NO_BODY, refuse_extra
-from .._messages import Body, MessageOptions, Result
+from .._common.call_shapes import NO_BODY, refuse_extra
+from .._messages.codec import Body, MessageOptions, Result
 from .._sync import Topic
 
 

@@ -10,7 +10,7 @@ from django.db import Error, InterfaceError, OperationalError, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.transaction import TransactionManagementError
 
-from .._delivery import current_delivery
+from .._messages.delivery import current_delivery
 
 # These are libpq's PQTRANS_INTRANS and PQTRANS_INERROR.
 _POSTGRESQL_IN_TRANSACTION = (2, 3)

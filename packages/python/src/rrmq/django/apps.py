@@ -3,7 +3,7 @@
 from django.apps import AppConfig
 from django.db.backends.signals import connection_created
 
-from .._middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
+from .._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from ._connections import manage_connections, manage_connections_async, watch_connection
 
 

@@ -7,8 +7,8 @@ from typing import Any
 
 from typing_extensions import Unpack
 
-from .._middleware import Handler
-from .._returned import resolve
+from .._consuming.middleware import Handler
+from .._handlers.returned import resolve
 from ._execution import Execution
 from ._outcome import Emitted, Outcome, Published, Step
 from ._setup import RunOptions, Signal, create_cluster

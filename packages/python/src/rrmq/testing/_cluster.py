@@ -11,15 +11,17 @@ from functools import partial
 from time import monotonic
 from typing import Any, Literal, cast
 
-from .._completions import combine_hooks
-from .._consumer import WorkerOptions
-from .._contract import FAILURES_MAX, PRIORITY_DEFAULT
-from .._dead_hook import DeadJob
-from .._delivery import JSON_TYPE, Delivery
-from .._failures import describe
-from .._messages import _FIELDS, Json, MessageOptions, TopicCodec, inherit_backoff_cap, to_ms
-from .._middleware import Handler
-from .._settler import Settlement
+from .._common.contract import FAILURES_MAX, PRIORITY_DEFAULT
+from .._common.durations import inherit_backoff_cap, to_ms
+from .._common.json import Json
+from .._consuming.completions import combine_hooks
+from .._consuming.dead_hook import DeadJob
+from .._consuming.middleware import Handler
+from .._consuming.options import WorkerOptions
+from .._handlers.failures import describe
+from .._handlers.settlements import Settlement
+from .._messages.codec import _FIELDS, MessageOptions, TopicCodec
+from .._messages.delivery import JSON_TYPE, Delivery
 from ._clock import Clock
 from ._outcome import Outcome, Published, Step
 from ._output import OutputStore

@@ -13,16 +13,16 @@ from typing import Any, cast
 
 from typing_extensions import Self
 
-from .. import _async_worker, _sync_worker
-from .._consumer import Consumer
-from .._contract import DELAY_MS_MAX, LATEST_VERSION
-from .._delivery import Delivery
+from .._common.contract import DELAY_MS_MAX, LATEST_VERSION
+from .._common.json import Json
+from .._consuming import async_worker, sync_worker
+from .._consuming.consumer import Consumer
+from .._consuming.middleware import check_middleware
 from .._errors import RrmqError
-from .._messages import Json
-from .._middleware import check_middleware
+from .._handlers.settlements import Settlement
+from .._messages.delivery import Delivery
 from .._output.buffer import OutputBuffer
 from .._output.writer import OutputWriter
-from .._settler import Settlement
 from .._steps.api import StepApi
 from .._steps.caller import Suspended
 from .._steps.calls import CallState
@@ -215,9 +215,7 @@ class Execution:
 
         middleware = (observe, *self._middleware)
         with self._supervised(Threads()):
-            Context().run(
-                _sync_worker.handle, self._host, self._job.topic.handler, self._delivery, middleware
-            )
+            Context().run(sync_worker.handle, self._host, self._job.topic.handler, self._delivery, middleware)
 
     async def run_async(self) -> None:
         async def observe(_: object, call_next: Callable[[], Any]) -> object:
@@ -226,7 +224,7 @@ class Execution:
 
         tasks, loop, middleware = Tasks(), asyncio.get_running_loop(), (observe, *self._middleware)
         task = loop.create_task(
-            _async_worker.handle(
+            async_worker.handle(
                 self._host, self._job.topic.handler, self._delivery, middleware, lambda: False
             )
         )

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Literal
 
-from .._messages import MessageOptions
+from .._messages.codec import MessageOptions
 from .._steps.journal import Kind, Phase
 
 

@@ -4,8 +4,8 @@ import json
 from dataclasses import dataclass
 from zlib import crc32
 
-from .._contract import OUTPUT_BYTES_MAX
-from .._messages import Json
+from .._common.contract import OUTPUT_BYTES_MAX
+from .._common.json import Json
 from .._output.buffer import DROPPED, Event
 from ._outcome import Emitted
 

@@ -9,19 +9,13 @@ from functools import partial
 from time import monotonic
 from typing import Any, cast
 
-from .._consumer import WorkerOptions
-from .._contract import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX
-from .._messages import (
-    Duration,
-    MessageOptions,
-    TopicCodec,
-    check_options,
-    encode_signal,
-    encode_value,
-    to_ms,
-)
-from .._middleware import Handler, check_handler
-from .._producer import BaseTopic, to_codec
+from .._common.call_shapes import check_options
+from .._common.contract import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX
+from .._common.durations import Duration, to_ms
+from .._consuming.middleware import Handler, check_handler
+from .._consuming.options import WorkerOptions
+from .._messages.codec import MessageOptions, TopicCodec, encode_signal, encode_value
+from .._publishing.producer import BaseTopic, to_codec
 from ._cluster import Cluster, Topic
 
 

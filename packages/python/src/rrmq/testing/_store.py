@@ -7,15 +7,16 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import partial
 
-from .._contract import (
+from .._common.contract import (
     JOB_RESULTS_BYTES_MAX,
     JOB_STEPS_MAX,
     OUTPUT_BYTES_MAX,
     RESULT_BYTES_MAX,
     SPARE_SIGNALS_MAX,
 )
+from .._common.json import Json
 from .._errors import RrmqError
-from .._messages import Json, encode
+from .._messages.codec import encode
 from .._steps.journal import Key, Phase
 from ._clock import Clock
 from ._output import OutputStore

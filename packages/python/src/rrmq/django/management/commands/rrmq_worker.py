@@ -8,7 +8,7 @@ from django.core.management.base import BaseCommand, CommandParser
 from django.db import connections
 
 from ...._command import add_arguments, supervise
-from ...._settler import log
+from ...._common.log import log
 
 
 def set_up_process() -> None:

@@ -1,0 +1,237 @@
+"""Creates the topics that an application needs."""
+
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Literal, TypedDict, overload
+
+from typing_extensions import Never, Unpack
+
+from .._common.call_shapes import refuse_extra
+from .._common.contract import COMPLETED_MS_MAX
+from .._common.durations import Duration, to_ms
+from .._common.json import Json
+from .._common.log import log
+from .._errors import RrmqError
+from .._messages.codec import Fields, encode, to_request
+from .._platform.loop import await_on
+from .._platform.network import run_blocking
+from .._publishing.producer import TopicRef, to_codec
+from .._transport.transport import Transport, topic_path
+
+ENSURE_USAGE = 'ensure("emails", max_failures=3) or ensure(["emails", "reports"])'
+# A string is a sequence too, so `Sequence` would be ambiguous.
+TopicList = list[Any] | tuple[TopicRef, ...]
+
+
+@dataclass(frozen=True)
+class Rate:
+    """Allows `limit` deliveries per `period`, of which `burst` may come back to back."""
+
+    limit: int
+    period: Duration = 1
+    burst: int | None = None
+
+
+class KeyLimits(TypedDict, total=False):
+    concurrency: int | Literal["unlimited"] | None
+    rate: Rate | Literal["unlimited"] | None
+
+
+class TopicSettings(TypedDict, total=False):
+    """Settings of a new topic. `None` selects the default."""
+
+    lease: Duration | None
+    max_failures: int | Literal["unlimited"] | None
+    max_crashes: int | None
+    backoff_initial: Duration | None
+    backoff_max: Duration | None
+    backoff_jitter: float | None
+    dead_letter_to: TopicRef | None
+    dead_letter_restart_ttl: bool | None
+    dead_retention: Duration | None
+    dead_retention_max_messages: int | None
+    copy_dead_to: TopicRef | None
+    late_acks: bool | None
+    delay: Duration | None
+    retention: Duration | None
+    retention_max_messages: int | None
+    retention_max_bytes: int | None
+    ttl: Duration | None
+    on_expiry: Literal["dead-letter", "discard"] | None
+    dedup: Duration | None
+    dedup_strict: bool | None
+    max_messages: int | None
+    max_bytes: int | None
+    max_message_bytes: int | None
+    overflow: Literal["reject", "drop-oldest", "dead-letter"] | None
+    max_in_flight: int | None
+    concurrency: int | None
+    rate: Rate | None
+    key_concurrency: int | Literal["unlimited"] | None
+    key_rate: Rate | None
+    key_exceptions: Mapping[str, KeyLimits] | None
+    key_hold_while_waiting: bool | None
+    on_copied: Literal["keep", "remove", "remove-all"] | None
+    tags: Mapping[str, str] | None
+
+
+@dataclass(frozen=True)
+class TopicInfo:
+    name: str
+    created: bool
+    """False if the topic already existed."""
+    settings: Mapping[str, Any]
+    """The topic's current settings, with the names and units of the HTTP API."""
+
+
+def _to_limit(limit: object) -> object:
+    return None if limit == "unlimited" else limit
+
+
+def _to_rate(rate: object) -> Json | None:
+    if rate == "unlimited":
+        return None
+    if not isinstance(rate, Rate):
+        raise TypeError(
+            f"A rate must be given as, for example, rrmq.Rate(100, period=60), but it is {rate!r}."
+        )
+    burst = {} if rate.burst is None else {"burst": rate.burst}
+    return {"limit": rate.limit, "periodMs": to_ms(rate.period), **burst}
+
+
+_KEY_FIELDS: Fields = {"concurrency": ("concurrency", _to_limit), "rate": ("rate", _to_rate)}
+_FIELDS: Fields = {
+    "lease": ("leaseMs", to_ms),
+    "max_failures": ("maxFailures", None),
+    "max_crashes": ("maxCrashes", None),
+    "backoff_initial": ("backoff.initialMs", to_ms),
+    "backoff_max": ("backoff.maxMs", to_ms),
+    "backoff_jitter": ("backoff.jitter", None),
+    "dead_letter_to": ("deadLetterTo.topic", lambda topic: to_codec(topic).name),
+    "dead_letter_restart_ttl": ("deadLetterTo.restartTtl", None),
+    "dead_retention": ("deadRetention.maxAgeMs", partial(to_ms, ms_max=COMPLETED_MS_MAX)),
+    "dead_retention_max_messages": ("deadRetention.maxMessages", None),
+    "copy_dead_to": ("copyDeadTo.topic", lambda topic: to_codec(topic).name),
+    "late_acks": ("lateAcks", None),
+    "delay": ("delayMs", to_ms),
+    "retention": ("retention.completedMs", partial(to_ms, ms_max=COMPLETED_MS_MAX)),
+    "retention_max_messages": ("retention.maxMessages", None),
+    "retention_max_bytes": ("retention.maxBytes", None),
+    "ttl": ("ttlMs", to_ms),
+    "on_expiry": ("onExpiry", None),
+    "dedup": ("dedupMs", to_ms),
+    "dedup_strict": ("dedupStrict", None),
+    "max_messages": ("limits.maxMessages", None),
+    "max_bytes": ("limits.maxBytes", None),
+    "max_message_bytes": ("limits.maxMessageBytes", None),
+    "overflow": ("limits.overflow", None),
+    "max_in_flight": ("limits.maxInFlight", None),
+    "concurrency": ("concurrency", None),
+    "rate": ("rate", _to_rate),
+    "key_concurrency": ("keys.concurrency", _to_limit),
+    "key_rate": ("keys.rate", _to_rate),
+    "key_exceptions": (
+        "keys.exceptions",
+        lambda keys: {key: to_request(keys[key], _KEY_FIELDS) for key in keys},
+    ),
+    "key_hold_while_waiting": ("keys.holdWhileWaiting", None),
+    "on_copied": ("onCopied", None),
+    "tags": ("tags", dict),
+}
+
+
+async def create_if_missing(transport: Transport, name: str, settings: bytes) -> TopicInfo:
+    path = topic_path(name)
+    try:
+        # Reading first lets a token without the `manage` scope check a topic that exists.
+        return TopicInfo(name, False, (await transport.get(path))["settings"])
+    except RrmqError as error:
+        if error.code != "unknown-topic":
+            raise
+    try:
+        response = await transport.request(path, settings, method="PUT", headers={"If-None-Match": "*"})
+        return TopicInfo(name, True, response.json()["settings"])
+    except RrmqError as error:
+        if error.code != "topic-exists":
+            raise
+        # An earlier attempt may have created the topic even though no response arrived.
+        return TopicInfo(name, error.outcome == "unknown", (await transport.get(path))["settings"])
+
+
+def _is_off(value: object) -> bool:
+    """Returns whether a setting is off or unlimited. A response omits many such settings."""
+    return value is None or value is False or value == "unlimited"
+
+
+def _list_differences(defined: Json, actual: object, prefix: str = "") -> Iterator[str]:
+    """Describes each setting that `defined` states and `actual` does not have."""
+    for name, wanted in defined.items():
+        path, found = prefix + name, actual.get(name) if isinstance(actual, Mapping) else None
+        is_off = _is_off(found) and (
+            _is_off(wanted) or (wanted == 0 and path in ("delayMs", "backoff.jitter"))
+        )
+        if isinstance(wanted, dict):
+            yield from _list_differences(wanted, found, f"{path}.")
+        elif wanted != found and not is_off:
+            shown = "not set" if found is None else json.dumps(found)
+            yield f"{path} is {shown} instead of {json.dumps(wanted)}"
+
+
+class BaseTopics:
+    """The logic that `Topics` and `AsyncTopics` share."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._warned: set[str] = set()
+
+    async def _ensure(self, topics: TopicRef | TopicList, settings: TopicSettings) -> object:
+        body = encode(to_request(settings, _FIELDS))
+        if not isinstance(topics, list | tuple):
+            return await self._ensure_one(to_codec(topics).name, body)
+        names = [to_codec(topic).name for topic in topics]
+        return [await self._ensure_one(name, body) for name in names]
+
+    async def _ensure_one(self, name: str, settings: bytes) -> TopicInfo:
+        topic = await create_if_missing(self._transport, name, settings)
+        differences = ", ".join(_list_differences(json.loads(settings), topic.settings))
+        if differences and not topic.created and name not in self._warned:
+            self._warned.add(name)
+            log.warning(
+                "Topic %r differs from its definition: %s. ensure() never changes an existing topic. "
+                'Apply the definition with "rrmq topic set" or "rrmq apply".',
+                name,
+                differences,
+            )
+        return topic
+
+
+class Topics(BaseTopics):
+    """Available as `client.topics`."""
+
+    @overload
+    def ensure(self, topic: TopicRef, /, **settings: Unpack[TopicSettings]) -> TopicInfo: ...
+    @overload
+    def ensure(self, topics: TopicList, /, **settings: Unpack[TopicSettings]) -> list[TopicInfo]: ...
+    def ensure(
+        self, topics: TopicRef | TopicList, /, *extra: Never, **settings: Unpack[TopicSettings]
+    ) -> object:
+        """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
+        refuse_extra(extra, ENSURE_USAGE)
+        return run_blocking(self._ensure(topics, settings))
+
+
+class AsyncTopics(BaseTopics):
+    """Available as `client.topics`."""
+
+    @overload
+    async def ensure(self, topic: TopicRef, /, **settings: Unpack[TopicSettings]) -> TopicInfo: ...
+    @overload
+    async def ensure(self, topics: TopicList, /, **settings: Unpack[TopicSettings]) -> list[TopicInfo]: ...
+    async def ensure(
+        self, topics: TopicRef | TopicList, /, *extra: Never, **settings: Unpack[TopicSettings]
+    ) -> object:
+        """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
+        refuse_extra(extra, ENSURE_USAGE)
+        return await await_on(self._ensure(topics, settings))

@@ -1,0 +1,1 @@
+"""Limits, durations, schemas and checks of arguments, which all higher layers use."""

@@ -1,0 +1,1 @@
+"""Workers, which receive jobs, run their handlers and settle them."""

@@ -1,0 +1,311 @@
+"""Jobs and workers of the asyncio API, whose handlers run as tasks on the caller's event loop."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from contextvars import Context, copy_context
+from functools import partial
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+
+from typing_extensions import Never, Self, Unpack
+
+from .._common.call_shapes import NO_BODY
+from .._common.durations import Duration
+from .._common.schema import Schema
+from .._messages.codec import Body, ChildOptions, Message, Result
+from .._messages.delivery import Delivery, current_delivery
+from .._platform.loop import await_awake, await_on
+from .._platform.process import require_real_threads
+from .._platform.signals import stop_on_signals
+from .._publishing.producer import BaseTopic, to_codec
+from .._steps.host import StepHost, parse_settings
+from .._steps.policy import StepPolicy
+from .._steps.signal_loops import AsyncSignalLoop
+from .._steps.tasks import TaskCaller
+from .completions import HookTasks, combine_hooks
+from .consumer import Consumer
+from .dead_hook import DeadHook
+from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
+from .middleware import Handler, call_handler_async, check_handler, check_middleware
+from .options import Middleware, WorkerOptions
+from .shutdown import stop_all, wait_for_any
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+# Each handler that waits for a durable call keeps its task, its body and its steps in memory.
+WAITING_DEFAULT = 2000
+
+
+class AsyncPolicySteps:
+    """Runs steps with a retry policy. Get one from `AsyncJob.with_policy`."""
+
+    def __init__(self, job: "AsyncJob[Any]", policy: StepPolicy) -> None:
+        self._job = job
+        self._policy = policy
+
+    async def step(
+        self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Any:
+        """Works like `AsyncJob.step`, but retries `function` before the handler sees its error."""
+        return await self._job._durable().step(
+            name, self._policy, function, lambda _: function(*args, **kwargs)
+        )
+
+    async def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return await self._job._durable().step(
+            name,
+            self._policy,
+            function,
+            lambda attempt: function(StepContext(self._job, attempt), *args, **kwargs),
+        )
+
+
+class AsyncJob(BaseJob[Body]):
+    """A message, as a handler sees it."""
+
+    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+        super().__init__(host, delivery)
+        self._loop = asyncio.get_running_loop()
+
+    async def step(
+        self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Any:
+        """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
+        return await self._durable().step(name, None, function, lambda _: function(*args, **kwargs))
+
+    async def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return await self._durable().step(
+            name, None, function, lambda attempt: function(StepContext(self, attempt), *args, **kwargs)
+        )
+
+    def with_policy(self, policy: StepPolicy) -> AsyncPolicySteps:
+        """Returns an object whose steps retry their functions according to `policy`."""
+        return AsyncPolicySteps(self, policy)
+
+    async def call(
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        body: T | Message[T] = NO_BODY,
+        *extra: Never,
+        **options: Unpack[ChildOptions],
+    ) -> Result:
+        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
+        [value] = await self._durable().call(describe_child(name, topic, body, extra, options))
+        return cast(Result, to_codec(topic).result.load(value))
+
+    async def call_many(
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        bodies: Iterable[T | Message[T]],
+        **options: Unpack[ChildOptions],
+    ) -> list[Result]:
+        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
+        values = await self._durable().call(describe_children(name, topic, bodies, options))
+        return list(map(to_codec(topic).result.load, values))
+
+    async def sleep(self, name: str, duration: Duration) -> None:
+        """Waits for `duration` without occupying a worker."""
+        await self._durable().sleep(name, duration)
+
+    async def wait_for_signal(
+        self, name: str, timeout: Duration | None = None, *, schema: object = None
+    ) -> Any:
+        """Waits for a signal, and returns its payload or raises `SignalTimeout`.
+
+        Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
+        """
+        return await self._durable().wait_for_signal(name, timeout, Schema(schema))
+
+    def signals(
+        self, name: str, timeout: Duration | None = None, *, schema: object = None
+    ) -> AsyncIterator[Any]:
+        """Yields the payloads of the signals that are sent with `append=True`, in order.
+
+        The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
+        """
+        return AsyncSignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
+
+    async def update(
+        self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None
+    ) -> None:
+        """Changes the stored body or priority for later attempts. This attempt keeps its `body`."""
+        await await_on(self._update(self._encode_update(body, priority, content_type)))
+
+    async def dependencies(self) -> dict[str, Any]:
+        """Returns the results of the completed flow steps that this job depends on, by name."""
+        return await await_on(self._fetch_dependencies())
+
+    def _create_caller(self) -> TaskCaller:
+        return TaskCaller(self._host, self._delivery, self._settle_error, self._loop)
+
+    def _durable(self) -> TaskCaller:
+        return cast(TaskCaller, self._open())
+
+
+async def handle(
+    host: StepHost,
+    handler: Handler,
+    delivery: Delivery,
+    middleware: Sequence[Middleware],
+    is_loop_ending: Callable[[], bool],
+) -> None:
+    """Runs one job in the calling task, and decides its outcome."""
+    current_consumer.set(host.consumer.parent or host.consumer)
+    current_delivery.set(delivery)
+    host.note_delivery(delivery)
+    if host.consumer.needs_announcement(delivery):
+        await await_on(host.consumer.announce(delivery))
+    if delivery.is_interrupted:
+        return
+    host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
+    job: AsyncJob = AsyncJob(host, delivery)
+    if host.consumer.options.get("on_failed"):
+        delivery.job = job
+    try:
+        value = await call_handler_async(middleware, handler, job)
+    except BaseException as raised:
+        if isinstance(raised, KeyboardInterrupt | GeneratorExit):
+            raise
+        if isinstance(raised, asyncio.CancelledError):
+            # If the loop is shutting down, the job is released instead of failed.
+            await asyncio.sleep(0)
+            delivery.is_interrupted |= is_loop_ending()
+        value = raised
+    error = value if isinstance(value, BaseException) else None
+    if job._caller:
+        error = await job._durable().close(error)
+    job._settle(value, error)
+
+
+class AsyncWorker:
+    """Calls a handler for each job, in a task of its own."""
+
+    def __init__(
+        self,
+        topic: BaseTopic,
+        handler: Handler,
+        options: WorkerOptions,
+        parent: Consumer | None = None,
+        owner: "AsyncWorker | None" = None,
+    ) -> None:
+        require_real_threads()
+        self._handler = check_handler(handler, options, is_async=True)
+        self._middleware = check_middleware(options.get("middleware"), is_async=True)
+        # A companion is created on the background loop, and runs on the loop of its owner.
+        self._owner: AsyncWorker = owner or self
+        self._loop: asyncio.AbstractEventLoop = owner._loop if owner else asyncio.get_running_loop()
+        self._tasks: dict[asyncio.Task[None], Delivery] = {}
+        self._context: Context = owner._context if owner else copy_context()
+        settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
+        hook, on_dead = combine_hooks(options), options.get("on_dead")
+        self._consumer = Consumer(
+            topic._transport,
+            topic._codec,
+            options,
+            WAITING_DEFAULT,
+            dispatch,
+            start_hook=HookTasks(hook, self._schedule).start if hook else None,
+            run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
+            parent=parent,
+        )
+        self._host = StepHost(self._consumer, settings)
+        if owner is None:
+            # `asyncio.run` cancels this task when it ends, so the worker cannot outlive its loop.
+            self._lifetime = self._loop.create_task(await_on(wait_for_any([self._consumer])))
+            self._lifetime.add_done_callback(lambda _: self._consumer.stop())
+
+    @property
+    def is_paused(self) -> bool:
+        return self._consumer.is_paused
+
+    async def pause(self, *, wait: bool = True) -> None:
+        """Stops starting jobs in this worker, releases its prefetched jobs, and waits for running handlers.
+
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
+        """
+        self._consumer.set_paused(True)
+        if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            await await_on(self._consumer.wait_until_paused())
+
+    def resume(self) -> None:
+        """Starts taking jobs again after `pause`."""
+        self._consumer.set_paused(False)
+
+    def set_concurrency(self, concurrency: int) -> None:
+        """Changes the number of handlers that run at once. Lowering it interrupts no handler."""
+        self._consumer.set_concurrency(concurrency)
+
+    async def wait(self) -> None:
+        """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
+        if not self._consumer.is_inherited:
+            await asyncio.shield(asyncio.wrap_future(self._consumer.done))
+
+    async def stop(self, timeout: Duration | None = None, *, wait: bool = True) -> None:
+        """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
+
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
+        """
+        self._consumer.stop(timeout)
+        if wait and current_consumer.get() is not self._consumer:
+            await self.wait()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
+
+    def _start_companion(
+        self, topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer
+    ) -> Consumer:
+        return AsyncWorker(topic, handler, options, parent, self)._consumer
+
+    def _schedule(self, callback: Callable[[], object]) -> None:
+        try:
+            self._loop.call_soon_threadsafe(callback, context=self._context)
+        except RuntimeError:  # The loop is closed.
+            self._consumer.stop(0)
+
+    def _dispatch(self) -> None:
+        while delivery := self._consumer.take(block=False):
+            work = handle(self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done)
+            task = self._loop.create_task(work)
+            self._tasks[task] = delivery
+            delivery.on_interrupt = partial(self._schedule, task.cancel)
+            task.add_done_callback(self._free)
+
+    def _free(self, task: asyncio.Task[None]) -> None:
+        self._consumer.free(self._tasks.pop(task))
+        self._dispatch()
+
+
+async def run_async(*workers: AsyncWorker) -> None:
+    """Waits for SIGTERM, SIGINT or the end of any worker, and then stops all the workers gracefully."""
+    consumers = [worker._consumer for worker in workers]
+    with stop_on_signals(consumers):
+        try:
+            await await_awake(wait_for_any(consumers))
+        finally:
+            await await_awake(stop_all(consumers))
+    for worker in workers:
+        await worker.wait()

@@ -1,0 +1,388 @@
+"""What `Job` and `AsyncJob` share: the message's fields, and the rules that settle it."""
+
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from contextvars import ContextVar
+from datetime import datetime
+from functools import partial
+from time import monotonic
+from typing import Any, Generic, TypeVar
+from urllib.parse import quote
+
+from typing_extensions import Never, Unpack
+
+from .._common.call_shapes import NO_BODY, refuse_extra
+from .._common.contract import (
+    LARGE_RESULT_BYTES_MAX,
+    OUTPUT_VALUE_BYTES_MAX,
+    PROGRESS_BYTES_MAX,
+    REASON_BYTES_MAX,
+    RESULT_BYTES_MAX,
+)
+from .._common.durations import parse_timestamp
+from .._common.json import check_depth, require_parsed
+from .._common.log import log
+from .._common.schema import NotData, ValueChanged
+from .._errors import Reject, RetryLater, Snooze
+from .._handlers.failures import describe, flatten
+from .._handlers.settlements import Settlement, make_settlement
+from .._messages.codec import (
+    Body,
+    ChildOptions,
+    MessageOptions,
+    check_many,
+    encode,
+    encode_value,
+    to_array,
+    with_field,
+)
+from .._messages.delivery import JSON_TYPE, Delivery
+from .._output.buffer import VALUE_DEPTH_MAX
+from .._platform.loop import is_io_thread
+from .._publishing.producer import BaseTopic, TopicRef, to_codec
+from .._steps.caller import Attempt, Caller, Children
+from .._steps.host import StepHost
+from .._transport.transport import topic_path
+from .._transport.version import explain_large_result
+from .consumer import Consumer
+
+T = TypeVar("T")
+
+# The default body of `job.update`, because `None` is a valid body.
+UNCHANGED: Any = object()
+
+# The consumer whose handler is running.
+current_consumer: ContextVar[Consumer | None] = ContextVar("current_consumer", default=None)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: current_consumer.set(None))
+
+
+def describe_child(
+    name: str, topic: TopicRef, body: object, extra: tuple[object, ...], options: ChildOptions
+) -> Children:
+    usage = 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))'
+    return Children(topic, partial(refuse_extra, extra, usage), [(name, body)], options)
+
+
+def describe_children(
+    name: str, topic: TopicRef, bodies: Iterable[object], options: ChildOptions
+) -> Children:
+    def name_bodies() -> Iterator[tuple[str, object]]:
+        for at, body in enumerate(bodies):
+            yield f"{name}:{at}", body
+
+    return Children(topic, partial(check_many, bodies, options), name_bodies(), options)
+
+
+class StepContext:
+    """One attempt of a step function, which gets it from `step_with_context`. Any thread may use it."""
+
+    def __init__(self, job: "BaseJob[Any]", attempt: Attempt) -> None:
+        self._job = job
+        self._attempt = attempt
+
+    @property
+    def attempt(self) -> int:
+        """The number of failures of the function so far, plus one."""
+        return self._attempt.start.attempt
+
+    @property
+    def idempotency_key(self) -> str:
+        """A key for other services, which changes only when a redrive makes the job forget this step."""
+        fields = self._job._delivery.fields
+        published_at = parse_timestamp(fields.get("originalPublishedAt") or fields["publishedAt"])
+        # These characters make the encoding that of JavaScript's `encodeURIComponent`.
+        identity = ":".join(quote(each, safe="!*'()") for each in self._attempt.start.identity)
+        return f"{self._job.original_id}:{round(published_at.timestamp() * 1000)}:{identity}"
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the work should stop, because the attempt has timed out or failed, or has lost its job."""
+        attempt = self._attempt
+        is_over = attempt.is_out_of_time or not attempt.start.scope.is_in_function
+        has_lost_job = self._job._delivery.is_interrupted or attempt.caller._run.has_failed
+        return has_lost_job or (is_over and not attempt.has_succeeded)
+
+    def emit(self, value: object) -> None:
+        """Works like `job.emit`, but the value belongs to this attempt, and is dropped after its end."""
+        self._job._emit(value, self._attempt)
+
+
+class BaseJob(Generic[Body]):
+    _body: Body
+
+    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+        self._host = host
+        self._consumer = host.consumer
+        self._delivery = delivery
+        self._follow_ups: list[tuple[str, bytes]] = []
+        self._caller: Caller | None = None
+        self._has_dropped_output = False
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.id} in {self.topic!r}, attempt {self.attempt}>"
+
+    @property
+    def body(self) -> Body:
+        """The parsed JSON body, or `bytes` for any other content type. Raises `Reject` if it is invalid."""
+        self._load_body()
+        return self._body
+
+    @body.setter
+    def body(self, value: Body) -> None:
+        self._body = value
+
+    @property
+    def id(self) -> str:
+        return self._delivery.id
+
+    @property
+    def original_id(self) -> str:
+        """The ID that `publish` returned. Unlike `id`, it stays the same after a redrive or a move."""
+        return self._delivery.fields.get("originalId") or self.id
+
+    @property
+    def topic(self) -> str:
+        return self._consumer.codec.name
+
+    @property
+    def name(self) -> str | None:
+        """The job's attribute `name`."""
+        return self.attributes.get("name")
+
+    @property
+    def crashes(self) -> int:
+        """The number of earlier crashes that counted toward `max_crashes` instead of `max_failures`."""
+        return int(self._delivery.fields.get("crashes", 0))
+
+    @property
+    def attempt(self) -> int:
+        """The number of failures so far, plus one."""
+        return self._delivery.attempt
+
+    @property
+    def is_last_attempt(self) -> bool:
+        """Whether the job becomes a dead letter if the handler raises now."""
+        is_last = self._delivery.is_last_attempt or bool(self._caller and self._caller.is_latest_final)
+        # Later steps must not reset the failure count, which would make this answer wrong.
+        self._delivery.is_last_reported |= is_last
+        return is_last
+
+    @property
+    def step_attempt(self) -> int:
+        """The number of failures of the running step function so far, plus one."""
+        attempt = self._caller and self._caller.attempt
+        if not attempt:
+            raise RuntimeError("job.step_attempt is available only inside a step function.")
+        return attempt.start.attempt
+
+    @property
+    def usage(self) -> float:
+        """The largest share of a limit on steps, results or output that the job has used, from 0 to 1.
+
+        It changes only when the handler receives a result, and a resumed handler sees the same values.
+        """
+        return self._caller.usage if self._caller else 0.0
+
+    @property
+    def key(self) -> str | None:
+        return self._delivery.fields.get("key")
+
+    @property
+    def dedup_id(self) -> str | None:
+        return self._delivery.fields.get("dedupId")
+
+    @property
+    def priority(self) -> int:
+        return int(self._delivery.fields["priority"])
+
+    @property
+    def attributes(self) -> Mapping[str, str]:
+        return self._delivery.fields.get("attributes") or {}
+
+    @property
+    def content_type(self) -> str:
+        return self._delivery.fields.get("contentType") or JSON_TYPE
+
+    @property
+    def published_at(self) -> datetime:
+        return parse_timestamp(self._delivery.fields["publishedAt"])
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the handler should stop, because this worker no longer holds the job.
+
+        Inside a step function, it is also true once the timeout of the step's policy has passed.
+        """
+        return self._delivery.is_interrupted or bool(self._caller and self._caller.is_cancelled)
+
+    def progress(self, value: object) -> None:
+        """Reports progress in the background. An invalid value is logged and does not fail the job."""
+        try:
+            encoded = encode(value, PROGRESS_BYTES_MAX)
+        except (TypeError, ValueError) as error:
+            log.warning("The progress of job %s in %r was not stored: %s", self.id, self.topic, error)
+            return
+        if self._caller or "hasSteps" in self._delivery.fields:
+            self._open().report_progress(encoded)
+        else:
+            self._consumer.report_progress(self._delivery, encoded)
+
+    def emit(self, value: object) -> None:
+        """Appends a value to the job's output in the background. Any thread may call it.
+
+        Raises `TypeError` or `ValueError` if the value is not JSON.
+        """
+        self._emit(value, None)
+
+    def publish(
+        self,
+        topic: str | BaseTopic[T, Any],
+        body: T = NO_BODY,
+        *extra: Never,
+        **options: Unpack[MessageOptions],
+    ) -> None:
+        """Adds a follow-up message, which is published atomically with the job's ack."""
+        refuse_extra(extra, 'job.publish(topic, data, name="welcome")')
+        if self._delivery.is_decided and not self.cancelled:
+            raise RuntimeError("The job has already finished. Use topic.publish() instead.")
+        if self._caller and self._caller.attempt:
+            raise RuntimeError("Call job.publish() outside of job.step(), which a resumed job skips.")
+        codec = to_codec(topic)
+        self._follow_ups.append((codec.name, codec.address(codec.encode(body, options))))
+
+    def _emit(self, value: object, owner: Attempt | None) -> None:
+        delivery = self._delivery
+        # A logging handler that emits would otherwise turn httpx's record of each request into another one.
+        if delivery.is_decided or delivery.is_interrupted or is_io_thread():
+            return
+        self._check_process()
+        encoded = encode(value)
+        check_depth(encoded, VALUE_DEPTH_MAX)
+        delivery.has_emitted = True
+        if self._caller or "hasSteps" in delivery.fields:
+            self._open().emit(encoded, owner)
+        else:
+            self._host.loop.call_soon_threadsafe(self._consumer.output.add, delivery, encoded)
+        if len(encoded) > OUTPUT_VALUE_BYTES_MAX and not self._has_dropped_output:
+            self._has_dropped_output = True
+            text = "Job %s in %r emitted a value of %d bytes, which is dropped because the limit is %d."
+            log.warning(text, self.id, self.topic, len(encoded), OUTPUT_VALUE_BYTES_MAX)
+
+    def _encode_update(self, body: object, priority: int | None, content_type: str | None) -> bytes:
+        if body is not UNCHANGED:
+            return self._consumer.codec.encode(body, {"priority": priority, "content_type": content_type})
+        if priority is None or content_type is not None:
+            raise TypeError("job.update() needs a body or a priority, and content_type needs a body.")
+        return encode({"priority": priority})
+
+    async def _update(self, fields: bytes) -> None:
+        request = partial(self._consumer.update, self._delivery, fields)
+        await (self._caller._run.use_lease(request) if self._caller else request())
+
+    def _create_caller(self) -> Caller:
+        raise NotImplementedError
+
+    def _check_process(self) -> None:
+        if self._consumer.is_inherited:
+            raise RuntimeError(
+                "A forked child cannot use its parent's job. Call it in the handler's process."
+            )
+
+    def _open(self) -> Caller:
+        self._check_process()
+        if self._caller is None:
+            # Several threads of a handler can make their first durable call at once.
+            with self._host.lock:
+                self._caller = self._caller or self._create_caller()
+        return self._caller
+
+    async def _fetch_dependencies(self) -> dict[str, Any]:
+        path = topic_path(self.topic, "messages", self.id, "dependencies")
+        steps = [
+            step for page in await self._consumer.transport.get_pages(path) for step in page["dependencies"]
+        ]
+        completed = (step for step in steps if step["state"] == "completed")
+        return {step["name"]: require_parsed(step.get("result")) for step in completed}
+
+    def _load_body(self) -> None:
+        if hasattr(self, "_body"):
+            return
+        try:
+            self._body = self._consumer.codec.body.load(self._delivery.decode())
+        except (TypeError, ValueError, RecursionError) as error:
+            log.warning("Job %s in %r has an invalid body.", self.id, self.topic)
+            raise Reject(f"The body is invalid: {error}") from None
+
+    def _settle(self, value: object, error: BaseException | None) -> None:
+        # An interrupted handler may have returned without doing its work.
+        if not self._delivery.is_interrupted:
+            self._consumer.decide(self._complete(value) if error is None else self._fail(error))
+
+    def _settle_error(self, error: BaseException) -> None:
+        self._settle(None, error)
+
+    def _fail(self, error: BaseException) -> Settlement:
+        # A task group wraps the exception that decides the job.
+        error = next(
+            (each for each in flatten(error) if isinstance(each, Snooze | Reject | RetryLater)), error
+        )
+        if isinstance(error, Snooze):
+            return make_settlement(self._delivery, "release", delayMs=error.delay_ms)
+        if self._delivery.job is not None:
+            self._delivery.error = error
+        if isinstance(error, Reject) or (isinstance(error, RetryLater) and self._delivery.is_last_attempt):
+            text = "Job %s in %r failed on attempt %d, and becomes a dead letter."
+            log.error(text, self.id, self.topic, self.attempt, exc_info=error)
+        if isinstance(error, Reject):
+            return make_settlement(self._delivery, "reject", reason=describe(error))
+        if isinstance(error, RetryLater):
+            return make_settlement(self._delivery, "nack", reason=describe(error), delayMs=error.delay_ms)
+        log.error("Job %s in %r failed on attempt %d.", self.id, self.topic, self.attempt, exc_info=error)
+        return make_settlement(self._delivery, "nack", reason=describe(error))
+
+    def _complete(self, value: object) -> Settlement:
+        keeps_result = self._delivery.keeps_result or self._caller is not None
+        try:
+            schema = self._consumer.codec.result
+            dumped = schema.dump(value) if keeps_result else schema.validate(value)
+        except Exception as error:
+            return self._reject_result(error)
+        if not keeps_result or dumped is None:
+            return self._create_ack(value, is_timed=keeps_result)
+        try:
+            result = encode_value(dumped, LARGE_RESULT_BYTES_MAX)
+        except Exception as error:
+            return self._drop_result(value, error)
+        ack = self._create_ack(value)
+        ack.item = with_field(ack.item, b"result", result)
+        if len(result) > RESULT_BYTES_MAX:
+            ack.downgrade = partial(self._drop_result, value, explain_large_result(result))
+        return ack
+
+    def _create_ack(self, value: object, *, is_timed: bool = True) -> Settlement:
+        delivery = self._delivery
+        if is_timed or self._follow_ups:
+            ack = make_settlement(delivery, "ack", runMs=int((monotonic() - delivery.started_at) * 1000))
+        else:
+            ack = Settlement(delivery, "ack")
+        if self._follow_ups:
+            ack.targets, messages = zip(*self._follow_ups, strict=True)
+            ack.item = with_field(ack.item, b"publish", to_array(messages))
+        if self._consumer.options.get("on_completed"):
+            ack.completion = (self, value)
+        return ack
+
+    def _drop_result(self, value: object, error: Exception) -> Settlement:
+        # The work is done, so the job fails only if another job depends on the result.
+        if "flow" in self._delivery.fields or isinstance(error, ValueChanged):
+            return self._reject_result(error)
+        log.warning("The result of job %s in %r was not stored: %s", self.id, self.topic, error)
+        ack = self._create_ack(value)
+        is_incidental = isinstance(error, NotData) or str(error) == "Circular reference detected"
+        ack.dropped_result = encode({"reason": str(error)[:REASON_BYTES_MAX], "incidental": is_incidental})
+        return ack
+
+    def _reject_result(self, error: Exception) -> Settlement:
+        advice = "The handler has finished its work, which a redrive would repeat."
+        return self._fail(Reject(f"The result is invalid: {str(error).removesuffix('.')}. {advice}"))

@@ -1,0 +1,175 @@
+"""Reports the outcomes and the progress of jobs in batches."""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from time import monotonic
+from typing import Any, get_args
+
+from .._common.contract import MESSAGES_PER_CALL_MAX
+from .._common.json import Json
+from .._common.log import log
+from .._errors import RrmqError
+from .._handlers.settlements import LOST_CODES, Kind, Settlement, make_settlement
+from .._messages.codec import BATCH_BYTES_MAX, encode, to_array
+from .._messages.delivery import Delivery
+from .._transport.transport import BLOCKED_CODES, Transport, is_outage, topic_path
+
+# A crash repeats the work of unsettled jobs, so the worker stops receiving at these counts.
+UNSENT_MAX = 2000
+BLOCKED_MAX = 100
+# Even with the maximum number of subscribers, this many small follow-ups stay within the fan-out limit.
+FOLLOW_UPS_MAX = 100
+
+
+def expand_results(reply: Json) -> list[Json]:
+    return [each for each in reply["settled"] for _ in range(each.get("count", 1))]
+
+
+def _encode_list(settlements: list[Settlement]) -> bytes:
+    """Encodes settlements of one kind, and merges neighbors from one batch into a range token."""
+    items: list[bytes] = []
+    batch, first, last = None, 0, 0
+    for each in settlements:
+        fields, position = each.delivery.fields, each.delivery.position
+        if not each.item and fields is batch and position == last + 1:
+            last += 1
+            items[-1] = f'"{fields["token"]}.{first}-{last}"'.encode()
+        else:
+            items.append(each.item or encode(each.delivery.token))
+            batch = None if each.item else fields
+            first = last = position or 0
+    return to_array(items)
+
+
+class Settler:
+    """Sends one request at a time, so batches grow with the load. Any thread may append to `unsent`."""
+
+    def __init__(
+        self,
+        transport: Transport,
+        topic: str,
+        on_settled: Callable[[Delivery], None],
+        start_hook: Callable[[Any, object], None],
+    ) -> None:
+        self.unsent: deque[Settlement] = deque()
+        self.wake = asyncio.Event()
+        self._transport = transport
+        self._topic = topic
+        self._on_settled = on_settled
+        self._start_hook = start_hook
+        self._is_sending = False
+        # The time of each blocked ack's next attempt, or `None` while an attempt is under way.
+        self._blocked: dict[Settlement, float | None] = {}
+        self._is_closing = False
+
+    @property
+    def is_full(self) -> bool:
+        return len(self.unsent) >= UNSENT_MAX or len(self._blocked) >= BLOCKED_MAX
+
+    @property
+    def is_busy(self) -> bool:
+        return self._is_sending or bool(self.unsent)
+
+    def close(self) -> None:
+        """Makes `run` return after it has tried each settlement one last time."""
+        self._is_closing = True
+        self.wake.set()
+
+    async def run(self) -> None:
+        while True:
+            self.wake.clear()
+            for each, due in list(self._blocked.items()):
+                if due is not None and (self._is_closing or due <= monotonic()):
+                    self.unsent.append(each)
+                    self._blocked[each] = None
+            if self.unsent:
+                self._is_sending = True
+                await self._send(self._take_batch())
+                self._is_sending = False
+            elif self._is_closing:
+                return
+            else:
+                await self.wake.wait()
+
+    def _take_batch(self) -> list[Settlement]:
+        batch: list[Settlement] = []
+        size = follow_ups = 0
+        while self.unsent and len(batch) < MESSAGES_PER_CALL_MAX:
+            size += len(self.unsent[0].item)
+            follow_ups += len(self.unsent[0].targets)
+            if batch and (size > BATCH_BYTES_MAX or follow_ups > FOLLOW_UPS_MAX):
+                break
+            batch.append(self.unsent.popleft())
+        return batch
+
+    async def _send(self, batch: list[Settlement]) -> None:
+        groups = {kind: [each for each in batch if each.kind == kind] for kind in get_args(Kind)}
+        lists = [b'"%b":%b' % (kind.encode(), _encode_list(group)) for kind, group in groups.items() if group]
+        try:
+            response = await self._transport.request(
+                topic_path(self._topic, "settle"),
+                b"{%b}" % b",".join(lists),
+                headers=self._transport.worker_header,
+                urgent=True,
+            )
+        except RrmqError as error:
+            # A disk that is only low on space refuses follow-ups, which must not hold up other settlements.
+            is_temporary = error.retryable if any(each.targets for each in batch) else is_outage(error)
+            if is_temporary and not self._is_closing:
+                self.unsent.extendleft(reversed(batch))
+                await asyncio.sleep(0.1)
+            elif is_temporary or error.code in ("unknown-topic", "unauthorized", "closed"):
+                log.warning("Could not settle %d jobs in %r: %s", len(batch), self._topic, error)
+                for each in batch:
+                    self._forget(each)
+            elif len(batch) == 1:
+                self._handle_refusal(batch[0], error.code, str(error))
+            else:
+                # One invalid or forbidden follow-up fails the whole request, so isolate it.
+                await self._send(batch[: len(batch) // 2])
+                await self._send(batch[len(batch) // 2 :])
+            return
+        ordered = (each for group in groups.values() for each in group)
+        for each, result in zip(ordered, expand_results(response.json()), strict=True):
+            if result["ok"]:
+                if arguments := each.completion or each.find_failure():
+                    self._start_hook(*arguments)
+                self._forget(each)
+            elif result["code"] == "too-many-copies" and len(batch) > 1:
+                # The acks of a request share the limit, so an ack is at fault only if it exceeds that alone.
+                await self._send([each])
+            else:
+                self._handle_refusal(each, result["code"], result["code"])
+
+    def _forget(self, settlement: Settlement) -> None:
+        self._blocked.pop(settlement, None)
+        if settlement.kind != "progress":
+            self._on_settled(settlement.delivery)
+
+    def _handle_refusal(self, settlement: Settlement, code: str, detail: str) -> None:
+        delivery = settlement.delivery
+        if settlement.kind == "progress" and code in LOST_CODES:
+            # A suspension may have overtaken the report, so an extension decides whether the job is lost.
+            delivery.is_extension_due = True
+            return
+        reason = f"The cluster refused the {settlement.kind}: {detail}"
+        if settlement.targets:
+            reason = f"The follow-ups to {sorted(set(settlement.targets))} were not published: {detail}"
+        is_blocked = code in BLOCKED_CODES or code == "disk-full"
+        is_expected = code == "cancelled" or (code in LOST_CODES and delivery.is_revocable)
+        if not (is_blocked and settlement.pause) and not is_expected and not delivery.is_interrupted:
+            log.warning("Job %s in %r: %s", delivery.id, self._topic, reason)
+        self._blocked.pop(settlement, None)
+        if code in LOST_CODES or settlement.kind != "ack":
+            self._forget(settlement)
+            if code in LOST_CODES:
+                delivery.interrupt()
+        elif not is_blocked:
+            self.unsent.append(make_settlement(delivery, "nack", reason=reason))
+        elif self._is_closing:
+            self.unsent.append(Settlement(delivery, "release"))
+        else:
+            # The job keeps its lease, because running the handler again would repeat its side effects.
+            settlement.pause = min(settlement.pause * 2 or 0.05, 2)
+            self._blocked[settlement] = monotonic() + settlement.pause

@@ -1,0 +1,311 @@
+"""Jobs and workers of the synchronous API, whose handlers run in threads."""
+
+import asyncio
+import threading
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import Context
+from functools import partial
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+
+from typing_extensions import Never, Self, Unpack
+
+from .._common.call_shapes import NO_BODY
+from .._common.durations import Duration
+from .._common.log import log
+from .._common.schema import Schema
+from .._messages.codec import Body, ChildOptions, Message, Result
+from .._messages.delivery import Delivery, current_delivery
+from .._platform.loop import block_on, submit, wait_for_result
+from .._platform.process import require_real_threads
+from .._platform.signals import stop_on_signals
+from .._publishing.producer import BaseTopic, to_codec
+from .._steps.host import StepHost, parse_settings
+from .._steps.policy import StepPolicy
+from .._steps.signal_loops import SignalLoop
+from .._steps.threaded import ThreadCaller
+from .completions import HookThreads, combine_hooks
+from .consumer import Consumer
+from .dead_hook import DeadHook
+from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
+from .middleware import Handler, call_handler, check_handler, check_middleware
+from .options import Middleware, WorkerOptions
+from .shutdown import stop_all, wait_for_any
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+# Each waiting handler keeps its thread, and with it any thread-local database connection.
+WAITING_DEFAULT = 64
+# After this long, a thread that waits for the handlers is warned that one of them may be waiting for it.
+DEADLOCK_HINT_SECONDS = 30
+
+
+class PolicySteps:
+    """Runs steps with a retry policy. Get one from `Job.with_policy`."""
+
+    def __init__(self, job: "Job[Any]", policy: StepPolicy) -> None:
+        self._job = job
+        self._policy = policy
+
+    def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Works like `Job.step`, but retries `function` before the handler sees its error."""
+        return self._job._durable().step(name, self._policy, function, lambda _: function(*args, **kwargs))
+
+    def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return self._job._durable().step(
+            name,
+            self._policy,
+            function,
+            lambda attempt: function(StepContext(self._job, attempt), *args, **kwargs),
+        )
+
+
+class Job(BaseJob[Body]):
+    """A message, as a handler sees it."""
+
+    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+        super().__init__(host, delivery)
+        self._thread = threading.get_ident()
+
+    def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
+        return self._durable().step(name, None, function, lambda _: function(*args, **kwargs))
+
+    def step_with_context(
+        self,
+        name: str,
+        function: Callable[Concatenate[StepContext, P], object],
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> Any:
+        """Works like `step`, but passes a `StepContext` to `function` before the other arguments."""
+        return self._durable().step(
+            name, None, function, lambda attempt: function(StepContext(self, attempt), *args, **kwargs)
+        )
+
+    def with_policy(self, policy: StepPolicy) -> PolicySteps:
+        """Returns an object whose steps retry their functions according to `policy`."""
+        return PolicySteps(self, policy)
+
+    def call(
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        body: T | Message[T] = NO_BODY,
+        *extra: Never,
+        **options: Unpack[ChildOptions],
+    ) -> Result:
+        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
+        [value] = self._durable().call(describe_child(name, topic, body, extra, options))
+        return cast(Result, to_codec(topic).result.load(value))
+
+    def call_many(
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        bodies: Iterable[T | Message[T]],
+        **options: Unpack[ChildOptions],
+    ) -> list[Result]:
+        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
+        values = self._durable().call(describe_children(name, topic, bodies, options))
+        return list(map(to_codec(topic).result.load, values))
+
+    def sleep(self, name: str, duration: Duration) -> None:
+        """Waits for `duration` without occupying a worker."""
+        self._durable().sleep(name, duration)
+
+    def wait_for_signal(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Any:
+        """Waits for a signal, and returns its payload or raises `SignalTimeout`.
+
+        Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
+        """
+        return self._durable().wait_for_signal(name, timeout, Schema(schema))
+
+    def signals(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Iterator[Any]:
+        """Yields the payloads of the signals that are sent with `append=True`, in order.
+
+        The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
+        """
+        return SignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
+
+    def update(
+        self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None
+    ) -> None:
+        """Changes the stored body or priority for later attempts. This attempt keeps its `body`."""
+        block_on(self._update(self._encode_update(body, priority, content_type)))
+
+    def dependencies(self) -> dict[str, Any]:
+        """Returns the results of the completed flow steps that this job depends on, by name."""
+        return block_on(self._fetch_dependencies())
+
+    def _create_caller(self) -> ThreadCaller:
+        return ThreadCaller(self._host, self._delivery, self._settle_error, self._thread)
+
+    def _durable(self) -> ThreadCaller:
+        return cast(ThreadCaller, self._open())
+
+
+def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Sequence[Middleware]) -> None:
+    """Runs one job in the calling thread, and decides its outcome."""
+    current_consumer.set(host.consumer.parent or host.consumer)
+    current_delivery.set(delivery)
+    host.note_delivery(delivery)
+    if host.consumer.needs_announcement(delivery):
+        block_on(host.consumer.announce(delivery))
+    if delivery.is_interrupted:
+        return
+    host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
+    job: Job = Job(host, delivery)
+    if host.consumer.options.get("on_failed"):
+        delivery.job = job
+    try:
+        value = call_handler(middleware, handler, job)
+    except BaseException as raised:
+        value = raised
+    error = value if isinstance(value, BaseException) else None
+    if job._caller:
+        error = job._durable().close(error)
+    job._settle(value, error)
+
+
+class Worker:
+    """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
+
+    def __init__(
+        self, topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer | None = None
+    ) -> None:
+        require_real_threads()
+        self._handler = check_handler(handler, options, is_async=False)
+        self._middleware = check_middleware(options.get("middleware"), is_async=False)
+        self._threads = 0
+        self._lock = threading.Lock()
+        settings = parse_settings(options)
+        hook, on_dead = combine_hooks(options), options.get("on_dead")
+        with self._lock:
+            self._consumer = Consumer(
+                topic._transport,
+                topic._codec,
+                options,
+                WAITING_DEFAULT,
+                self._add_threads,
+                start_hook=HookThreads(hook).start if hook else None,
+                run_companions=DeadHook(topic.name, on_dead, _start_companion).run if on_dead else None,
+                parent=parent,
+            )
+            self._host = StepHost(self._consumer, settings)
+        self._add_threads()
+
+    @property
+    def is_paused(self) -> bool:
+        return self._consumer.is_paused
+
+    def pause(self, *, wait: bool = True) -> None:
+        """Stops starting jobs in this worker, releases its prefetched jobs, and waits for running handlers.
+
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
+        """
+        self._consumer.set_paused(True)
+        if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            with self._explaining_wait("pause"):
+                block_on(self._consumer.wait_until_paused())
+
+    def resume(self) -> None:
+        """Starts taking jobs again after `pause`."""
+        self._consumer.set_paused(False)
+
+    def set_concurrency(self, concurrency: int) -> None:
+        """Changes the number of handlers that run at once. Lowering it interrupts no handler."""
+        self._consumer.set_concurrency(concurrency)
+
+    def wait(self) -> None:
+        """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
+        if not self._consumer.is_inherited:
+            wait_for_result(self._consumer.done)
+
+    def stop(self, timeout: Duration | None = None, *, wait: bool = True) -> None:
+        """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
+
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
+        """
+        self._consumer.stop(timeout)
+        if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            with self._explaining_wait("stop"):
+                self.wait()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    @contextmanager
+    def _explaining_wait(self, method: str) -> Iterator[None]:
+        """Warns of a possible deadlock, because Python cannot tell whether a thread works for a handler."""
+        thread = threading.current_thread()
+
+        async def warn() -> None:
+            await asyncio.sleep(DEADLOCK_HINT_SECONDS)
+            if thread is not threading.main_thread():
+                text = "worker.%s() in thread %r is still waiting for the handlers in %r. %s"
+                fix = "If a handler waits for that thread, pass wait=False to avoid a deadlock."
+                log.warning(text, method, thread.name, self._consumer.codec.name, fix)
+
+        warning = submit(warn())
+        try:
+            yield
+        finally:
+            warning.cancel()
+
+    def _count_missing_threads(self) -> int:
+        consumer = self._consumer
+        slotless = min(consumer.waiting_count, consumer.waiting_max) + consumer.hung_count
+        return consumer.concurrency + slotless - self._threads
+
+    def _add_threads(self) -> None:
+        with self._lock:
+            while self._count_missing_threads() > 0 and not self._consumer.is_stopping:
+                threading.Thread(target=self._work, name=f"rrmq-handler-{self._threads}", daemon=True).start()
+                self._threads += 1
+
+    def _work(self) -> None:
+        while delivery := self._consumer.take(block=True):
+            try:
+                # Each job starts with the empty context of a new thread.
+                Context().run(handle, self._host, self._handler, delivery, self._middleware)
+            finally:
+                self._consumer.free(delivery)
+            with self._lock:
+                # Some spare threads stay, so that not every short wait starts a thread.
+                if self._count_missing_threads() < -self._consumer.concurrency:
+                    self._threads -= 1
+                    return
+
+
+def _start_companion(
+    topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer
+) -> Consumer:
+    return Worker(topic, handler, options, parent)._consumer
+
+
+def run(*workers: Worker) -> None:
+    """Waits for SIGTERM, SIGINT or the end of any worker, and then stops all the workers gracefully."""
+    consumers = [worker._consumer for worker in workers]
+    with stop_on_signals(consumers):
+        try:
+            block_on(wait_for_any(consumers))
+        finally:
+            block_on(stop_all(consumers))
+    for worker in workers:
+        worker.wait()

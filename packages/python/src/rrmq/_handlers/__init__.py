@@ -1,0 +1,1 @@
+"""What the return value or the exception of a handler means for its job."""

@@ -1,0 +1,44 @@
+"""The outcomes that a worker reports to the cluster."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from .._errors import Reject
+from .._messages.codec import encode
+from .._messages.delivery import Delivery
+
+# A node applies settlements and returns their results in this order.
+Kind = Literal["progress", "ack", "nack", "release", "reject"]
+LOST_CODES = ("lease-lost", "cancelled", "settled-otherwise", "invalid-token")
+
+
+@dataclass(eq=False, slots=True)
+class Settlement:
+    delivery: Delivery
+    kind: Kind
+    # The encoded item, which is empty if the token is enough.
+    item: bytes = b""
+    targets: tuple[str, ...] = ()
+    pause: float = 0
+    # The job and its result, for the hook `on_completed`.
+    completion: tuple[Any, object] | None = None
+    # An ack with a large result has this function, which returns the settlement for an older cluster.
+    downgrade: Callable[[], "Settlement"] | None = None
+    # The encoded reason why an ack has no result. An older cluster would refuse it.
+    dropped_result: bytes = b""
+
+    def find_failure(self) -> tuple[Any, BaseException] | None:
+        """Returns the arguments for `on_failed`, if the worker has that hook and the attempt has failed."""
+        job, error = self.delivery.job, self.delivery.error
+        if job is None or self.kind not in ("nack", "reject"):
+            return None
+        if error is None:
+            # The handler has succeeded, but its outcome could not be stored.
+            error = (Reject if self.kind == "reject" else RuntimeError)(json.loads(self.item)["reason"])
+        return job, error
+
+
+def make_settlement(delivery: Delivery, kind: Kind, **fields: object) -> Settlement:
+    return Settlement(delivery, kind, encode({"token": delivery.token, **fields}))

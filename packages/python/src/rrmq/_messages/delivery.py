@@ -1,0 +1,171 @@
+"""Leased messages, and the response format that carries them."""
+
+import base64
+import io
+import math
+from collections.abc import Callable
+from contextvars import ContextVar
+from dataclasses import dataclass
+from time import monotonic
+from typing import TYPE_CHECKING
+
+import httpx
+
+from .._common.json import Json, parse_response, parse_value, require_parsed
+
+if TYPE_CHECKING:
+    from .._output.buffer import OutputBuffer
+
+BYTES_CODING = "rrmq-bytes"
+JSON_TYPE = "application/json"
+
+# The jobs that were running in a frozen process when the worker command killed it.
+suspect_ids: set[str] = set()
+
+
+@dataclass(eq=False, slots=True)
+class Delivery:
+    # The messages of a batch share `fields`, and differ by `position`.
+    fields: Json
+    position: int | None
+    content: object
+    keeps_result: bool
+    max_failures: int | None
+    confirmed_at: float
+    max_crashes: int | None = None
+    started_at: float = 0
+    # Whether a step function waits for a nested call, and since when a request has waited for the cluster.
+    is_in_nested_wait: bool = False
+    stalled_at: float = math.inf
+    is_announcing: bool = False
+    is_announced: bool = False
+    # Whether the lease must be extended ahead of its schedule.
+    is_extension_due: bool = False
+    # Whether the job has a slot but waits for its turn, and the topics whose jobs its handler has waited for.
+    awaits_turn: bool = False
+    awaited: frozenset[str] = frozenset()
+    # Whether the lease stays marked as prefetched while the handler runs. See `Isolation`.
+    is_spared: bool = False
+    # The job and the exception of its attempt, if the worker has the hook `on_failed`.
+    job: object = None
+    error: BaseException | None = None
+    progress: bytes = b""
+    # The handler sets the flag before the background loop has created the buffer.
+    has_emitted: bool = False
+    output: "OutputBuffer | None" = None
+    # Once the outcome is decided, anything else that the handler does is ignored.
+    is_decided: bool = False
+    is_interrupted: bool = False
+    on_interrupt: Callable[[], object] | None = None
+    # Tells the job's durable steps about an interruption, a free slot or a shutdown.
+    on_change: Callable[[], object] | None = None
+    # Whether a new step has reset the failure count, and whether the handler was told that no retry follows.
+    is_reset: bool = False
+    is_last_reported: bool = False
+
+    @property
+    def token(self) -> str:
+        token: str = self.fields["token"]
+        return token if self.position is None else f"{token}.{self.position}"
+
+    @property
+    def id(self) -> str:
+        topic, _, sequence = self.fields["id"].partition("-")
+        return f"{topic}-{int(sequence) + (self.position or 0)}"
+
+    @property
+    def attempt(self) -> int:
+        return int(self.fields.get("failures", 0)) + 1
+
+    @property
+    def current_attempt(self) -> int:
+        return 1 if self.is_reset else self.attempt
+
+    @property
+    def is_last_attempt(self) -> bool:
+        return self.max_failures is not None and self.current_attempt >= self.max_failures
+
+    @property
+    def dies_of_crash(self) -> bool:
+        """Whether one more crash makes the job a dead letter."""
+        if self.max_crashes is None:
+            return self.is_last_attempt
+        return int(self.fields.get("crashes", 0)) + 1 >= self.max_crashes
+
+    @property
+    def is_revocable(self) -> bool:
+        """Whether the cluster takes the lease back when a duplicate arrives."""
+        return self.fields.get("dedupUntil") == "started" and not self.is_announced
+
+    @property
+    def is_suspect(self) -> bool:
+        """Whether the job may be crashing its workers."""
+        if suspect_ids and self.id in suspect_ids:
+            return True
+        if self.fields.get("expiredLeases", 0) < 2:
+            return False
+        # If every start of a job is announced and none has failed, the job was only prefetched.
+        return self.has_failed or not (self.max_crashes is not None or self.dies_of_crash)
+
+    @property
+    def is_at_risk(self) -> bool:
+        """Whether the job has been through one crash, and cannot afford another."""
+        return self.fields.get("expiredLeases") == 1 and self.dies_of_crash and self.has_failed
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether anything has counted toward the limit that a crash counts toward."""
+        return bool(self.fields.get("failures" if self.max_crashes is None else "crashes"))
+
+    def decode(self) -> object:
+        if isinstance(self.content, bytes) and self.fields.get("contentType", JSON_TYPE) == JSON_TYPE:
+            return parse_value(self.content)
+        return require_parsed(self.content)
+
+    def interrupt(self) -> None:
+        if not self.is_interrupted:
+            self.is_interrupted = True
+            if notify := self.on_interrupt:
+                notify()
+            self.note_change()
+
+    def note_change(self) -> None:
+        if notify := self.on_change:
+            notify()
+
+    def renew(self, token: str, confirmed_at: float) -> None:
+        """Adopts the lease of a job that the worker has taken back after a suspension."""
+        self.fields, self.position = {**self.fields, "id": self.id, "token": token}, None
+        self.confirmed_at = confirmed_at
+
+
+current_delivery: ContextVar[Delivery | None] = ContextVar("current_delivery", default=None)
+
+
+def note_wait(topic: str) -> None:
+    """Notes that the calling handler, if any, waits for a job in `topic`. See `Isolation`."""
+    if delivery := current_delivery.get():
+        delivery.awaited |= {topic}
+
+
+def parse_received(response: httpx.Response) -> tuple[list[Delivery], Json]:
+    """Returns the deliveries, and the response's JSON, which has some of the topic's settings."""
+    data = io.BytesIO(response.content)
+    is_binary = response.headers.get("Content-Encoding") == BYTES_CODING
+    reply = parse_response(data.read(int(data.readline()) if is_binary else -1))
+    deliveries: list[Delivery] = []
+    now = monotonic()
+    for fields in reply["messages"]:
+        keeps_result = "retains" in reply or "flow" in fields or "originalId" in fields
+        max_crashes = fields.get("maxCrashes", reply.get("maxCrashes"))
+        shared = (keeps_result, fields.get("maxFailures", reply.get("maxFailures")), now, max_crashes)
+        sizes = fields.pop("bodyBytes", None)
+        if isinstance(sizes, list) or "bodies" in fields:
+            bodies = fields.pop("bodies") if sizes is None else map(data.read, sizes)
+            deliveries += (Delivery(fields, at, body, *shared) for at, body in enumerate(bodies))
+        elif sizes is not None:
+            deliveries.append(Delivery(fields, None, data.read(sizes), *shared))
+        else:
+            body = fields["body"] if "body" in fields else base64.b64decode(fields.pop("bodyBase64"))
+            deliveries.append(Delivery(fields, None, body, *shared))
+    return deliveries, reply

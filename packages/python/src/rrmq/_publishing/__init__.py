@@ -1,0 +1,1 @@
+"""The producer behind a topic."""

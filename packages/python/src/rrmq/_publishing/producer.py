@@ -1,0 +1,148 @@
+"""Publishes messages, waits for results and sends signals."""
+
+from functools import partial
+from typing import Any, Generic
+from weakref import WeakSet
+
+from .._common.contract import MESSAGES_PER_CALL_MAX
+from .._common.durations import Duration, to_ms
+from .._common.json import Json, parse_response, require_parsed
+from .._common.log import log
+from .._common.receipt import Receipt
+from .._errors import JobFailed, RrmqError
+from .._messages.codec import Body, Result, TopicCodec, count_fitting, to_array
+from .._messages.delivery import note_wait
+from .._platform.network import LimitReached
+from .._transport.transport import POLL_SECONDS, Transport, topic_path
+
+# A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
+ROUND_SECONDS = 3
+RETRY_SECONDS = 0.1
+
+# The clients that have warned about a dropped result. A handler that returns a logger does so for every job.
+_warned_clients: WeakSet[Transport] = WeakSet()
+
+_DEATHS = {
+    "failures": "The message reached its maximum number of failures.",
+    "rejected": "The message was rejected.",
+    "expired": "The message expired.",
+    "overflow": "The message was evicted because the topic was full.",
+}
+
+
+def _describe_death(message: Json) -> str:
+    cause = message.get("death", {}).get("reason", "failures")
+    if cause == "overflow" and message["history"] and message["history"][-1]["kind"] == "rejected":
+        return f"The topic could not accept this copy ({message['history'][-1]['reason']})."
+    last = message["history"][-1] if message["history"] and cause in ("failures", "rejected") else {}
+    if last.get("kind") == "lease-expired":
+        return str(last.get("reason") or "The lease of the last attempt expired.")
+    return str(last.get("reason") or _DEATHS.get(cause, cause))
+
+
+class BaseTopic(Generic[Body, Result]):
+    """The logic that `Topic` and `AsyncTopic` share."""
+
+    def __init__(self, transport: Transport, sender: Transport, codec: TopicCodec) -> None:
+        self.name = codec.name
+        # Workers use `_transport` on the background loop. The methods below use `_sender`, which may block.
+        self._transport = transport
+        self._sender = sender
+        self._codec = codec
+
+    async def _publish(self, messages: list[bytes]) -> list[Receipt]:
+        receipts: list[Receipt] = []
+        count_max = MESSAGES_PER_CALL_MAX
+        while batch := messages[len(receipts) : len(receipts) + count_max]:
+            count = count_fitting(batch, count_max)
+            body = b'{"messages":%b}' % to_array(batch[:count])
+            try:
+                response = await self._sender.request(topic_path(self.name, "messages"), body, once=True)
+            except RrmqError as error:
+                if (
+                    error.code in ("too-many-copies", "body-too-large")
+                    and error.outcome == "none"
+                    and count > 1
+                ):
+                    count_max = count // 2
+                    continue
+                error.published = receipts
+                raise
+            for each in response.json()["messages"]:
+                receipts.append(Receipt(each["id"], each["duplicate"], each.get("replaced", False)))
+        return receipts
+
+    async def _publish_and_wait(self, message: bytes, timeout: Duration | None) -> object:
+        to_ms(timeout or 0)  # An invalid timeout must fail before the message is published.
+        if not (await self._sender.get(topic_path(self.name)))["settings"].get("retention"):
+            text = f'Topic "{self.name}" has no retention, so it keeps no results. Nothing was published.'
+            raise RrmqError(text, "no-retention")
+        [receipt] = await self._publish([message])
+        try:
+            return await self._wait_for(receipt.id, timeout)
+        except RrmqError as error:
+            error.outcome = "unknown"
+            raise
+
+    async def _wait_for(self, id: str, timeout: Duration | None) -> object:
+        note_wait(self.name)
+        try:
+            if timeout is None:
+                return await self._poll(id, self._sender)
+            return await self._sender.limit(to_ms(timeout) / 1000, partial(self._poll, id))
+        except LimitReached:
+            text = f'Message {id} in topic "{self.name}" did not finish in time. It was not cancelled.'
+            failure = RrmqError(text, "timeout", retryable=True)
+        except RrmqError as error:
+            failure = error
+        failure.message_id = id
+        raise failure
+
+    async def _poll(self, id: str, sender: Transport) -> object:
+        pinned = id
+        while True:
+            path = f"{topic_path(self.name, 'messages', pinned)}?waitMs={to_ms(POLL_SECONDS)}"
+            try:
+                response = await sender.request(path, wait=POLL_SECONDS, timeout=ROUND_SECONDS)
+            except RrmqError as error:
+                # Only the caller's timeout ends a wait during an outage.
+                if not error.retryable:
+                    raise
+                await sender.network.sleep(RETRY_SECONDS)
+                continue
+            message = parse_response(response.content)
+            if pinned.startswith("dedup:"):  # A later poll must not find a newer job.
+                pinned = message.get("originalId", message["id"])
+            if message["state"] == "completed":
+                if dropped := message.get("droppedResult"):
+                    self._report_dropped(id, dropped)
+                return require_parsed(message.get("result"))
+            if message["state"] == "dead":
+                raise JobFailed(self.name, id, _describe_death(message))
+
+    def _report_dropped(self, id: str, dropped: Json) -> None:
+        text = (
+            f'Message {id} in topic "{self.name}" completed, but its result was not stored. '
+            f"{dropped['reason'].removesuffix('.')}. Publishing the job again would repeat its work."
+        )
+        if not dropped.get("incidental"):
+            raise RrmqError(text, "result-dropped", outcome="unknown")
+        # Callers of a handler that returns no data wait only for its completion.
+        if self._transport not in _warned_clients:
+            _warned_clients.add(self._transport)
+            log.warning("%s", text)
+
+    def _load_result(self, value: object) -> Result:
+        result: Result = self._codec.result.load(value)
+        return result
+
+    async def _signal(self, id: str, signal: bytes) -> bool:
+        path = topic_path(self.name, "messages", id, "signals")
+        return not (await self._sender.request(path, signal, once=True)).json()["duplicate"]
+
+
+TopicRef = str | BaseTopic[Any, Any]
+
+
+def to_codec(topic: TopicRef) -> TopicCodec:
+    return topic._codec if isinstance(topic, BaseTopic) else TopicCodec(topic)

@@ -1,0 +1,1 @@
+"""Requests to the cluster, with their retries and failover."""

@@ -1,0 +1,303 @@
+"""The rules for retries, timeouts and failover. A `Network` does the I/O."""
+
+import copy
+import os
+import random
+import re
+import socket
+import ssl
+import uuid
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import nullcontext, suppress
+from functools import partial
+from time import monotonic
+from typing import Any, Literal, TypedDict, TypeVar
+from urllib.parse import quote
+
+import httpx
+
+from .._common.call_shapes import check_options
+from .._common.durations import Duration, to_ms
+from .._common.json import Json, parse_response
+from .._errors import RrmqError
+from .._platform.network import BlockingNetwork, Connector, Feed, LoopNetwork, Network
+from .nodes import Nodes
+
+T = TypeVar("T")
+
+# Nodes can adapt their responses to earlier SDKs, which have a lower number or none.
+USER_AGENT = "rrmq-python/2"
+BLOCKED_CODES = ("paused", "topic-full")
+# A connection that is silent for this long is presumed dead. Each further attempt waits twice as long.
+RESPONSE_SECONDS = 1.5
+# This limit applies instead to a large request, which can sit in network buffers.
+SILENCE_SECONDS = 3.0
+LARGE_BYTES_MIN = 64 * 1024
+# A dead connection looks like a long poll until the response is overdue, so polls are short.
+POLL_SECONDS = 1
+# An event stream is broken if it misses three keep-alives of a busy node.
+STREAM_SILENCE_SECONDS = 6.0
+# After a node has failed, the client searches for the leader at most this often.
+SEARCH_SECONDS = 1.0
+# Searches that block the caller take at most this share of the time.
+SEARCH_SHARE_MAX = 0.05
+# The cluster remembers an idempotency key for five minutes, so retries must end before then.
+TIMEOUT_SECONDS_MAX = 240
+
+
+class ClientOptions(TypedDict, total=False):
+    token: str | None
+    timeout: Duration
+    ssl_context: ssl.SSLContext | None
+    worker_name: str | None
+
+
+def api_path(*segments: str) -> str:
+    # Dots are encoded too, because httpx would resolve the names "." and "..".
+    return "/v1/" + "/".join(quote(each, safe="").replace(".", "%2E") for each in segments)
+
+
+def topic_path(*segments: str) -> str:
+    return api_path("topics", *segments)
+
+
+def is_outage(error: RrmqError) -> bool:
+    """A leader with no disk space at all refuses even receives and acks, which a worker must outlast."""
+    return error.retryable or error.code == "disk-full"
+
+
+def parse_problem(body: Json) -> RrmqError:
+    return RrmqError(body["detail"], body["code"], retryable=body["retryable"], outcome=body["outcome"])
+
+
+def _parse_error(response: httpx.Response) -> RrmqError:
+    with suppress(ValueError, KeyError, TypeError):
+        return parse_problem(response.json())
+    status = response.status_code
+    is_uncertain = status >= 500 or status == 408
+    return RrmqError(
+        f"{response.url.host} responded with status {status}. Check that the URL points to an RRMQ node.",
+        "body-too-large" if status == 413 else "unexpected-reply",
+        retryable=is_uncertain or status == 429,
+        outcome="unknown" if is_uncertain else "none",
+    )
+
+
+class _Lane:
+    """A series of receive requests, sent one at a time.
+
+    Each request names the last one whose response arrived, so the leader can release the messages that it
+    sent into a dead connection.
+    """
+
+    def __init__(self) -> None:
+        self.id = uuid.uuid4()
+        self.sent = 0
+        self.received = 0
+
+
+class Transport:
+    """Its coroutines run on the background loop. `to_blocking` returns a transport that needs no loop."""
+
+    def __init__(self, urls: str | Sequence[str], options: ClientOptions) -> None:
+        check_options(options, ClientOptions.__annotations__)
+        self.timeout = to_ms(options.get("timeout", 30)) / 1000
+        if not 0 < self.timeout <= TIMEOUT_SECONDS_MAX:
+            raise ValueError(f"timeout must be more than 0 and at most {TIMEOUT_SECONDS_MAX} seconds.")
+        self._nodes = Nodes(urls)
+        self.urls, self.options = self._nodes.urls, options
+        self._connector = Connector(options.get("ssl_context"))
+        self.network: Network = LoopNetwork(self._connector)
+        self._worker_name = options.get("worker_name")
+        self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
+        if token := (options.get("token") or "").strip():
+            if not re.fullmatch(r"[ -~]+", token):
+                raise ValueError("The token must consist of printable ASCII characters.")
+            self._headers["Authorization"] = f"Bearer {token}"
+        # The key has the process ID, because a forked child must not continue its parent's lanes.
+        self._lanes: dict[tuple[int, str], list[_Lane]] = {}
+
+    @property
+    def worker_header(self) -> dict[str, str]:
+        name = self._worker_name or f"{socket.gethostname()[:100]}:{os.getpid()}"
+        return {"RRMQ-Worker": quote(name, safe=":")}
+
+    def to_blocking(self) -> "Transport":
+        """Returns a transport for `run_blocking`, which shares this one's knowledge of the cluster."""
+        return self._with_network(BlockingNetwork(self._connector))
+
+    def _with_network(self, network: Network) -> "Transport":
+        transport = copy.copy(self)
+        transport.network = network
+        return transport
+
+    async def limit(self, seconds: float, work: Callable[["Transport"], Coroutine[Any, Any, T]]) -> T:
+        """Raises `LimitReached` if the requests of `work` take longer than `seconds`."""
+        return await self.network.limit(seconds, lambda network: work(self._with_network(network)))
+
+    async def close(self) -> None:
+        self._connector.is_closed = True
+        await self.network.close()
+
+    async def get(self, path: str, wait: float = 0) -> Json:
+        body: Json = parse_response((await self.request(path, wait=wait)).content)
+        return body
+
+    async def get_pages(self, path: str, **query: int | str) -> list[Json]:
+        pages: list[Json] = []
+        params = httpx.QueryParams(query)
+        while not pages or pages[-1]["nextCursor"] is not None:
+            pages.append(await self.get(f"{path}?{params}"))
+            params = params.set("cursor", pages[-1]["nextCursor"])
+        return pages
+
+    async def request(
+        self,
+        path: str,
+        body: bytes | None = None,
+        *,
+        method: str | None = None,
+        headers: Mapping[str, str] | None = None,
+        wait: float = 0,
+        timeout: float | None = None,
+        once: bool = False,
+        urgent: bool = False,
+    ) -> httpx.Response:
+        """Sends a request. The default method is GET, or POST if there is a body.
+
+        `wait` is the duration of a long poll. `once` adds an idempotency key, and also retries while the
+        topic is paused or full. An `urgent` request does not queue behind the application's requests,
+        and its timeout grows while commits are slow.
+        """
+        method = method or ("GET" if body is None else "POST")
+        timeout = (timeout or self.timeout) + (self._nodes.patience if urgent else 0)
+        deadline = monotonic() + timeout + wait
+        headers = dict(headers or {})
+        outcome: Literal["none", "unknown"] = "none"
+        attempt = self._receive if body and wait and path.endswith("/receive") else self._attempt
+        least = SILENCE_SECONDS if len(body or b"") >= LARGE_BYTES_MIN else RESPONSE_SECONDS
+        silence, pause = min(max(least, 2 * self._nodes.latency), 4 * least, timeout), 0.01
+        while True:
+            if once and outcome == "none":
+                headers["Idempotency-Key"] = str(uuid.uuid4())
+            try:
+                async with nullcontext() if urgent else self.network.take_turn(is_wait=wait > 0):
+                    remaining = timeout if wait else deadline - monotonic()
+                    if remaining <= 0:
+                        text = f"The request did not succeed within {timeout:g} seconds."
+                        raise RrmqError(text, "timeout", retryable=True)
+                    limit = min(silence + self._nodes.patience, remaining)
+                    return await attempt(method, path, body, headers, limit, wait)
+            except RrmqError as error:
+                if method != "GET" and error.outcome == "unknown":
+                    outcome = "unknown"
+                error.outcome = outcome
+                is_blocked = error.code in BLOCKED_CODES and not once
+                # A last attempt without enough time would turn a clear error into an unknown outcome.
+                if not error.retryable or is_blocked or monotonic() + pause + min(1, timeout / 4) >= deadline:
+                    raise
+                if error.code == "timeout":
+                    silence *= 2
+            await self.network.sleep(pause * random.uniform(0.5, 1))
+            pause = min(pause * 1.5, 0.5)
+
+    async def stream(self, path: str, feed: Feed) -> None:
+        """Reads an event stream from one node. After a retryable error, the next call uses another node."""
+
+        def feed_while_open(chunk: bytes) -> bool:
+            self._check_open()
+            return feed(chunk)
+
+        self._check_open()
+        nodes, index = self._nodes, self._nodes.current
+        url, headers = nodes.urls[index] + path, {**self._headers, **nodes.epoch_header}
+        timeout = httpx.Timeout(SILENCE_SECONDS, read=STREAM_SILENCE_SECONDS)
+        try:
+            if refusal := await self.network.stream(url, feed_while_open, headers=headers, timeout=timeout):
+                raise _parse_error(refusal)
+        except (httpx.RequestError, OSError) as cause:
+            nodes.skip(index)
+            raise RrmqError(f"The event stream failed: {cause!r}.", "unreachable", retryable=True) from cause
+        except RrmqError as error:
+            if error.retryable:
+                nodes.skip(index)
+            raise
+
+    def _check_open(self) -> None:
+        if self._connector.is_closed:
+            raise RrmqError("The client is closed. Create a new client.", "closed")
+
+    async def _receive(
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        headers: Mapping[str, str],
+        silence: float,
+        wait: float,
+    ) -> httpx.Response:
+        lanes = self._lanes.setdefault((os.getpid(), path), [])
+        lane = lanes.pop() if lanes else _Lane()
+        lane.sent += 1
+        prefer = f"{headers.get('Prefer', '')}, lane={lane.id}.{lane.sent}.{lane.received}"
+        try:
+            response = await self._attempt(method, path, body, {**headers, "Prefer": prefer}, silence, wait)
+            lane.received = lane.sent
+            return response
+        finally:
+            lanes.append(lane)
+
+    async def _attempt(
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        headers: Mapping[str, str],
+        silence: float,
+        wait: float,
+    ) -> httpx.Response:
+        self._check_open()
+        nodes = self._nodes
+        if nodes.failed and monotonic() >= nodes.search_at:
+            await self._find_leader(min(silence, RESPONSE_SECONDS))
+        started, index = monotonic(), nodes.current
+        url, headers = nodes.urls[index] + path, {**self._headers, **nodes.epoch_header, **headers}
+        try:
+            response = await self.network.send(method, url, silence, wait, content=body, headers=headers)
+        except (httpx.RequestError, OSError) as cause:
+            nodes.skip(index)
+            # A gateway that has forgotten one connection has probably forgotten all of them.
+            await self.network.discard_idle()
+            address = httpx.URL(url).netloc.decode()
+            raise RrmqError(
+                f"The request to {address} failed: {str(cause) or type(cause).__name__}.",
+                "timeout" if isinstance(cause, httpx.TimeoutException) else "unreachable",
+                retryable=True,
+                outcome="none" if isinstance(cause, httpx.ConnectError | httpx.ConnectTimeout) else "unknown",
+            ) from cause
+        nodes.observe(response.headers, monotonic() - started - wait)
+        if response.is_success and "json" in response.headers.get("Content-Type", ""):
+            nodes.note_commits(response.headers)
+            return response
+        if response.is_server_error or response.is_redirect:
+            nodes.skip(index)
+        raise _parse_error(response)
+
+    async def _find_leader(self, timeout: float) -> None:
+        """Switches to the leader if it is reachable. Until then, a follower forwards the requests."""
+        nodes, started = self._nodes, monotonic()
+
+        async def probe(index: int, timeout: float) -> bool:
+            with suppress(httpx.HTTPError, OSError, ValueError, KeyError, TypeError):
+                url, headers = f"{nodes.urls[index]}/status", {**self._headers, **nodes.epoch_header}
+                response = await self.network.send("GET", url, timeout, 0, headers=headers)
+                if response.json()["role"] == "Leader":
+                    nodes.note_leader(index)
+                    nodes.note_commits(response.headers)
+                    return True
+            return False
+
+        nodes.search_at = started + SEARCH_SECONDS
+        order = sorted(range(len(nodes.urls)), key=lambda index: index in nodes.failed)
+        await self.network.search([partial(probe, index) for index in order], timeout)
+        nodes.search_at = started + max(SEARCH_SECONDS, (monotonic() - started) / SEARCH_SHARE_MAX)

@@ -1,0 +1,1 @@
+"""Follows the output of a job from outside its worker."""

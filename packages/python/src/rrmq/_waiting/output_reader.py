@@ -1,0 +1,150 @@
+"""The iterators of `topic.output`. Values are parsed, and callbacks run, in the caller's thread or task."""
+
+import asyncio
+import inspect
+import math
+import queue
+import threading
+from collections.abc import AsyncGenerator, Callable, Generator
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+from time import monotonic
+from typing import Any, TypedDict
+
+from .._common.call_shapes import check_options
+from .._common.durations import Duration, to_ms
+from .._common.json import parse_value
+from .._common.log import log
+from .._errors import RrmqError
+from .._messages.delivery import note_wait
+from .._platform.loop import WAKE_SECONDS, submit
+from .._platform.network import run_blocking
+from .._transport.transport import Transport
+from .output_stream import Item, OutputStream
+
+
+@dataclass(frozen=True)
+class OutputEvent:
+    """A value that a job has emitted."""
+
+    value: Any
+    step: str | None
+    attempt: int
+    section: int
+    at: datetime
+    cursor: str
+    """Pass it as `after` to continue after this event."""
+
+
+@dataclass(frozen=True)
+class Superseded:
+    """A later attempt replaces the values of `section`."""
+
+    step: str | None
+    attempt: int
+    section: int
+    cursor: str
+
+
+@dataclass(frozen=True)
+class Truncated:
+    """Values are missing at this point of the output."""
+
+    cursor: str
+
+
+class OutputOptions(TypedDict, total=False):
+    after: str | None
+    follow: bool
+    timeout: Duration | None
+    on_superseded: Callable[[Superseded], object] | None
+    on_truncated: Callable[[Truncated], object] | None
+
+
+class OutputReader:
+    def __init__(self, transport: Transport, topic: str, id: str, options: OutputOptions) -> None:
+        check_options(options, OutputOptions.__annotations__)
+        note_wait(topic)
+        timeout = options.get("timeout")
+        self._deadline = math.inf if timeout is None else monotonic() + to_ms(timeout) / 1000
+        self._transport = transport
+        self._subject = f'The output of message {id} in topic "{topic}"'
+        self._options = options
+        self._open = partial(OutputStream, topic, id, options.get("after"), options.get("follow", True))
+
+    def read(self) -> Generator[OutputEvent, None, None]:
+        # Unlike the background loop, a plain thread and this kind of queue also work under gevent.
+        items: queue.Queue[Item] = queue.Queue()
+        stream = self._open(items.put)
+        work = partial(run_blocking, stream.run(self._transport))
+        try:
+            threading.Thread(target=work, name="rrmq-output", daemon=True).start()
+            while events := self._take(items):
+                if isinstance(events, Exception):
+                    raise events
+                for kind, data in events:
+                    if kind == b"output":
+                        yield _parse_event(data)
+                    else:
+                        self._notify(kind, data)
+        finally:
+            # The thread closes its connection at the next event or keep-alive.
+            stream.is_closed = True
+
+    async def read_async(self) -> AsyncGenerator[OutputEvent, None]:
+        loop = asyncio.get_running_loop()
+        items: asyncio.Queue[Item] = asyncio.Queue()
+        stream = self._open(lambda item: loop.call_soon_threadsafe(items.put_nowait, item))
+        download, timer = submit(stream.run(self._transport)), None
+        if self._deadline < math.inf:
+            timer = loop.call_later(self._deadline - monotonic(), items.put_nowait, self._create_timeout())
+        try:
+            while events := await items.get():
+                if isinstance(events, Exception):
+                    raise events
+                self._check_deadline()
+                for kind, data in events:
+                    if kind == b"output":
+                        yield _parse_event(data)
+                    elif inspect.isawaitable(result := self._notify(kind, data)):
+                        await result
+        finally:
+            stream.is_closed = True
+            download.cancel()
+            if timer:
+                timer.cancel()
+
+    def _take(self, items: queue.Queue[Item]) -> Item:
+        while True:
+            self._check_deadline()
+            with suppress(queue.Empty):
+                return items.get(timeout=min(max(self._deadline - monotonic(), 0), WAKE_SECONDS))
+
+    def _check_deadline(self) -> None:
+        if monotonic() >= self._deadline:
+            raise self._create_timeout()
+
+    def _create_timeout(self) -> RrmqError:
+        text = f"{self._subject} did not end in time. The job was not cancelled."
+        return RrmqError(text, "timeout", retryable=True)
+
+    def _notify(self, kind: bytes, data: bytes) -> object:
+        fields = parse_value(data)
+        if kind == b"truncated":
+            return (self._options.get("on_truncated") or self._warn)(Truncated(fields["cursor"]))
+        notice = Superseded(fields.get("step"), fields["attempt"], fields["section"], fields["cursor"])
+        return on_superseded(notice) if (on_superseded := self._options.get("on_superseded")) else None
+
+    def _warn(self, _: Truncated) -> object:
+        log.warning("%s is truncated. Pass on_truncated to handle missing values.", self._subject)
+        return None
+
+
+def _parse_event(data: bytes) -> OutputEvent:
+    fields = parse_value(data)
+    at = datetime.fromisoformat(fields["at"].replace("Z", "+00:00"))
+    return OutputEvent(
+        fields["value"], fields.get("step"), fields["attempt"], fields["section"], at, fields["cursor"]
+    )
