@@ -23,6 +23,7 @@ from .._steps.signal_loops import AsyncSignalLoop
 from .._steps.tasks import TaskCaller
 from .completions import HookTasks, combine_hooks
 from .consumer import Consumer
+from .context import isolate
 from .dead_hook import DeadHook
 from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
 from .middleware import Handler, call_handler_async, check_handler, check_middleware
@@ -179,20 +180,21 @@ async def handle(
     job: AsyncJob = AsyncJob(host, delivery)
     if host.consumer.options.get("on_failed"):
         delivery.job = job
-    try:
-        value = await call_handler_async(middleware, handler, job)
-    except BaseException as raised:
-        if isinstance(raised, KeyboardInterrupt | GeneratorExit):
-            raise
-        if isinstance(raised, asyncio.CancelledError):
-            # If the loop is shutting down, the job is released instead of failed.
-            await asyncio.sleep(0)
-            delivery.is_interrupted |= is_loop_ending()
-        value = raised
-    error = value if isinstance(value, BaseException) else None
-    if job._caller:
-        error = await job._durable().close(error)
-    job._settle(value, error)
+    with isolate():
+        try:
+            value = await call_handler_async(middleware, handler, job)
+        except BaseException as raised:
+            if isinstance(raised, KeyboardInterrupt | GeneratorExit):
+                raise
+            if isinstance(raised, asyncio.CancelledError):
+                # If the loop is shutting down, the job is released instead of failed.
+                await asyncio.sleep(0)
+                delivery.is_interrupted |= is_loop_ending()
+            value = raised
+        error = value if isinstance(value, BaseException) else None
+        if job._caller:
+            error = await job._durable().close(error)
+        job._settle(value, error)
 
 
 class AsyncWorker:

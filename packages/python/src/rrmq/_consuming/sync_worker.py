@@ -26,6 +26,7 @@ from .._steps.signal_loops import SignalLoop
 from .._steps.threaded import ThreadCaller
 from .completions import HookThreads, combine_hooks
 from .consumer import Consumer
+from .context import copy_for_threads, isolate
 from .dead_hook import DeadHook
 from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
 from .middleware import Handler, call_handler, check_handler, check_middleware
@@ -168,25 +169,32 @@ def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Seq
     job: Job = Job(host, delivery)
     if host.consumer.options.get("on_failed"):
         delivery.job = job
-    try:
-        value = call_handler(middleware, handler, job)
-    except BaseException as raised:
-        value = raised
-    error = value if isinstance(value, BaseException) else None
-    if job._caller:
-        error = job._durable().close(error)
-    job._settle(value, error)
+    with isolate():
+        try:
+            value = call_handler(middleware, handler, job)
+        except BaseException as raised:
+            value = raised
+        error = value if isinstance(value, BaseException) else None
+        if job._caller:
+            error = job._durable().close(error)
+        job._settle(value, error)
 
 
 class Worker:
     """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
 
     def __init__(
-        self, topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer | None = None
+        self,
+        topic: BaseTopic,
+        handler: Handler,
+        options: WorkerOptions,
+        parent: Consumer | None = None,
+        context: Context | None = None,
     ) -> None:
         require_real_threads()
         self._handler = check_handler(handler, options, is_async=False)
         self._middleware = check_middleware(options.get("middleware"), is_async=False)
+        self._context = copy_for_threads() if context is None else context
         self._threads = 0
         self._lock = threading.Lock()
         settings = parse_settings(options)
@@ -199,7 +207,7 @@ class Worker:
                 WAITING_DEFAULT,
                 self._add_threads,
                 start_hook=HookThreads(hook).start if hook else None,
-                run_companions=DeadHook(topic.name, on_dead, _start_companion).run if on_dead else None,
+                run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
                 parent=parent,
             )
             self._host = StepHost(self._consumer, settings)
@@ -268,6 +276,11 @@ class Worker:
         finally:
             warning.cancel()
 
+    def _start_companion(
+        self, topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer
+    ) -> Consumer:
+        return Worker(topic, handler, options, parent, self._context)._consumer
+
     def _count_missing_threads(self) -> int:
         consumer = self._consumer
         slotless = min(consumer.waiting_count, consumer.waiting_max) + consumer.hung_count
@@ -282,8 +295,7 @@ class Worker:
     def _work(self) -> None:
         while delivery := self._consumer.take(block=True):
             try:
-                # Each job starts with the empty context of a new thread.
-                Context().run(handle, self._host, self._handler, delivery, self._middleware)
+                self._context.copy().run(handle, self._host, self._handler, delivery, self._middleware)
             finally:
                 self._consumer.free(delivery)
             with self._lock:
@@ -291,12 +303,6 @@ class Worker:
                 if self._count_missing_threads() < -self._consumer.concurrency:
                     self._threads -= 1
                     return
-
-
-def _start_companion(
-    topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer
-) -> Consumer:
-    return Worker(topic, handler, options, parent)._consumer
 
 
 def run(*workers: Worker) -> None:

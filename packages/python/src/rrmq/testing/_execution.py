@@ -5,7 +5,6 @@ import json
 from asyncio import sleep  # Tests often patch `asyncio.sleep`.
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from contextvars import Context
 from dataclasses import replace
 from functools import partial
 from time import monotonic
@@ -17,6 +16,7 @@ from .._common.contract import DELAY_MS_MAX, LATEST_VERSION
 from .._common.json import Json
 from .._consuming import async_worker, sync_worker
 from .._consuming.consumer import Consumer
+from .._consuming.context import copy_for_threads
 from .._consuming.middleware import check_middleware
 from .._errors import RrmqError
 from .._handlers.settlements import Settlement
@@ -215,7 +215,9 @@ class Execution:
 
         middleware = (observe, *self._middleware)
         with self._supervised(Threads()):
-            Context().run(sync_worker.handle, self._host, self._job.topic.handler, self._delivery, middleware)
+            copy_for_threads().run(
+                sync_worker.handle, self._host, self._job.topic.handler, self._delivery, middleware
+            )
 
     async def run_async(self) -> None:
         async def observe(_: object, call_next: Callable[[], Any]) -> object:
