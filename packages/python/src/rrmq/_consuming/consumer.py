@@ -115,6 +115,7 @@ class Consumer:
         self.options = options
         self.parent = parent
         self.concurrency = _check_count("concurrency", options.get("concurrency", 1))
+        self.reserved_slots = 0
         self.waiting_max = _check_count("max_waiting", options.get("max_waiting", waiting_default))
         self.lease = _to_limit(options.get("lease"))
         if self.lease < LEASE_MS_MIN / 1000:
@@ -177,6 +178,10 @@ class Consumer:
         self.done.add_done_callback(self._note_stopped)
 
     @property
+    def running_count(self) -> int:
+        return len(self._running)
+
+    @property
     def waiting_count(self) -> int:
         return len(self._waiting)
 
@@ -204,6 +209,11 @@ class Consumer:
 
     def set_concurrency(self, concurrency: int) -> None:
         self.concurrency = _check_count("concurrency", concurrency)
+        self._loop.call_soon_threadsafe(self._apply_controls)
+
+    def reserve_slots(self, count: int) -> None:
+        """Leaves slots unused, because another process runs their jobs."""
+        self.reserved_slots = count
         self._loop.call_soon_threadsafe(self._apply_controls)
 
     def set_companions(self, companions: Iterable["Consumer"]) -> None:
@@ -432,7 +442,7 @@ class Consumer:
         """Returns how many new jobs may start."""
         if self.is_paused or len(self._waiting) >= self.waiting_max:
             return 0
-        return max(self.concurrency - len(self._running), 0)
+        return max(self.concurrency - self.reserved_slots - len(self._running), 0)
 
     def _apply_controls(self) -> None:
         if self._has_stopped:
