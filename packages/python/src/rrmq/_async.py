@@ -6,6 +6,7 @@ from weakref import WeakKeyDictionary
 
 from typing_extensions import Never, Self, Unpack
 
+from ._admin.jobs import JobFilter, Selection, StoredJobs, to_query
 from ._admin.schedules import AsyncSchedules
 from ._admin.topics import AsyncTopics
 from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
@@ -16,6 +17,7 @@ from ._consuming.job import current_consumer
 from ._consuming.options import WorkerOptions
 from ._consuming.shutdown import stop_all
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
+from ._messages.stored import StoredMessage
 from ._platform.loop import await_on
 from ._publishing.producer import BaseTopic
 from ._transport.transport import ClientOptions, Transport
@@ -30,6 +32,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
     def __init__(self, client: "AsyncClient", codec: TopicCodec) -> None:
         super().__init__(client._transport, client._transport, codec)
         self._workers = client._workers
+        self._jobs = StoredJobs(self._sender, codec)
 
     async def publish(
         self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]
@@ -64,6 +67,26 @@ class AsyncTopic(BaseTopic[Body, Result]):
         refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
         check_id(id, "wait_for(receipt.id)")
         return self._load_result(await await_on(self._wait_for(id, timeout)))
+
+    async def message(self, id: str) -> StoredMessage[Body, Result]:
+        """Returns a job in any state, or raises `RrmqError` with the code "unknown-message"."""
+        check_id(id, "message(receipt.id)")
+        return await await_on(self._jobs.get(id))
+
+    def peek(
+        self, state: Selection = "ready", **filters: Unpack[JobFilter]
+    ) -> AsyncGenerator[StoredMessage[Body, Result], None]:
+        """Yields jobs in publish order, without leasing them. Completed jobs come newest first."""
+        return self._jobs.peek_async(to_query(state, filters))
+
+    async def count(self, state: Selection = "ready", **filters: Unpack[JobFilter]) -> int:
+        """Returns the number of jobs that `peek` would yield. With a filter, it scans the topic."""
+        return await await_on(self._jobs.count(to_query(state, filters)))
+
+    async def cancel(self, id: str, *, free_dedup_id: bool = False) -> None:
+        """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message"."""
+        check_id(id, "cancel(receipt.id)")
+        await await_on(self._jobs.cancel(id, free_dedup_id))
 
     async def signal(
         self, id: str, name: str, payload: object = None, *, append: bool = False, dedup_id: str | None = None

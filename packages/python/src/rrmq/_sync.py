@@ -6,6 +6,7 @@ from weakref import WeakKeyDictionary
 
 from typing_extensions import Never, Self, Unpack
 
+from ._admin.jobs import JobFilter, Selection, StoredJobs, to_query
 from ._admin.schedules import Schedules
 from ._admin.topics import Topics
 from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
@@ -16,6 +17,7 @@ from ._consuming.options import WorkerOptions
 from ._consuming.shutdown import stop_all
 from ._consuming.sync_worker import Job, Worker, run
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
+from ._messages.stored import StoredMessage
 from ._platform.loop import block_on, has_loop
 from ._platform.network import run_blocking
 from ._publishing.producer import BaseTopic
@@ -31,6 +33,7 @@ class Topic(BaseTopic[Body, Result]):
     def __init__(self, client: "Client", codec: TopicCodec) -> None:
         super().__init__(client._transport, client._sender, codec)
         self._workers = client._workers
+        self._jobs = StoredJobs(self._sender, codec)
 
     def _send(self, messages: list[bytes]) -> list[Receipt]:
         return run_blocking(self._publish(messages))
@@ -66,6 +69,26 @@ class Topic(BaseTopic[Body, Result]):
         refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
         check_id(id, "wait_for(receipt.id)")
         return self._load_result(run_blocking(self._wait_for(id, timeout)))
+
+    def message(self, id: str) -> StoredMessage[Body, Result]:
+        """Returns a job in any state, or raises `RrmqError` with the code "unknown-message"."""
+        check_id(id, "message(receipt.id)")
+        return run_blocking(self._jobs.get(id))
+
+    def peek(
+        self, state: Selection = "ready", **filters: Unpack[JobFilter]
+    ) -> Generator[StoredMessage[Body, Result], None, None]:
+        """Yields jobs in publish order, without leasing them. Completed jobs come newest first."""
+        return self._jobs.peek(to_query(state, filters))
+
+    def count(self, state: Selection = "ready", **filters: Unpack[JobFilter]) -> int:
+        """Returns the number of jobs that `peek` would yield. With a filter, it scans the topic."""
+        return run_blocking(self._jobs.count(to_query(state, filters)))
+
+    def cancel(self, id: str, *, free_dedup_id: bool = False) -> None:
+        """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message"."""
+        check_id(id, "cancel(receipt.id)")
+        run_blocking(self._jobs.cancel(id, free_dedup_id))
 
     def signal(
         self, id: str, name: str, payload: object = None, *, append: bool = False, dedup_id: str | None = None

@@ -1,8 +1,8 @@
-"""Creates the topics that an application needs."""
+"""Reads topics, and creates those that an application needs."""
 
 import json
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal, TypedDict, overload
 
@@ -84,6 +84,8 @@ class TopicInfo:
     """False if the topic already existed."""
     settings: Mapping[str, Any]
     """The topic's current settings, with the names and units of the HTTP API."""
+    stats: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    """The topic's job counts and other statistics, with the names of the HTTP API."""
 
 
 def _to_limit(limit: object) -> object:
@@ -142,22 +144,30 @@ _FIELDS: Fields = {
 }
 
 
+def _parse_topic(name: str, fields: Json, *, created: bool = False) -> TopicInfo:
+    return TopicInfo(name, created, fields["settings"], fields["stats"])
+
+
+async def fetch_topic(transport: Transport, name: str) -> TopicInfo:
+    return _parse_topic(name, await transport.get(topic_path(name)))
+
+
 async def create_if_missing(transport: Transport, name: str, settings: bytes) -> TopicInfo:
     path = topic_path(name)
     try:
         # Reading first lets a token without the `manage` scope check a topic that exists.
-        return TopicInfo(name, False, (await transport.get(path))["settings"])
+        return await fetch_topic(transport, name)
     except RrmqError as error:
         if error.code != "unknown-topic":
             raise
     try:
         response = await transport.request(path, settings, method="PUT", headers={"If-None-Match": "*"})
-        return TopicInfo(name, True, response.json()["settings"])
+        return _parse_topic(name, response.json(), created=True)
     except RrmqError as error:
         if error.code != "topic-exists":
             raise
         # An earlier attempt may have created the topic even though no response arrived.
-        return TopicInfo(name, error.outcome == "unknown", (await transport.get(path))["settings"])
+        return _parse_topic(name, await transport.get(path), created=error.outcome == "unknown")
 
 
 def _is_off(value: object) -> bool:
@@ -221,6 +231,10 @@ class Topics(BaseTopics):
         refuse_extra(extra, ENSURE_USAGE)
         return run_blocking(self._ensure(topics, settings))
 
+    def get(self, topic: TopicRef) -> TopicInfo:
+        """Returns a topic's settings and statistics, or raises `RrmqError` with the code "unknown-topic"."""
+        return run_blocking(fetch_topic(self._transport, to_codec(topic).name))
+
 
 class AsyncTopics(BaseTopics):
     """Available as `client.topics`."""
@@ -235,3 +249,7 @@ class AsyncTopics(BaseTopics):
         """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
         refuse_extra(extra, ENSURE_USAGE)
         return await await_on(self._ensure(topics, settings))
+
+    async def get(self, topic: TopicRef) -> TopicInfo:
+        """Returns a topic's settings and statistics, or raises `RrmqError` with the code "unknown-topic"."""
+        return await await_on(fetch_topic(self._transport, to_codec(topic).name))

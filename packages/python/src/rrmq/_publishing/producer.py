@@ -1,6 +1,8 @@
 """Publishes messages, waits for results and sends signals."""
 
+import math
 from functools import partial
+from time import monotonic
 from typing import Any, Generic
 from weakref import WeakSet
 
@@ -12,32 +14,19 @@ from .._common.receipt import Receipt
 from .._errors import JobFailed, RrmqError
 from .._messages.codec import Body, Result, TopicCodec, count_fitting, to_array
 from .._messages.delivery import note_wait
+from .._messages.stored import describe_death
 from .._platform.network import LimitReached
 from .._transport.transport import POLL_SECONDS, Transport, topic_path
 
 # A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
 ROUND_SECONDS = 3
 RETRY_SECONDS = 0.1
+# A wait with a shorter timeout still gets this long to learn that its job has already finished.
+RESPONSE_SECONDS = 1
+FINAL_STATES = ("completed", "dead")
 
 # The clients that have warned about a dropped result. A handler that returns a logger does so for every job.
 _warned_clients: WeakSet[Transport] = WeakSet()
-
-_DEATHS = {
-    "failures": "The message reached its maximum number of failures.",
-    "rejected": "The message was rejected.",
-    "expired": "The message expired.",
-    "overflow": "The message was evicted because the topic was full.",
-}
-
-
-def _describe_death(message: Json) -> str:
-    cause = message.get("death", {}).get("reason", "failures")
-    if cause == "overflow" and message["history"] and message["history"][-1]["kind"] == "rejected":
-        return f"The topic could not accept this copy ({message['history'][-1]['reason']})."
-    last = message["history"][-1] if message["history"] and cause in ("failures", "rejected") else {}
-    if last.get("kind") == "lease-expired":
-        return str(last.get("reason") or "The lease of the last attempt expired.")
-    return str(last.get("reason") or _DEATHS.get(cause, cause))
 
 
 class BaseTopic(Generic[Body, Result]):
@@ -88,8 +77,15 @@ class BaseTopic(Generic[Body, Result]):
         note_wait(self.name)
         try:
             if timeout is None:
-                return await self._poll(id, self._sender)
-            return await self._sender.limit(to_ms(timeout) / 1000, partial(self._poll, id))
+                return await self._poll(id, math.inf, self._sender)
+            if seconds := to_ms(timeout) / 1000:
+                poll = partial(self._poll, id, monotonic() + seconds)
+                return await self._sender.limit(max(seconds, RESPONSE_SECONDS), poll)
+            # This is an ordinary read, so an outage is not mistaken for an unfinished job.
+            message = await self._sender.get(self._to_wait_path(id, 0))
+            if message["state"] not in FINAL_STATES:
+                raise LimitReached
+            return self._read_outcome(id, message)
         except LimitReached:
             text = f'Message {id} in topic "{self.name}" did not finish in time. It was not cancelled.'
             failure = RrmqError(text, "timeout", retryable=True)
@@ -98,10 +94,10 @@ class BaseTopic(Generic[Body, Result]):
         failure.message_id = id
         raise failure
 
-    async def _poll(self, id: str, sender: Transport) -> object:
+    async def _poll(self, id: str, deadline: float, sender: Transport) -> object:
         pinned = id
         while True:
-            path = f"{topic_path(self.name, 'messages', pinned)}?waitMs={to_ms(POLL_SECONDS)}"
+            path = self._to_wait_path(pinned, min(POLL_SECONDS, deadline - monotonic()))
             try:
                 response = await sender.request(path, wait=POLL_SECONDS, timeout=ROUND_SECONDS)
             except RrmqError as error:
@@ -113,12 +109,20 @@ class BaseTopic(Generic[Body, Result]):
             message = parse_response(response.content)
             if pinned.startswith("dedup:"):  # A later poll must not find a newer job.
                 pinned = message.get("originalId", message["id"])
-            if message["state"] == "completed":
-                if dropped := message.get("droppedResult"):
-                    self._report_dropped(id, dropped)
-                return require_parsed(message.get("result"))
-            if message["state"] == "dead":
-                raise JobFailed(self.name, id, _describe_death(message))
+            if message["state"] in FINAL_STATES:
+                return self._read_outcome(id, message)
+            if monotonic() >= deadline:
+                raise LimitReached
+
+    def _to_wait_path(self, id: str, seconds: float) -> str:
+        return f"{topic_path(self.name, 'messages', id)}?waitMs={to_ms(seconds)}"
+
+    def _read_outcome(self, id: str, message: Json) -> object:
+        if message["state"] == "dead":
+            raise JobFailed(self.name, id, describe_death(message))
+        if dropped := message.get("droppedResult"):
+            self._report_dropped(id, dropped)
+        return require_parsed(message.get("result"))
 
     def _report_dropped(self, id: str, dropped: Json) -> None:
         text = (

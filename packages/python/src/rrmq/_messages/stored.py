@@ -1,0 +1,122 @@
+"""A job as the cluster stores it, with its state and its failures."""
+
+import base64
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Generic, Literal
+
+from .._common.durations import parse_timestamp
+from .._common.json import Json, require_parsed
+from .codec import Body, Result, TopicCodec
+
+State = Literal["ready", "delayed", "waiting", "leased", "completed", "dead"]
+
+_DEATHS = {
+    "failures": "The message reached its maximum number of failures.",
+    "rejected": "The message was rejected.",
+    "expired": "The message expired.",
+    "overflow": "The message was evicted because the topic was full.",
+}
+
+
+@dataclass(frozen=True)
+class Failure:
+    """A failed attempt of a job."""
+
+    at: datetime
+    kind: Literal["nack", "lease-expired", "rejected"]
+    reason: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoredMessage(Generic[Body, Result]):
+    """A job at the time of a call to `topic.message` or `topic.peek`."""
+
+    id: str
+    original_id: str
+    """The ID that `publish` returned. Unlike `id`, it stays the same after a redrive or a move."""
+    name: str | None
+    state: State
+    key: str | None
+    dedup_id: str | None
+    priority: int
+    attributes: Mapping[str, str]
+    deliveries: int
+    failures: int
+    crashes: int
+    history: list[Failure]
+    """The last 16 failures, oldest first."""
+    reason: str | None
+    """Why the job is a dead letter."""
+    worker: str | None
+    """The name of the worker that completed the job."""
+    published_at: datetime
+    until: datetime | None
+    """The end of the current lease or delay."""
+    started_at: datetime | None
+    """The start of the last attempt of a completed job."""
+    finished_at: datetime | None
+    """The time at which the job was completed or became a dead letter."""
+    _fields: Json = field(repr=False)
+    _codec: TopicCodec = field(repr=False, compare=False)
+
+    # These values are decoded on access, so that one invalid job does not end a listing.
+    @property
+    def body(self) -> Body:
+        """The parsed JSON body, or `bytes` for other content. Raises `ValueError` if it is invalid."""
+        encoded = self._fields.get("bodyBase64")
+        value = require_parsed(self._fields.get("body")) if encoded is None else base64.b64decode(encoded)
+        body: Body = self._codec.body.load(value)
+        return body
+
+    @property
+    def result(self) -> Result | None:
+        """The result of a completed job, or `None` if the cluster has none."""
+        if "result" not in self._fields:
+            return None
+        result: Result = self._codec.result.load(require_parsed(self._fields["result"]))
+        return result
+
+    @property
+    def progress(self) -> Any:
+        """The latest value that the handler passed to `job.progress`."""
+        return require_parsed(self._fields.get("progress"))
+
+
+def describe_death(message: Json) -> str:
+    cause = message.get("death", {}).get("reason", "failures")
+    if cause == "overflow" and message["history"] and message["history"][-1]["kind"] == "rejected":
+        return f"The topic could not accept this copy ({message['history'][-1]['reason']})."
+    last = message["history"][-1] if message["history"] and cause in ("failures", "rejected") else {}
+    if last.get("kind") == "lease-expired":
+        return str(last.get("reason") or "The lease of the last attempt expired.")
+    return str(last.get("reason") or _DEATHS.get(cause, cause))
+
+
+def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
+    def parse_time(text: str | None) -> datetime | None:
+        return parse_timestamp(text) if text else None
+
+    return StoredMessage(
+        id=fields["id"],
+        original_id=fields.get("originalId", fields["id"]),
+        name=fields["attributes"].get("name"),
+        state=fields["state"],
+        key=fields.get("key"),
+        dedup_id=fields.get("dedupId"),
+        priority=fields["priority"],
+        attributes=fields["attributes"],
+        deliveries=fields["deliveries"],
+        failures=fields["failures"],
+        crashes=fields.get("crashes", 0),
+        history=[Failure(parse_timestamp(e["at"]), e["kind"], e["reason"]) for e in fields["history"]],
+        reason=describe_death(fields) if fields["state"] == "dead" else None,
+        worker=fields.get("worker"),
+        published_at=parse_timestamp(fields["publishedAt"]),
+        until=parse_time(fields.get("until")),
+        started_at=parse_time(fields.get("startedAt")),
+        finished_at=parse_time(fields.get("completedAt") or fields.get("death", {}).get("at")),
+        _fields=fields,
+        _codec=codec,
+    )
