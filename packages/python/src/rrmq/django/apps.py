@@ -1,9 +1,11 @@
-"""Installs the connection middleware in every worker of a process that has this app."""
+"""Installs the cache and connection middleware in every worker of a process that has this app."""
 
 from django.apps import AppConfig
+from django.core.signals import setting_changed
 from django.db.backends.signals import connection_created
 
 from .._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
+from ._caches import forget_caches, lend_caches, lend_caches_async
 from ._connections import manage_connections, manage_connections_async, watch_connection
 
 
@@ -14,6 +16,7 @@ class RrmqConfig(AppConfig):
 
 
 # This cannot wait for `ready`, because an earlier app may start a worker in its own `ready` method.
-HOST_MIDDLEWARE.append(manage_connections)
-ASYNC_HOST_MIDDLEWARE.append(manage_connections_async)
+HOST_MIDDLEWARE.extend((lend_caches, manage_connections))
+ASYNC_HOST_MIDDLEWARE.extend((lend_caches_async, manage_connections_async))
+setting_changed.connect(forget_caches)
 connection_created.connect(watch_connection)
