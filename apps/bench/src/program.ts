@@ -61,7 +61,7 @@ export function createProgram(): Command {
     COMPARE_FLAGS,
     runCompare,
   );
-  add('python', 'Compare the Python worker with BullMQ and Celery', PYTHON_FLAGS, runPython);
+  add('python', 'Compare the Python SDK with BullMQ and Celery', PYTHON_FLAGS, runPython);
   add('sqs', 'Compare the SQS API with an in-memory ElasticMQ server', SQS_FLAGS, runSqs);
   add('outbox', 'Compare the delay from commit to handler with pg-boss', OUTBOX_FLAGS, runOutbox);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);

@@ -4,34 +4,54 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Cluster } from '../cluster/cluster.ts';
 import { median, Samples } from '../figures.ts';
-import { flag, NODES_FLAG, type OptionsOf, parseCount } from '../flags.ts';
+import { flag, namesOf, NODES_FLAG, type OptionsOf, parseCount } from '../flags.ts';
 import { makeOrders } from '../load/orders.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import { TOPICS } from './system.ts';
+
+const RRMQ = ['rrmq-threads', 'rrmq-asyncio'] as const;
+const PEERS = { bullmq: 'BullMQ', celery: 'Celery' };
+
+interface Workload {
+  readonly unit: string;
+  readonly peers: readonly (keyof typeof PEERS)[];
+  readonly countJobs: (jobs: number, isRrmq: boolean) => number;
+}
+
+/** The workloads of `python/workloads.py`. */
+const WORKLOADS = {
+  backlog: {
+    unit: 'jobs/s',
+    peers: ['bullmq', 'celery'],
+    // RRMQ prefetches up to 1,000 jobs, so a small backlog would measure little more than its buffer.
+    countJobs: (jobs, isRrmq) => (isRrmq ? jobs * 10 : jobs),
+  },
+  publish: { unit: 'jobs/CPU s', peers: ['celery'], countJobs: (jobs) => jobs },
+  // The jobs arrive over six seconds.
+  trickle: { unit: 'jobs/CPU s', peers: ['celery'], countJobs: () => 60 },
+} satisfies Record<string, Workload>;
 
 export const PYTHON_FLAGS = {
   python: flag.path(
     'Python interpreter that has packages/python and apps/bench/python/requirements.txt installed (default: python3)',
   ),
+  work: flag.names('Workloads to measure', namesOf(WORKLOADS)).or(namesOf(WORKLOADS)),
   jobs: flag
-    .custom('Number of jobs for BullMQ and Celery. RRMQ gets ten times as many', '<n>', (text) =>
-      parseCount(text, 20_000, 10),
+    .custom(
+      "Number of jobs to publish or drain. RRMQ's backlog is ten times as large",
+      '<n>',
+      (text) => parseCount(text, 20_000, 10),
     )
     .or(2000),
-  concurrency: flag.counts('Concurrency settings to test', 100).or([1, 20]),
+  concurrency: flag.counts('Concurrency settings for the backlog', 100).or([1, 20]),
   rounds: flag.count('Number of rounds', 100).or(2),
   nodes: NODES_FLAG,
 };
 
-const WORKERS = ['rrmq-threads', 'rrmq-asyncio', 'bullmq', 'celery'];
+/** Time limit for one library in one round. */
+const ROUND_MS_MAX = 300_000;
 
-/** RRMQ prefetches up to 1,000 jobs, so a small backlog would measure little more than its buffer. */
-const RRMQ_JOBS_FACTOR = 10;
-
-/** Time limit for publishing and draining one backlog. */
-const DRAIN_MS_MAX = 300_000;
-
-/** Measures how fast each Python worker drains a backlog of orders with a handler that only counts. */
+/** Compares Python producers and workers, with orders as jobs and a handler that only counts. */
 export async function runPython(run: Run, options: OptionsOf<typeof PYTHON_FLAGS>): Promise<void> {
   const redis = await (await import('./redis.ts')).startRedis(run);
   const redisUrl = `redis://127.0.0.1:${(await redis.members(TOPICS.jobs))[0]?.port}`;
@@ -39,58 +59,66 @@ export async function runPython(run: Run, options: OptionsOf<typeof PYTHON_FLAGS
   run.print(
     `RRMQ runs as a ${options.nodes}-node cluster. BullMQ and Celery use one Redis ${redis.version} server that syncs every write.`,
   );
-  const [redisJobs, rrmqJobs] = [
-    writeOrders(run, options.jobs),
-    writeOrders(run, options.jobs * RRMQ_JOBS_FACTOR),
-  ];
-  for (const concurrency of options.concurrency) {
+
+  async function compare(work: keyof typeof WORKLOADS, concurrency: number): Promise<void> {
+    const { unit, peers, countJobs }: Workload = WORKLOADS[work];
+    const title = work === 'backlog' ? `concurrency ${concurrency}` : work;
+    const libraries = [...RRMQ, ...peers];
     const rates = new Samples();
     const versions = new Map<string, string>();
     for (let round = 1; round <= options.rounds; round++) {
-      for (const worker of WORKERS) {
-        run.progress(`Round ${round}: ${worker} with concurrency ${concurrency}`);
-        const topic = `${worker}-${concurrency}-${round}`;
-        const isRrmq = worker.startsWith('rrmq');
+      for (const library of libraries) {
+        run.progress(`Round ${round}: ${library}, ${title}`);
+        const topic = `${work}-${library}-${concurrency}-${round}`;
+        const isRrmq = !(library in PEERS);
         if (isRrmq) await cluster.createTopics([topic]);
-        const [url, file] = isRrmq ? [cluster.urls.join(), rrmqJobs] : [redisUrl, redisJobs];
-        const { rate, version } = await drain(run, options.python ?? 'python3', [
-          worker,
-          url,
+        const { rate, version } = await measure(run, options.python ?? 'python3', [
+          work,
+          library,
+          isRrmq ? cluster.urls.join() : redisUrl,
           topic,
           String(concurrency),
-          file,
+          writeOrders(run, countJobs(options.jobs, isRrmq)),
         ]);
-        rates.add(worker, rate);
-        versions.set(worker, version);
+        rates.add(library, rate);
+        versions.set(library, version);
       }
     }
-    const rateOf = (worker: string): number => median(rates.of(worker));
+    const computeRatio = (library: string, peer: string): number =>
+      median(rates.of(library).map((rate, round) => rate / (rates.of(peer)[round] ?? NaN)));
     run.table(
-      WORKERS.map((worker) => ({
-        [`concurrency ${concurrency}`]: `${worker} ${versions.get(worker)}`,
-        'jobs/s': rateOf(worker),
-        '× BullMQ': rateOf(worker) / rateOf('bullmq'),
-        '× Celery': rateOf(worker) / rateOf('celery'),
+      libraries.map((library) => ({
+        [title]: `${library} ${versions.get(library)}`,
+        [unit]: median(rates.of(library)),
+        ...Object.fromEntries(
+          peers.map((peer) => [`× ${PEERS[peer]}`, computeRatio(library, peer)]),
+        ),
       })),
     );
+  }
+
+  for (const work of new Set(options.work)) {
+    for (const concurrency of work === 'backlog' ? options.concurrency : [1]) {
+      await compare(work, concurrency);
+    }
   }
 }
 
 function writeOrders(run: Run, count: number): string {
-  const file = join(run.directory, `orders-${count}.json`);
+  const file = join(run.directory, 'orders.json');
   writeFileSync(file, JSON.stringify(makeOrders(count, 1)));
   return file;
 }
 
-interface Drained {
+interface Measured {
   readonly rate: number;
   readonly version: string;
 }
 
-async function drain(run: Run, python: string, args: readonly string[]): Promise<Drained> {
-  const script = join(PACKAGE_DIRECTORY, 'python/drain.py');
-  const running = promisify(execFile)(python, [script, ...args], { timeout: DRAIN_MS_MAX });
+async function measure(run: Run, python: string, args: readonly string[]): Promise<Measured> {
+  const script = join(PACKAGE_DIRECTORY, 'python/workloads.py');
+  const running = promisify(execFile)(python, [script, ...args], { timeout: ROUND_MS_MAX });
   run.defer(() => running.child.kill());
   const { stdout } = await running;
-  return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as Drained;
+  return JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as Measured;
 }
