@@ -9,13 +9,18 @@ import { PRIORITY_DEFAULT, SPARE_SIGNALS_MAX } from '../packages/queue/src/limit
 const MODULE = new URL('../packages/python/src/rrmq/_common/contract.py', import.meta.url);
 
 const LIMITS = [
+  'ATTRIBUTES_BYTES_MAX',
+  'ATTRIBUTES_MAX',
+  'BODY_BYTES_MAX',
   'COMPLETED_MS_MAX',
+  'CONTENT_TYPE_LENGTH_MAX',
   'DELAY_MS_MAX',
   'FAILURES_MAX',
   'FAILURE_REASON_BYTES_MAX',
   'JOBS_PER_BATCH_MAX',
   'JOB_RESULTS_BYTES_MAX',
   'JOB_STEPS_MAX',
+  'KEY_BYTES_MAX',
   'LARGE_RESULT_BYTES_MAX',
   'LEASE_MS_MIN',
   'MESSAGES_PER_CALL_MAX',
@@ -24,6 +29,7 @@ const LIMITS = [
   'OUTPUT_EVENT_OVERHEAD_BYTES',
   'OUTPUT_JOBS_MAX',
   'OUTPUT_VALUE_BYTES_MAX',
+  'PRIORITY_MAX',
   'PROGRESS_BYTES_MAX',
   'REASON_BYTES_MAX',
   'RECORDED_STEPS_MAX',
@@ -35,7 +41,9 @@ const LIMITS = [
 const USED_FEATURES: readonly Feature[] = [
   'durableSteps',
   'stepProtocol',
+  'freeDedupId',
   'deadCopies',
+  'jobIndex',
   'jobOutput',
   'largeResults',
   'repeatedSignals',
