@@ -1,5 +1,6 @@
 """The Python SDK for RRMQ. Start with `connect` or `connect_async`."""
 
+from ._admin.jobs import JobFilter
 from ._admin.schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
 from ._admin.topics import AsyncTopics, KeyLimits, Rate, TopicInfo, Topics, TopicSettings
 from ._async import AsyncClient, AsyncTopic, connect_async
@@ -11,6 +12,7 @@ from ._consuming.options import WorkerOptions
 from ._consuming.sync_worker import Job, PolicySteps, Worker, run
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages.codec import ChildOptions, Message, MessageOptions
+from ._messages.stored import Failure, StoredMessage
 from ._steps.policy import StepPolicy
 from ._sync import Client, Topic, connect
 from ._transport.transport import ClientOptions
@@ -28,8 +30,10 @@ __all__ = [
     "Client",
     "ClientOptions",
     "DeadJob",
+    "Failure",
     "Job",
     "JobFailed",
+    "JobFilter",
     "KeyLimits",
     "Message",
     "MessageOptions",
@@ -49,6 +53,7 @@ __all__ = [
     "StepContext",
     "StepFailed",
     "StepPolicy",
+    "StoredMessage",
     "Superseded",
     "Topic",
     "TopicInfo",
