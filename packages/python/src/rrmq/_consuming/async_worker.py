@@ -11,6 +11,7 @@ from typing_extensions import Never, Self, Unpack
 from .._common.call_shapes import NO_BODY
 from .._common.durations import Duration
 from .._common.schema import Schema
+from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
 from .._messages.delivery import Delivery, current_delivery
 from .._platform.loop import await_awake, await_on
@@ -169,8 +170,6 @@ async def handle(
     is_loop_ending: Callable[[], bool],
 ) -> None:
     """Runs one job in the calling task, and decides its outcome."""
-    current_consumer.set(host.consumer.parent or host.consumer)
-    current_delivery.set(delivery)
     host.note_delivery(delivery)
     if host.consumer.needs_announcement(delivery):
         await await_on(host.consumer.announce(delivery))
@@ -180,7 +179,9 @@ async def handle(
     job: AsyncJob = AsyncJob(host, delivery)
     if host.consumer.options.get("on_failed"):
         delivery.job = job
-    with isolate():
+    with isolate(), observing(delivery, job.topic):
+        current_consumer.set(host.consumer.parent or host.consumer)
+        current_delivery.set(delivery)
         try:
             value = await call_handler_async(middleware, handler, job)
         except BaseException as raised:

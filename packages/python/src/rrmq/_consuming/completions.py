@@ -11,10 +11,12 @@ from queue import SimpleQueue
 from typing import Any
 
 from .._common.log import log
+from .._handlers.reports import capture, identify, tag_events
 from .._handlers.returned import require_finished, resolve
 from .._messages.delivery import current_delivery
 from .._platform.process import ending_forks
 from .consumer import Consumer
+from .context import isolate
 from .job import BaseJob, current_consumer
 from .middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from .options import WorkerOptions
@@ -39,19 +41,24 @@ def _running(job: BaseJob[Any], outcome: object) -> Iterator[None]:
     consumer = job._consumer
     # The observer tracks this copy apart from the handler, which may not have left its slot yet.
     delivery = replace(job._delivery)
-    current_consumer.set(consumer)
-    current_delivery.set(delivery)
     consumer.observer.note_started(consumer, delivery, is_new=False)
-    try:
-        with ending_forks():
-            yield
-    except BaseException as error:
-        if isinstance(error, KeyboardInterrupt | GeneratorExit):
-            raise
-        effect = "changes nothing" if isinstance(outcome, BaseException) else "stays completed"
-        log.exception("%s failed for job %s in %r, which %s.", _name_hook(outcome), job.id, job.topic, effect)
-    finally:
-        consumer.observer.note_ended(delivery)
+    with isolate():
+        tag_events(delivery, job.topic)
+        current_consumer.set(consumer)
+        current_delivery.set(delivery)
+        try:
+            with ending_forks():
+                yield
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt | GeneratorExit):
+                raise
+            capture(error)
+            effect = "changes nothing" if isinstance(outcome, BaseException) else "stays completed"
+            log.exception(
+                "%s failed for job %s, which %s.", _name_hook(outcome), identify(delivery, job.topic), effect
+            )
+        finally:
+            consumer.observer.note_ended(delivery)
 
 
 def _call(hook: Hook, job: BaseJob[Any], result: object) -> None:
@@ -76,8 +83,9 @@ async def _call_async(hook: Hook, job: BaseJob[Any], result: object) -> None:
 class HookThreads:
     """Runs each call in a thread. The threads stay, and with them their database connections."""
 
-    def __init__(self, hook: Hook) -> None:
+    def __init__(self, hook: Hook, context: Context) -> None:
         self._hook = hook
+        self._context = context
         self._calls: SimpleQueue[tuple[BaseJob[Any], object] | None] = SimpleQueue()
         self._threads = 0
 
@@ -92,7 +100,7 @@ class HookThreads:
     def _work(self) -> None:
         while call := self._calls.get():
             try:
-                Context().run(_call, self._hook, *call)
+                self._context.copy().run(_call, self._hook, *call)
             finally:
                 call[0]._consumer.end_hook()
 

@@ -20,7 +20,7 @@ from .._common.contract import (
 from .._common.durations import Duration, to_ms
 from .._common.log import log
 from .._errors import RrmqError
-from .._handlers.settlements import Settlement, make_settlement
+from .._handlers.settlements import LOST_CODES, Settlement, fail_attempt
 from .._messages.codec import TopicCodec, encode, with_field
 from .._messages.delivery import BYTES_CODING, Delivery, parse_received
 from .._output.writer import OutputWriter
@@ -429,11 +429,13 @@ class Consumer:
         self._notify()
 
     def _withhold_ack(self, delivery: Delivery, error: Exception) -> Settlement:
-        if not (isinstance(error, RrmqError) and error.code == "cancelled"):
+        if not (isinstance(error, RrmqError) and (error.retryable or error.code in LOST_CODES)):
+            failure = RuntimeError(str(error))
+            failure.__cause__ = error
+            return fail_attempt(delivery, self.codec.name, failure)
+        if error.code != "cancelled":
             log.warning("Job %s in %r was not acked. %s", delivery.id, self.codec.name, error)
-        if isinstance(error, RrmqError) and error.retryable:
-            return Settlement(delivery, "release")
-        return make_settlement(delivery, "nack", reason=str(error))
+        return Settlement(delivery, "release")
 
     def _is_settling(self) -> bool:
         return self._settler.is_busy or bool(self._preparing)
@@ -729,9 +731,7 @@ class Consumer:
             is_late = has_started and min(now, delivery.stalled_at) - delivery.started_at > self._job_timeout
             if is_late and not delivery.is_decided:
                 reason = f"The handler did not finish within the job timeout of {self._job_timeout:g} s."
-                log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)
-                delivery.error = TimeoutError(reason)
-                self.decide(make_settlement(delivery, "nack", reason=reason))
+                self.decide(fail_attempt(delivery, self.codec.name, TimeoutError(reason)))
                 delivery.interrupt()
         self._replace_hung(now - self._job_timeout - UNWIND_SECONDS)
         self._notify()

@@ -1,7 +1,7 @@
 """What `Job` and `AsyncJob` share: the message's fields, and the rules that settle it."""
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
@@ -25,7 +25,8 @@ from .._common.log import log
 from .._common.schema import NotData, ValueChanged
 from .._errors import Reject, RetryLater, Snooze
 from .._handlers.failures import describe, flatten
-from .._handlers.settlements import Settlement, make_settlement
+from .._handlers.reports import report_end, report_failure
+from .._handlers.settlements import Kind, Settlement, make_settlement
 from .._messages.codec import (
     Body,
     ChildOptions,
@@ -118,6 +119,8 @@ class BaseJob(Generic[Body]):
         self._follow_ups: list[tuple[str, bytes]] = []
         self._caller: Caller | None = None
         self._has_dropped_output = False
+        # An integration can replace this function to add its own details to the failure reason.
+        self._describe: Callable[[BaseException], str] = describe
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.id} in {self.topic!r}, attempt {self.attempt}>"
@@ -148,7 +151,7 @@ class BaseJob(Generic[Body]):
     @property
     def name(self) -> str | None:
         """The job's attribute `name`."""
-        return self.attributes.get("name")
+        return self._delivery.name
 
     @property
     def crashes(self) -> int:
@@ -311,13 +314,14 @@ class BaseJob(Generic[Body]):
         try:
             self._body = self._consumer.codec.body.load(self._delivery.decode())
         except (TypeError, ValueError, RecursionError) as error:
-            log.warning("Job %s in %r has an invalid body.", self.id, self.topic)
             raise Reject(f"The body is invalid: {error}") from None
 
     def _settle(self, value: object, error: BaseException | None) -> None:
         # An interrupted handler may have returned without doing its work.
-        if not self._delivery.is_interrupted:
-            self._consumer.decide(self._complete(value) if error is None else self._fail(error))
+        if not (self._delivery.is_interrupted or self._delivery.is_decided):
+            settlement = self._complete(value) if error is None else self._fail(error)
+            report_end(self._delivery, self.topic, "completed" if settlement.kind == "ack" else "was snoozed")
+            self._consumer.decide(settlement)
 
     def _settle_error(self, error: BaseException) -> None:
         self._settle(None, error)
@@ -329,17 +333,10 @@ class BaseJob(Generic[Body]):
         )
         if isinstance(error, Snooze):
             return make_settlement(self._delivery, "release", delayMs=error.delay_ms)
-        if self._delivery.job is not None:
-            self._delivery.error = error
-        if isinstance(error, Reject) or (isinstance(error, RetryLater) and self._delivery.is_last_attempt):
-            text = "Job %s in %r failed on attempt %d, and becomes a dead letter."
-            log.error(text, self.id, self.topic, self.attempt, exc_info=error)
-        if isinstance(error, Reject):
-            return make_settlement(self._delivery, "reject", reason=describe(error))
-        if isinstance(error, RetryLater):
-            return make_settlement(self._delivery, "nack", reason=describe(error), delayMs=error.delay_ms)
-        log.error("Job %s in %r failed on attempt %d.", self.id, self.topic, self.attempt, exc_info=error)
-        return make_settlement(self._delivery, "nack", reason=describe(error))
+        report_failure(self._delivery, self.topic, error, is_final=isinstance(error, Reject))
+        delay = {"delayMs": error.delay_ms} if isinstance(error, RetryLater) else {}
+        kind: Kind = "reject" if isinstance(error, Reject) else "nack"
+        return make_settlement(self._delivery, kind, reason=self._describe(error), **delay)
 
     def _complete(self, value: object) -> Settlement:
         keeps_result = self._delivery.keeps_result or self._caller is not None
@@ -385,4 +382,6 @@ class BaseJob(Generic[Body]):
 
     def _reject_result(self, error: Exception) -> Settlement:
         advice = "The handler has finished its work, which a redrive would repeat."
-        return self._fail(Reject(f"The result is invalid: {str(error).removesuffix('.')}. {advice}"))
+        rejection = Reject(f"The result is invalid: {str(error).removesuffix('.')}. {advice}")
+        rejection.__context__ = error
+        return self._fail(rejection)

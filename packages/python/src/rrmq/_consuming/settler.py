@@ -10,7 +10,7 @@ from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.json import Json
 from .._common.log import log
 from .._errors import RrmqError
-from .._handlers.settlements import LOST_CODES, Kind, Settlement, make_settlement
+from .._handlers.settlements import LOST_CODES, Kind, Settlement, fail_attempt
 from .._messages.codec import BATCH_BYTES_MAX, encode, to_array
 from .._messages.delivery import Delivery
 from .._transport.transport import BLOCKED_CODES, Transport, is_outage, topic_path
@@ -158,15 +158,16 @@ class Settler:
             reason = f"The follow-ups to {sorted(set(settlement.targets))} were not published: {detail}"
         is_blocked = code in BLOCKED_CODES or code == "disk-full"
         is_expected = code == "cancelled" or (code in LOST_CODES and delivery.is_revocable)
-        if not (is_blocked and settlement.pause) and not is_expected and not delivery.is_interrupted:
+        is_failure = settlement.kind == "ack" and not (is_blocked or code in LOST_CODES)
+        if not ((is_blocked and settlement.pause) or is_expected or is_failure or delivery.is_interrupted):
             log.warning("Job %s in %r: %s", delivery.id, self._topic, reason)
         self._blocked.pop(settlement, None)
         if code in LOST_CODES or settlement.kind != "ack":
             self._forget(settlement)
             if code in LOST_CODES:
                 delivery.interrupt()
-        elif not is_blocked:
-            self.unsent.append(make_settlement(delivery, "nack", reason=reason))
+        elif is_failure:
+            self.unsent.append(fail_attempt(delivery, self._topic, RuntimeError(reason)))
         elif self._is_closing:
             self.unsent.append(Settlement(delivery, "release"))
         else:

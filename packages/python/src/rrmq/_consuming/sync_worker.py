@@ -14,6 +14,7 @@ from .._common.call_shapes import NO_BODY
 from .._common.durations import Duration
 from .._common.log import log
 from .._common.schema import Schema
+from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
 from .._messages.delivery import Delivery, current_delivery
 from .._platform.loop import block_on, submit, wait_for_result
@@ -158,8 +159,6 @@ class Job(BaseJob[Body]):
 
 def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Sequence[Middleware]) -> None:
     """Runs one job in the calling thread, and decides its outcome."""
-    current_consumer.set(host.consumer.parent or host.consumer)
-    current_delivery.set(delivery)
     host.note_delivery(delivery)
     if host.consumer.needs_announcement(delivery):
         block_on(host.consumer.announce(delivery))
@@ -169,7 +168,9 @@ def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Seq
     job: Job = Job(host, delivery)
     if host.consumer.options.get("on_failed"):
         delivery.job = job
-    with isolate():
+    with isolate(), observing(delivery, job.topic):
+        current_consumer.set(host.consumer.parent or host.consumer)
+        current_delivery.set(delivery)
         try:
             value = call_handler(middleware, handler, job)
         except BaseException as raised:
@@ -206,7 +207,7 @@ class Worker:
                 options,
                 WAITING_DEFAULT,
                 self._add_threads,
-                start_hook=HookThreads(hook).start if hook else None,
+                start_hook=HookThreads(hook, self._context).start if hook else None,
                 run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
                 parent=parent,
             )

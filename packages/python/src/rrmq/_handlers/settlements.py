@@ -1,13 +1,12 @@
 """The outcomes that a worker reports to the cluster."""
 
-import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from .._errors import Reject
 from .._messages.codec import encode
 from .._messages.delivery import Delivery
+from .reports import report_failure
 
 # A node applies settlements and returns their results in this order.
 Kind = Literal["progress", "ack", "nack", "release", "reject"]
@@ -32,13 +31,14 @@ class Settlement:
     def find_failure(self) -> tuple[Any, BaseException] | None:
         """Returns the arguments for `on_failed`, if the worker has that hook and the attempt has failed."""
         job, error = self.delivery.job, self.delivery.error
-        if job is None or self.kind not in ("nack", "reject"):
-            return None
-        if error is None:
-            # The handler has succeeded, but its outcome could not be stored.
-            error = (Reject if self.kind == "reject" else RuntimeError)(json.loads(self.item)["reason"])
-        return job, error
+        return None if error is None or self.kind not in ("nack", "reject") else (job, error)
 
 
 def make_settlement(delivery: Delivery, kind: Kind, **fields: object) -> Settlement:
     return Settlement(delivery, kind, encode({"token": delivery.token, **fields}))
+
+
+def fail_attempt(delivery: Delivery, topic: str, error: Exception) -> Settlement:
+    """Reports a failure that the handler did not raise, and returns its settlement."""
+    report_failure(delivery, topic, error)
+    return make_settlement(delivery, "nack", reason=str(error))

@@ -4,7 +4,7 @@ import base64
 import io
 import math
 from collections.abc import Callable
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING
@@ -14,6 +14,8 @@ import httpx
 from .._common.json import Json, parse_response, parse_value, require_parsed
 
 if TYPE_CHECKING:
+    from opentelemetry.trace import Span
+
     from .._output.buffer import OutputBuffer
 
 BYTES_CODING = "rrmq-bytes"
@@ -49,6 +51,11 @@ class Delivery:
     # The job and the exception of its attempt, if the worker has the hook `on_failed`.
     job: object = None
     error: BaseException | None = None
+    # The context in which the attempt started, its span, and whether its end or its failure is in the log.
+    context: Context | None = None
+    span: "Span | None" = None
+    is_reported: bool = False
+    is_failure_reported: bool = False
     progress: bytes = b""
     # The handler sets the flag before the background loop has created the buffer.
     has_emitted: bool = False
@@ -72,6 +79,11 @@ class Delivery:
     def id(self) -> str:
         topic, _, sequence = self.fields["id"].partition("-")
         return f"{topic}-{int(sequence) + (self.position or 0)}"
+
+    @property
+    def name(self) -> str | None:
+        name: str | None = (self.fields.get("attributes") or {}).get("name")
+        return name
 
     @property
     def attempt(self) -> int:

@@ -14,6 +14,7 @@ from typing import Any, Literal, cast
 from .._common.contract import FAILURES_MAX, PRIORITY_DEFAULT
 from .._common.durations import inherit_backoff_cap, to_ms
 from .._common.json import Json
+from .._common.tracing import remove_trace_context
 from .._consuming.completions import combine_hooks
 from .._consuming.dead_hook import DeadJob
 from .._consuming.middleware import Handler
@@ -55,6 +56,9 @@ def _read_delay_ms(message: Json) -> int:
 
 def _to_published(message: Json) -> Published:
     fields = {**message, **{f"backoff.{name}": each for name, each in message.get("backoff", {}).items()}}
+    # A test's expectations do not depend on whether the application traces.
+    if attributes := remove_trace_context(fields.pop("attributes", {})):
+        fields["attributes"] = attributes
     options = {
         name: fields[field] / 1000 if field.endswith("Ms") else fields[field]
         for name, (field, _) in _FIELDS.items()

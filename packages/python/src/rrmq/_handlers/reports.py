@@ -1,0 +1,91 @@
+"""Reports how each attempt ends to the log, and to Sentry and OpenTelemetry if the application uses them."""
+
+import logging
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import Context, copy_context
+from time import monotonic
+from typing import Any
+
+from .._common.log import log
+from .._common.tracing import end_span, is_tracing, start_processing
+from .._errors import RetryLater
+from .._messages.delivery import Delivery, current_delivery
+
+# Gets a line for each attempt that does not end with an error in `log`.
+job_log = log.getChild("jobs")
+
+
+def _find_sentry() -> Any:
+    """Returns the integration from `rrmq.sentry`, if the application has enabled it."""
+    module = sys.modules.get("rrmq.sentry")
+    return getattr(module, "_find_integration", lambda: None)()
+
+
+def tag_events(delivery: Delivery, topic: str) -> None:
+    """Makes the Sentry events of the calling context describe a job."""
+    if sentry := _find_sentry():
+        sentry._describe_job(delivery, topic)
+
+
+def capture(error: BaseException, **details: object) -> None:
+    if sentry := _find_sentry():
+        sentry._capture(error, **details)
+
+
+def identify(delivery: Delivery, topic: str) -> str:
+    name = "" if delivery.name is None else f" named {delivery.name!r}"
+    return f"{delivery.id}{name} in {topic!r}"
+
+
+@contextmanager
+def observing(delivery: Delivery, topic: str) -> Iterator[None]:
+    """Surrounds an attempt. The caller must have a context of its own."""
+    tag_events(delivery, topic)
+    if is_tracing():
+        delivery.span = start_processing(topic, delivery.id, delivery.fields.get("attributes") or {})
+    # This precedes `current_delivery.set`, so that no reference cycle keeps the body in memory.
+    delivery.context = copy_context()
+    try:
+        yield
+    finally:
+        report_end(delivery, topic, "was interrupted or suspended")
+        if delivery.span:
+            end_span(delivery.span)
+
+
+def report_end(delivery: Delivery, topic: str, outcome: str) -> None:
+    """Logs the end of an attempt that has not failed."""
+    if not delivery.is_reported and job_log.isEnabledFor(logging.DEBUG):
+        seconds = monotonic() - delivery.started_at
+        job_log.debug("Job %s %s after %.3f s.", identify(delivery, topic), outcome, seconds)
+    delivery.is_reported = True
+
+
+def report_failure(delivery: Delivery, topic: str, error: BaseException, *, is_final: bool = False) -> None:
+    """Reports a failed attempt once. Any thread may call it."""
+    if delivery.is_failure_reported:
+        return
+    delivery.is_reported = delivery.is_failure_reported = True
+    if delivery.job is not None:
+        delivery.error = error
+    is_dead = is_final or delivery.is_last_attempt
+    # A timeout, for example, is found on the background loop, outside of the job's scopes and span.
+    context = copy_context() if current_delivery.get() is delivery else delivery.context or Context()
+    context.copy().run(_report_failure, delivery, topic, error, is_dead)
+
+
+def _report_failure(delivery: Delivery, topic: str, error: BaseException, is_dead: bool) -> None:
+    is_planned = isinstance(error, RetryLater) and not is_dead
+    # Sentry drops the second event of an exception, which its logging integration would create.
+    capture(error, level="warning" if is_planned else "error", tags={"rrmq.job.dead": str(is_dead).lower()})
+    about = (identify(delivery, topic), delivery.current_attempt)
+    if is_planned:
+        job_log.debug("Job %s failed on attempt %d, and is retried later: %s", *about, error)
+    elif is_dead:
+        log.error("Job %s failed on attempt %d, and becomes a dead letter.", *about, exc_info=error)
+    else:
+        log.error("Job %s failed on attempt %d.", *about, exc_info=error)
+    if delivery.span:
+        end_span(delivery.span, error)
