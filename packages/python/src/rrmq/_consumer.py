@@ -2,7 +2,7 @@
 
 import sys
 
-from ._consuming import consumer
+from ._consuming import leases
 
 EXTEND_SECONDS_MAX: float
-sys.modules[__name__] = consumer
+sys.modules[__name__] = leases

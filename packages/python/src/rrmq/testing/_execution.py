@@ -73,7 +73,7 @@ class _Consumer(Consumer):
         self.waiting_max = 2
         self.output, self.version.known = _Writer(job), LATEST_VERSION
         delivery.started_at = monotonic()
-        self._running.add(delivery)
+        self._slots.running.add(delivery)
 
     def needs_announcement(self, delivery: Delivery) -> bool:
         return False

@@ -1,0 +1,174 @@
+"""Extends the leases of started jobs, and finds the leases that have ended."""
+
+import asyncio
+import math
+from collections.abc import Callable
+from time import monotonic
+
+from .._common.contract import LEASE_MS_MIN, MESSAGES_PER_CALL_MAX
+from .._common.durations import to_ms
+from .._common.log import log
+from .._errors import RrmqError
+from .._messages.codec import encode
+from .._messages.delivery import Delivery
+from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
+from .settler import expand_results
+from .slots import Slots
+
+REVIEW_SECONDS = 0.1
+# The pause between lease checks, and the age at which a job is first checked.
+CHECK_SECONDS = 0.3
+# Earlier releases have no lease checks, and do not report the topic's lease in receive responses.
+REFUSED_PAUSE_SECONDS = 60
+SETTINGS_REFRESH_SECONDS = 30
+# With those releases, only an extension detects a cancellation, so even a long lease is extended this often.
+EXTEND_SECONDS_MAX = 5
+# A message that has been lost this often may be crashing its workers.
+UNEXPLAINED_MAX = 2
+# A step function starts without asking the cluster while less than this fraction of the lease has passed.
+LEASE_TRUSTED = 0.75
+
+
+class Leases:
+    def __init__(
+        self,
+        transport: Transport,
+        topic: str,
+        seconds: float,
+        slots: Slots,
+        on_lost: Callable[[Delivery], None],
+    ) -> None:
+        """If `seconds` is infinite, leases have the duration that the topic sets."""
+        if seconds < LEASE_MS_MIN / 1000:
+            raise ValueError("lease must be at least 1 second.")
+        self.seconds = seconds
+        self.follows_topic = seconds == math.inf
+        # The started jobs whose outcome the cluster has not confirmed yet. The lock of the slots guards them.
+        self.held: set[Delivery] = set()
+        self._transport = transport
+        self._topic = topic
+        self._slots = slots
+        self._on_lost = on_lost
+        self._known_at = -math.inf
+        self._extending_ahead = asyncio.Lock()
+
+    def is_valid(self, delivery: Delivery) -> bool:
+        age = monotonic() - delivery.confirmed_at
+        return age < self.seconds * LEASE_TRUSTED and not delivery.is_extension_due
+
+    def needs_announcement(self, delivery: Delivery) -> bool:
+        """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
+        return (
+            delivery.awaits_turn
+            or delivery.is_revocable
+            or delivery.max_crashes is not None
+            or delivery.is_last_attempt
+            or delivery.fields.get("deliveries", 1) - delivery.attempt >= UNEXPLAINED_MAX
+            or delivery.started_at - delivery.confirmed_at > self.seconds / 2
+        )
+
+    async def announce(self, delivery: Delivery, *, has_waited: bool) -> None:
+        if has_waited:
+            # An extension that is in flight would mark the job as prefetched again.
+            async with self._extending_ahead:
+                if delivery.is_interrupted:
+                    return
+        delivery.is_announcing = True
+        if not await self.extend([delivery], self._transport.timeout):
+            delivery.interrupt()
+        # A slow cluster must not use up the job timeout before the handler has started.
+        delivery.started_at, delivery.is_announcing, delivery.is_announced = monotonic(), False, True
+
+    async def refresh(self) -> None:
+        """Fetches the topic's lease duration, unless a response has reported it recently."""
+        if self.follows_topic and monotonic() - self._known_at > SETTINGS_REFRESH_SECONDS:
+            topic = await self._transport.request(
+                topic_path(self._topic), timeout=SILENCE_SECONDS, urgent=True
+            )
+            self.follow_topic(topic.json()["settings"]["leaseMs"])
+
+    def follow_topic(self, lease_ms: int) -> None:
+        """Adopts the topic's current lease duration, unless the worker has its own."""
+        self._known_at = monotonic()
+        lease = max(lease_ms, LEASE_MS_MIN) / 1000
+        if self.follows_topic and lease != self.seconds:
+            self.seconds = lease
+            with self._slots.lock:
+                for each in (*self.held, *self._slots.buffer):
+                    each.is_extension_due = True
+
+    async def check_all(self) -> None:
+        """Asks the leader whether running jobs are still leased, so that a cancellation arrives promptly."""
+        while True:
+            await asyncio.sleep(CHECK_SECONDS)
+            cutoff = monotonic() - CHECK_SECONDS
+            with self._slots.lock:
+                due = [
+                    each for each in self._slots.running if each.started_at <= cutoff and not each.is_decided
+                ]
+            try:
+                for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
+                    await self._check(
+                        {each.token: each for each in due[start : start + MESSAGES_PER_CALL_MAX]}
+                    )
+            except RrmqError as error:
+                if error.code == "unknown-topic":
+                    for each in due:
+                        self._on_lost(each)
+                elif not error.retryable:
+                    await asyncio.sleep(REFUSED_PAUSE_SECONDS)
+
+    async def _check(self, by_token: dict[str, Delivery]) -> None:
+        path = topic_path(self._topic, "leases", "check")
+        reply = (await self._transport.request(path, encode({"tokens": list(by_token)}), urgent=True)).json()
+        self.follow_topic(reply["leaseMs"])
+        # A new leader's state can be out of date, so only a failed extension stops a handler.
+        for token in reply["ended"]:
+            by_token[token].is_extension_due = True
+
+    async def extend_all(self) -> None:
+        while True:
+            await asyncio.sleep(REVIEW_SECONDS)
+            interval = min(self.seconds / 3, EXTEND_SECONDS_MAX)
+            cutoff = monotonic() - interval
+            with self._slots.lock:
+                due = [each for each in self.held if each.confirmed_at <= cutoff or each.is_extension_due]
+            for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
+                batch = due[start : start + MESSAGES_PER_CALL_MAX]
+                if started := [each for each in batch if not (each.awaits_turn or each.is_spared)]:
+                    await self.extend(started, max(interval, 1))
+                async with self._extending_ahead:
+                    if ahead := [each for each in batch if each.awaits_turn or each.is_spared]:
+                        await self.extend(ahead, max(interval, 1), is_ahead=True)
+
+    async def extend(self, deliveries: list[Delivery], timeout: float, *, is_ahead: bool = False) -> bool:
+        sent_at, lease = monotonic(), self.seconds
+        is_ahead = is_ahead or all(each.is_spared for each in deliveries)
+        tokens = [each.token for each in deliveries]
+        body = encode({"tokens": tokens, "leaseMs": to_ms(lease)})
+        try:
+            response = await self._transport.request(
+                topic_path(self._topic, "extend"),
+                body,
+                headers={**self._transport.worker_header, **({"Prefer": "fetch=ahead"} if is_ahead else {})},
+                timeout=timeout,
+                urgent=True,
+            )
+        except RrmqError:
+            for each in deliveries:
+                # Another worker may have the job by now.
+                if each in self.held and monotonic() - each.confirmed_at > self.seconds:
+                    each.interrupt()
+            return False
+        for each, token, result in zip(deliveries, tokens, expand_results(response.json()), strict=True):
+            if each not in self.held or each.token != token:
+                # The job has been suspended in the meantime.
+                continue
+            each.is_extension_due = lease != self.seconds or (each.is_spared and not is_ahead)
+            if result["ok"]:
+                each.confirmed_at = sent_at
+            elif not each.is_decided:
+                if result["code"] == "lease-lost" and not each.is_revocable:
+                    log.warning("Job %s in %r lost its lease and may run again.", each.id, self._topic)
+                self._on_lost(each)
+        return True
