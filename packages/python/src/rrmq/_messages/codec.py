@@ -11,6 +11,7 @@ from .._common.call_shapes import NO_BODY, check_options, refuse_extra
 from .._common.durations import Duration, to_ms, to_timestamp
 from .._common.json import Json
 from .._common.schema import Schema, check_keys, to_json
+from .._common.tracing import add_trace_context
 
 Body = TypeVar("Body", default=Any)
 Result = TypeVar("Result", default=Any)
@@ -180,4 +181,4 @@ class TopicCodec:
 
     def address(self, message: bytes) -> bytes:
         """Adds the topic's name to a follow-up message or a child job."""
-        return with_field(message, b"topic", encode(self.name))
+        return with_field(add_trace_context(message), b"topic", encode(self.name))

@@ -11,6 +11,7 @@ from .._common.durations import Duration, to_ms
 from .._common.json import Json, parse_response, require_parsed
 from .._common.log import log
 from .._common.receipt import Receipt
+from .._common.tracing import sending
 from .._errors import JobFailed, RrmqError
 from .._messages.codec import Body, Result, TopicCodec, count_fitting, to_array
 from .._messages.delivery import note_wait
@@ -39,7 +40,12 @@ class BaseTopic(Generic[Body, Result]):
         self._sender = sender
         self._codec = codec
 
-    async def _publish(self, messages: list[bytes]) -> list[Receipt]:
+    async def _publish(self, messages: list[bytes], replies: list[Json] | None = None) -> list[Receipt]:
+        """Publishes messages, and adds the cluster's full reply for each to `replies`."""
+        with sending(self.name, messages) as traced:
+            return await self._send_batches(traced, [] if replies is None else replies)
+
+    async def _send_batches(self, messages: list[bytes], replies: list[Json]) -> list[Receipt]:
         receipts: list[Receipt] = []
         count_max = MESSAGES_PER_CALL_MAX
         while batch := messages[len(receipts) : len(receipts) + count_max]:
@@ -59,6 +65,7 @@ class BaseTopic(Generic[Body, Result]):
                 raise
             for each in response.json()["messages"]:
                 receipts.append(Receipt(each["id"], each["duplicate"], each.get("replaced", False)))
+                replies.append(each)
         return receipts
 
     async def _publish_and_wait(self, message: bytes, timeout: Duration | None) -> object:
