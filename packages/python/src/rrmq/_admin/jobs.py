@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import Any, Literal, TypedDict, get_args
 from urllib.parse import urlencode
 
-from .._common.contract import MESSAGES_PER_CALL_MAX
+from .._common.contract import FREE_DEDUP_ID_VERSION, JOB_INDEX_VERSION, MESSAGES_PER_CALL_MAX
 from .._common.durations import to_timestamp
 from .._common.json import Json
 from .._errors import RrmqError
@@ -14,10 +14,6 @@ from .._messages.stored import State, StoredMessage, parse_stored
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._transport.transport import Transport, topic_path
-
-# Earlier releases ignore these parameters instead of refusing them.
-FILTERS_VERSION = 12
-FREE_DEDUP_ID_VERSION = 8
 
 # "all" omits the completed jobs.
 Selection = State | Literal["all"]
@@ -106,10 +102,11 @@ class StoredJobs:
         if previous:
             query = {**query, "cursor": previous["nextCursor"], "limit": MESSAGES_PER_CALL_MAX}
         elif query.keys() - {"state", "search", "preview"}:
-            await self._require_version(FILTERS_VERSION, "This filter")
+            await self._require_version(JOB_INDEX_VERSION, "This filter")
         return await self._transport.get(f"{self._to_path()}?{urlencode(query)}")
 
     async def _require_version(self, version: int, subject: str) -> None:
+        """Raises for an earlier release, which would ignore a parameter instead of refusing it."""
         cluster = await self._transport.get("/v1/cluster")
         if cluster.get("clusterVersion", {}).get("current", 0) < version:
             text = f"{subject} needs cluster version {version}. Upgrade all nodes first."

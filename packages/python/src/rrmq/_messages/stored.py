@@ -100,7 +100,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
 
     return StoredMessage(
         id=fields["id"],
-        original_id=fields.get("originalId", fields["id"]),
+        original_id=fields.get("originalId") or fields["id"],
         name=fields["attributes"].get("name"),
         state=fields["state"],
         key=fields.get("key"),

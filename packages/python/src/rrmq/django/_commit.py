@@ -1,11 +1,57 @@
-"""Publishes a message when a database transaction commits."""
+"""Publishes a message when a database transaction commits, after checking that it will be accepted."""
+
+import math
+from time import monotonic
+from weakref import WeakKeyDictionary
 
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 from typing_extensions import Never, Unpack
 
 from .._common.call_shapes import NO_BODY, refuse_extra
+from .._errors import RrmqError
 from .._messages.codec import Body, MessageOptions, Result
+from .._messages.validation import check_message, check_size
+from .._platform.network import LimitReached, run_blocking
 from .._sync import Topic
+from .._transport.transport import Transport, topic_path
+
+# The transaction may hold locks, so the check of a topic is short and rare.
+CHECK_SECONDS = 1
+RECHECK_SECONDS = 60
+
+# For each client and topic: when to check it again, and the size of the largest body that it accepts.
+_checked: WeakKeyDictionary[Transport, dict[str, tuple[float, float]]] = WeakKeyDictionary()
+
+
+def list_transactions() -> list[str]:
+    """Returns the aliases of the databases that are in an atomic block."""
+    return [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
+
+
+def will_commit(using: str | None) -> bool:
+    """Returns whether a commit is still to come. The transaction of a `TestCase` is always rolled back."""
+    blocks = transaction.get_connection(using).atomic_blocks
+    return bool(blocks) and not any(getattr(each, "_from_testcase", False) for each in blocks)
+
+
+def check_topic(topic: Topic[Body, Result], size: int) -> None:
+    """Raises `RrmqError` if the topic is missing, forbidden or too small for a body. It ignores an outage."""
+    checked = _checked.setdefault(topic._sender, {})
+    recheck_at, bytes_max = checked.get(topic.name, (0, 0))
+    # Only a new response refuses a message, because an operator may have raised the limit.
+    if monotonic() < recheck_at and size <= bytes_max:
+        return
+    limit = None
+    try:
+        read = topic._sender.limit(CHECK_SECONDS, lambda sender: sender.get(topic_path(topic.name)))
+        limit = run_blocking(read)["settings"].get("limits", {}).get("maxMessageBytes")
+    except LimitReached:
+        pass
+    except RrmqError as error:
+        if not error.retryable:
+            raise
+    checked[topic.name] = (monotonic() + RECHECK_SECONDS, limit or math.inf)
+    check_size(size, limit or size)
 
 
 def publish_on_commit(
@@ -24,11 +70,15 @@ def publish_on_commit(
     if not isinstance(topic, Topic):
         raise TypeError(f"Expected a topic from get_client().topic(name), but got {type(topic).__name__}.")
     message = topic._codec.encode(body, options)
-    active = [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
+    size = check_message(message)
+    active = list_transactions()
     if using is None and active and DEFAULT_DB_ALIAS not in active:
         raise transaction.TransactionManagementError(
             f'The open transaction is not on the default database. Pass using="{active[0]}" to wait for it.'
         )
+    # With `robust`, the caller prefers the commit to the message.
+    if will_commit(using) and not robust:
+        check_topic(topic, size)
 
     def publish() -> None:
         topic._send([message])
