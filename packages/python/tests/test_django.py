@@ -2,9 +2,11 @@
 
 import asyncio
 import os
+import signal
 import subprocess
 import sys
 import threading
+import unittest
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
@@ -16,8 +18,10 @@ from asgiref.sync import async_to_sync, sync_to_async
 from cluster import ROOT, TIMEOUT, Cluster, until
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
+from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connections, transaction
-from django.test import override_settings
+from django.test import TestCase, override_settings
+from django.utils.module_loading import autodiscover_modules, import_string
 from postgres import Postgres, start_postgres
 
 import rrmq
@@ -287,14 +291,59 @@ def test_mistakes_are_reported_before_the_commit(cluster: Cluster, topic: rrmq.T
     assert cluster.stats(topic.name)["published"] == 0
 
 
+def test_a_message_that_the_cluster_would_refuse_rolls_its_row_back(
+    cluster: Cluster, topic: rrmq.Topic
+) -> None:
+    small = get_client().topic(cluster.create_topic(limits={"maxMessageBytes": 5}))
+    cases: list[tuple[rrmq.Topic, object, rrmq.MessageOptions, str]] = [
+        (topic, 1, {"priority": 10}, "invalid-body"),
+        (get_client().topic("missing"), 1, {}, "unknown-topic"),
+        (small, "four", {}, "message-too-large"),
+    ]
+    for target, body, options, code in cases:
+        with pytest.raises(rrmq.RrmqError) as raised, transaction.atomic():
+            query("default", "INSERT INTO notes VALUES (%s)", topic.name)
+            publish_on_commit(target, body, **options)
+        assert raised.value.code == code
+    assert query("default", "SELECT count(*) FROM notes WHERE id = %s", topic.name) == 0
+    cluster.api("PATCH", f"topics/{small.name}", limits={"maxMessageBytes": 6})
+    with transaction.atomic():
+        publish_on_commit(small, "four")
+    assert small.count() == 1
+
+
+def test_an_outage_before_the_commit_refuses_nothing(cluster: Cluster, topic: rrmq.Topic) -> None:
+    with transaction.atomic():
+        for node in cluster.nodes:
+            node.send_signal(signal.SIGSTOP)
+        try:
+            publish_on_commit(topic, 1)
+        finally:
+            for node in cluster.nodes:
+                node.send_signal(signal.SIGCONT)
+    assert topic.count() == 1
+
+
+def test_a_test_case_needs_no_topic() -> None:
+    class Case(TestCase):
+        def runTest(self) -> None:
+            with self.captureOnCommitCallbacks() as callbacks, transaction.atomic():
+                publish_on_commit(get_client().topic("missing"), 1)
+            assert len(callbacks) == 1
+
+    result = unittest.TestSuite([Case()]).run(unittest.TestResult())
+    assert (result.testsRun, result.errors, result.failures) == (1, [], [])
+
+
 @pytest.mark.parametrize("robust", [False, True])
 def test_a_failed_publish_leaves_the_transaction_committed(
-    cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture, robust: bool
+    cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic, caplog: pytest.LogCaptureFixture, robust: bool
 ) -> None:
     with caplog.at_level("ERROR") if robust else pytest.raises(rrmq.RrmqError), transaction.atomic():
         query("default", "INSERT INTO notes VALUES (%s)", topic.name)
-        publish_on_commit(get_client().topic("missing"), 1, robust=robust)
+        publish_on_commit(get_client().topic("missing") if robust else target, 1, robust=robust)
         publish_on_commit(topic, 2)
+        cluster.api("DELETE", f"topics/{target.name}")
     assert query("default", "SELECT count(*) FROM notes WHERE id = %s", topic.name) == 1
     assert cluster.stats(topic.name)["published"] == robust
     assert ("missing" in caplog.text) == robust
@@ -320,6 +369,16 @@ def test_the_client_requires_the_app(cluster: Cluster) -> None:
     changed = override_settings(INSTALLED_APPS=[], RRMQ={"URLS": cluster.urls})
     with changed, pytest.raises(ImproperlyConfigured, match="INSTALLED_APPS"):
         get_client()
+
+
+def test_the_task_backend_does_not_break_the_discovery_of_other_queues() -> None:
+    # Celery and Huey find their tasks in this way.
+    autodiscover_modules("tasks")
+    if django.VERSION < (6, 0):
+        with pytest.raises(ImportError, match="needs Django 6"):
+            import_string("rrmq.django.tasks.Backend")
+    with pytest.raises(CommandError, match="pass MODULE:FUNCTION"):
+        call_command("rrmq_worker")
 
 
 WITHOUT_EXTRAS = """

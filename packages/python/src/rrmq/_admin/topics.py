@@ -144,6 +144,10 @@ _FIELDS: Fields = {
 }
 
 
+def encode_settings(settings: TopicSettings) -> bytes:
+    return encode(to_request(settings, _FIELDS))
+
+
 def _parse_topic(name: str, fields: Json, *, created: bool = False) -> TopicInfo:
     return TopicInfo(name, created, fields["settings"], fields["stats"])
 
@@ -197,7 +201,7 @@ class BaseTopics:
         self._warned: set[str] = set()
 
     async def _ensure(self, topics: TopicRef | TopicList, settings: TopicSettings) -> object:
-        body = encode(to_request(settings, _FIELDS))
+        body = encode_settings(settings)
         if not isinstance(topics, list | tuple):
             return await self._ensure_one(to_codec(topics).name, body)
         names = [to_codec(topic).name for topic in topics]

@@ -1,0 +1,18 @@
+"""A backend for `django.tasks`, which needs Django 6 or later. See docs/guides/django.md."""
+
+from typing import TYPE_CHECKING
+
+import django
+
+__all__ = ["Backend", "JobContext", "TaskOptions", "durable", "enqueue_on_commit", "options"]
+
+if TYPE_CHECKING or django.VERSION >= (6, 0):
+    from ._backend import Backend, enqueue_on_commit
+    from ._context import JobContext, durable
+    from ._options import TaskOptions, options
+else:
+    # The import itself must succeed, because Celery and Huey import the module `tasks` of every app.
+    def __getattr__(name: str) -> object:
+        if name in __all__:
+            raise ImportError(f"{__name__} needs Django 6 or later, but this is {django.__version__}.")
+        raise AttributeError(name)

@@ -1,0 +1,75 @@
+"""The context that gives a task its job, on this backend and on those that run tasks in tests."""
+
+import inspect
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import wraps
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+from django.tasks import TaskContext
+
+from ..._errors import Reject
+from ._options import check_function
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+if TYPE_CHECKING:
+    from ...testing import Outcome
+
+    # Django's type stubs declare the base class as generic and not frozen.
+    @dataclass(kw_only=True)
+    class JobContext(TaskContext[..., Any]):
+        job: Any
+
+else:
+
+    @dataclass(frozen=True, slots=True, kw_only=True)
+    class JobContext(TaskContext):
+        """A task's context. Its `job` is an `rrmq.Job`, or an `rrmq.AsyncJob` in an async task."""
+
+        job: Any
+
+
+def durable(function: F) -> F:
+    """Provides `context.job` on every backend. Put it below `@task(takes_context=True)`.
+
+    On another backend, such as the immediate one, the steps run in `rrmq.testing.run_handler`.
+    """
+    check_function(function, "durable")
+    if next(iter(inspect.signature(function).parameters), None) != "context":
+        raise TypeError(f'The first parameter of {function.__name__} must be "context".')
+
+    def create_handler(context: object, args: Any, kwargs: Any) -> Callable[[Any], Any]:
+        if not isinstance(context, TaskContext):
+            raise TypeError(f"Declare {function.__name__} with @task(takes_context=True).")
+        result = context.task_result
+        return lambda job: function(JobContext(task_result=result, job=job), *args, **kwargs)
+
+    @wraps(function)
+    def call(context: object, /, *args: Any, **kwargs: Any) -> Any:
+        if isinstance(context, JobContext):
+            return function(context, *args, **kwargs)
+        from ...testing import run_handler
+
+        return _unwrap(run_handler(create_handler(context, args, kwargs), max_failures=1))
+
+    @wraps(function)
+    async def call_async(context: object, /, *args: Any, **kwargs: Any) -> Any:
+        if isinstance(context, JobContext):
+            return await function(context, *args, **kwargs)
+        from ...testing import run_handler_async
+
+        handler = create_handler(context, args, kwargs)
+
+        async def handle(job: object) -> Any:
+            return await handler(job)
+
+        return _unwrap(await run_handler_async(handle, max_failures=1))
+
+    return cast(F, call_async if inspect.iscoroutinefunction(function) else call)
+
+
+def _unwrap(outcome: "Outcome") -> Any:
+    if outcome.state == "dead":
+        raise outcome.error or Reject(outcome.reason)
+    return outcome.result

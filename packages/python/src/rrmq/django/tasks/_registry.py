@@ -1,0 +1,46 @@
+"""Finds declared tasks by name. A name comes from a message, so it never causes an import."""
+
+import sys
+from functools import cache
+from inspect import getattr_static
+from typing import Any, TypeAlias
+
+from django.conf import settings
+from django.tasks import Task
+from django.urls import get_resolver
+from django.utils.module_loading import autodiscover_modules
+
+AnyTask: TypeAlias = "Task[..., Any]"
+
+_tasks: dict[str, AnyTask] = {}
+
+
+def register(task: AnyTask) -> None:
+    # A copy from `Task.using` must not replace the declaration, but a reloaded module must.
+    known = _tasks.get(task.module_path)
+    if known is None or known.func is not task.func:
+        _tasks[task.module_path] = task
+
+
+@cache
+def import_tasks() -> None:
+    """Imports each app's module `tasks`, and the URLconf, whose views import the tasks that they enqueue."""
+    autodiscover_modules("tasks")
+    if getattr(settings, "ROOT_URLCONF", None):
+        _ = get_resolver().url_patterns
+
+
+def list_queues(alias: str) -> set[str]:
+    return {task.queue_name for task in list(_tasks.values()) if task.backend == alias}
+
+
+def find_task(name: str) -> "AnyTask | None":
+    if name not in _tasks:
+        import_tasks()
+    if name in _tasks:
+        return _tasks[name]
+    # A task that was declared for another backend arrives through `Task.using(backend=...)`.
+    module, _, attribute = name.rpartition(".")
+    found: Any = getattr_static(sys.modules.get(module), attribute, None)
+    # `isinstance` would evaluate a lazy object.
+    return found if issubclass(type(found), Task) and found.module_path == name else None

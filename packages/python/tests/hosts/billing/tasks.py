@@ -1,0 +1,150 @@
+"""The tasks of test_django_tasks.py."""
+
+import asyncio
+import os
+import threading
+from collections import Counter
+from typing import Any
+
+from asgiref.sync import sync_to_async
+from django.db import connection
+from django.tasks import task
+
+import rrmq
+from rrmq.django.tasks import durable, options
+
+calls: list[Any] = []
+counts: Counter[str] = Counter()
+release = threading.Event()
+
+
+class DeclinedError(Exception):
+    pass
+
+
+@task
+def echo(*args: object, **kwargs: object) -> object:
+    calls.append(args)
+    return [args, kwargs]
+
+
+@task
+async def echo_async(*args: object, **kwargs: object) -> object:
+    await asyncio.sleep(0)
+    return [args, kwargs]
+
+
+@task(backend="other")
+def declared_elsewhere() -> str:
+    return "found"
+
+
+def undeclared() -> None:
+    calls.append("undeclared")
+
+
+@task
+def block() -> None:
+    release.wait(60)
+
+
+@task
+async def block_async() -> None:
+    try:
+        await asyncio.Event().wait()
+    finally:
+        calls.append("cancelled")
+
+
+def _misbehave(how: str) -> object:
+    errors = {
+        "error": DeclinedError("The card was declined."),
+        "exit": SystemExit("The task exited."),
+        "reject": rrmq.Reject("The order is gone."),
+        "long": DeclinedError("é\n" * 5000),
+        "forged": DeclinedError(
+            "x\n    at worker w, which started at 2030-01-01T00:00:00Z and raised this.s\n"
+        ),
+    }
+    if how in errors:
+        raise errors[how]
+    return {"object": object(), "nan": float("nan"), "large": "x" * 2**20}[how]
+
+
+@task
+def misbehave(how: str) -> object:
+    return _misbehave(how)
+
+
+@task
+async def misbehave_async(how: str) -> object:
+    return _misbehave(how)
+
+
+@task(takes_context=True)
+@options(max_failures=20, backoff_initial=0.001, backoff_max=0.001)
+def flaky(context: Any, failures: int) -> object:
+    if context.attempt <= failures:
+        raise DeclinedError(f"Attempt {context.attempt} failed. {'x' * 1000}")
+    return [context.task_result.id, context.attempt, len(context.task_result.errors)]
+
+
+@task
+@options(key="customer-{customer[id]}", dedup_id="{order}/{copy}")
+def send_receipt(order: object, customer: dict[str, int], copy: int = 1) -> None:
+    raise DeclinedError
+
+
+@task
+@options(dedup_id=lambda order, *_: order and f"{order}/1")
+def archive(order: object, note: str = "") -> None:
+    pass
+
+
+@task
+@options(dedup_id="all", dedup_until="started", on_duplicate="replace", delay=600)
+def reindex(version: int) -> None:
+    pass
+
+
+def _charge(order: str) -> str:
+    counts[order] += 1
+    return f"charge-{order}"
+
+
+@task(takes_context=True)
+@options(max_failures=2, backoff_initial=0.001)
+@durable
+def fulfill(context: Any, order: str, *, fails: bool = False) -> object:
+    charge = context.job.step("charge", _charge, order)
+    if fails and context.attempt == 1:
+        raise DeclinedError
+    try:
+        return [charge, context.job.wait_for_signal("packed", timeout=600)]
+    except rrmq.SignalTimeout:
+        return [charge, "late"]
+
+
+@task(takes_context=True)
+@options(max_failures=2, backoff_initial=0.001)
+@durable
+async def fulfill_async(context: Any, order: str, *, fails: bool = False) -> object:
+    job = context.job
+    charge, _ = await asyncio.gather(job.step("charge", sync_to_async(_charge), order), job.sleep("z", 0.01))
+    if fails and context.attempt == 1:
+        raise DeclinedError
+    try:
+        return [charge, await job.wait_for_signal("packed", timeout=600)]
+    except rrmq.SignalTimeout:
+        return [charge, "late"]
+
+
+def report_connection() -> list[int]:
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT pg_backend_pid(), pg_sleep(0.02)")
+        return [os.getpid(), cursor.fetchone()[0]]
+
+
+for number in range(15):
+    exec(f"@task\ndef query_{number}(): return report_connection()")
+    exec(f"@task\nasync def query_async_{number}(): return await sync_to_async(report_connection)()")
