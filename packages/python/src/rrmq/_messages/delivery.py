@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextvars import Context, ContextVar
 from dataclasses import dataclass
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 import httpx
 
@@ -16,13 +16,26 @@ from .._common.json import Json, parse_response, parse_value, require_parsed
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
 
-    from .._output.buffer import OutputBuffer
-
 BYTES_CODING = "rrmq-bytes"
 JSON_TYPE = "application/json"
 
 # The jobs that were running in a frozen process when the worker command killed it.
 suspect_ids: set[str] = set()
+
+
+class PendingOutput(Protocol):
+    """The values that a job has emitted and the cluster has not stored yet."""
+
+    calls: int
+    is_optional: bool
+
+    def end_early(self) -> None: ...
+
+    def restart(self, step: str) -> None: ...
+
+    def hold(self) -> None: ...
+
+    async def flush(self) -> None: ...
 
 
 @dataclass(eq=False, slots=True)
@@ -59,7 +72,7 @@ class Delivery:
     progress: bytes = b""
     # The handler sets the flag before the background loop has created the buffer.
     has_emitted: bool = False
-    output: "OutputBuffer | None" = None
+    output: PendingOutput | None = None
     # Once the outcome is decided, anything else that the handler does is ignored.
     is_decided: bool = False
     is_interrupted: bool = False

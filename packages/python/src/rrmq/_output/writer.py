@@ -41,7 +41,8 @@ class OutputWriter:
         return sum(each.size_bytes for each in self._due) >= BACKLOG_BYTES_MAX
 
     def open(self, delivery: Delivery) -> OutputBuffer:
-        delivery.output = delivery.output or OutputBuffer(delivery, self._note_due)
+        if not isinstance(delivery.output, OutputBuffer):
+            delivery.output = OutputBuffer(delivery, self._note_due)
         return delivery.output
 
     def add(self, delivery: Delivery, value: bytes) -> None:

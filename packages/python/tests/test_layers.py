@@ -1,0 +1,82 @@
+"""The direction of the imports inside the package, including those of types and those inside functions."""
+
+import ast
+from collections.abc import Iterator
+from graphlib import TopologicalSorter
+from importlib.util import resolve_name
+from pathlib import Path
+
+from cluster import ROOT
+
+SOURCE = ROOT / "packages/python/src"
+
+# The folders and top-level modules of the package, from the lowest layer to the highest.
+LAYERS = [
+    "_platform",
+    "_common",
+    "_errors",
+    "_transport",
+    "_messages",
+    "_publishing",
+    "_waiting",
+    "_admin",
+    "_handlers",
+    "_output",
+    "_steps",
+    "_consuming",
+    "_consumer",
+    "_sync",
+    "_async",
+    "__init__",
+    "_command",
+    "__main__",
+    "testing",
+    "sentry",
+    "django",
+]
+# The step engine names its consumer and the worker's options in annotations.
+EXCEPTIONS = [
+    ("rrmq._steps.host", "rrmq._consuming.consumer"),
+    ("rrmq._steps.host", "rrmq._consuming.options"),
+]
+
+FILES = {
+    ".".join(path.relative_to(SOURCE).with_suffix("").parts).removesuffix(".__init__"): path
+    for path in (SOURCE / "rrmq").rglob("*.py")
+}
+
+
+def list_imports(path: Path) -> Iterator[str]:
+    package = ".".join(path.relative_to(SOURCE).parent.parts)
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.Import):
+            yield from (each.name for each in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            module = resolve_name("." * node.level + (node.module or ""), package)
+            for each in node.names:
+                yield f"{module}.{each.name}" if f"{module}.{each.name}" in FILES else module
+
+
+IMPORTS = {module: FILES.keys() & set(list_imports(path)) for module, path in FILES.items()}
+
+
+def find_layer(module: str) -> str:
+    return f"{module}.__init__".split(".")[1]
+
+
+def test_each_module_imports_only_from_its_own_layer_and_the_layers_below() -> None:
+    assert set(map(find_layer, FILES)) == set(LAYERS)
+    upward = [
+        (module, other)
+        for module, others in IMPORTS.items()
+        for other in others
+        if LAYERS.index(find_layer(other)) > LAYERS.index(find_layer(module))
+    ]
+    assert sorted(upward) == EXCEPTIONS
+
+
+def test_there_are_no_import_cycles() -> None:
+    # Inside the step engine, calls and their order name each other in annotations.
+    imports = IMPORTS | {"rrmq._steps.order": IMPORTS["rrmq._steps.order"] - {"rrmq._steps.calls"}}
+    # The sorter raises an error that lists the modules of a cycle.
+    assert set(TopologicalSorter(imports).static_order()) == set(FILES)
