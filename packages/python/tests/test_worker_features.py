@@ -178,7 +178,7 @@ def test_on_failed_gets_the_exception_of_each_attempt_and_dead_letters_are_logge
         invalid.id: rrmq.Reject,
     }
     logged = [each.split()[1] for each in caplog.messages if "becomes a dead letter" in each]
-    assert sorted(logged) == sorted([busy.id, rejected.id, invalid.id])
+    assert sorted(logged) == sorted(dict(failures))
 
 
 def test_the_test_helper_calls_on_failed_before_on_dead() -> None:
