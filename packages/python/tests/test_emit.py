@@ -11,12 +11,12 @@ from contextvars import copy_context
 from datetime import date
 from typing import Any
 
-import httpx
 import pydantic
 import pytest
 from cluster import TIMEOUT, Cluster
 
 import rrmq
+from rrmq._platform.http import Response
 from rrmq._transport.transport import Transport
 from rrmq.testing import Emitted, run_handler
 
@@ -205,14 +205,14 @@ def test_the_offset_stays_right_after_a_fault(
 ) -> None:
     request, has_failed = Transport.request, threading.Event()
 
-    async def disturb(self: Transport, path: str, *args: Any, **options: Any) -> httpx.Response:
+    async def disturb(self: Transport, path: str, *args: Any, **options: Any) -> Response:
         response = await request(self, path, *args, **options)
         if has_failed.is_set() or not path.endswith("/output"):
             return response
         has_failed.set()
         if fault == "timeout":
             raise rrmq.RrmqError("The response was lost.", fault, retryable=True, outcome="unknown")
-        return httpx.Response(200, json={"jobs": [{"status": fault}]})
+        return Response(200, {}, b'{"jobs":[{"status":"%b"}]}' % fault.encode())
 
     def handle(job: rrmq.Job) -> None:
         job.emit("a")

@@ -1,11 +1,11 @@
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-import httpx
 import pytest
 from cluster import TIMEOUT, Cluster, until
 
 import rrmq
+from rrmq._platform.network import BlockingNetwork
 
 
 def test_bodies_arrive_unchanged_and_in_order(topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,14 +93,14 @@ def test_waiting_needs_retention_and_can_be_resumed(
 def test_a_lost_response_does_not_publish_twice(
     cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    send = httpx.Client.send
+    send = BlockingNetwork.send
 
-    def lose_response(*args: Any, **kwargs: Any) -> None:
-        send(*args, **kwargs)
+    async def lose_response(*args: Any, **kwargs: Any) -> None:
+        await send(*args, **kwargs)
         monkeypatch.undo()
-        raise httpx.ReadError("reset")
+        raise ConnectionResetError
 
-    monkeypatch.setattr(httpx.Client, "send", lose_response)
+    monkeypatch.setattr(BlockingNetwork, "send", lose_response)
     topic.publish(1)
     assert cluster.stats(topic.name)["published"] == 1
 

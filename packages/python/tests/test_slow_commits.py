@@ -1,10 +1,8 @@
-from typing import Any
-
-import httpx
 import pytest
 from cluster import Cluster
 
 import rrmq
+from rrmq._platform.http import Request, Response
 from rrmq._platform.network import LoopNetwork
 from rrmq._transport.transport import SILENCE_SECONDS
 
@@ -15,15 +13,13 @@ async def test_a_worker_waits_for_twice_the_commit_time_that_the_leader_reports(
     cluster: Cluster, async_topic: rrmq.AsyncTopic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     send = LoopNetwork.send
-    reported = {"RRMQ-Commit-Ms": "20000"}
+    reported = {"Rrmq-Commit-Ms": "20000"}
     receive_limits: list[float] = []
 
-    async def send_slowly(
-        self: LoopNetwork, method: str, url: str, silence: float, wait: float, **options: Any
-    ) -> httpx.Response:
-        if url.endswith("/receive"):
+    async def send_slowly(self: LoopNetwork, request: Request, silence: float, wait: float) -> Response:
+        if request.path.endswith("/receive"):
             receive_limits.append(silence)
-        response = await send(self, method, url, silence, wait, **options)
+        response = await send(self, request, silence, wait)
         response.headers.update(reported)
         return response
 

@@ -9,9 +9,8 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING, Protocol
 
-import httpx
-
 from .._common.json import Json, parse_response, parse_value, require_parsed
+from .._platform.http import Response
 
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
@@ -173,7 +172,7 @@ def note_wait(topic: str) -> None:
         delivery.awaited |= {topic}
 
 
-def parse_received(response: httpx.Response) -> tuple[list[Delivery], Json]:
+def parse_received(response: Response) -> tuple[list[Delivery], Json]:
     """Returns the deliveries, and the response's JSON, which has some of the topic's settings."""
     data = io.BytesIO(response.content)
     is_binary = response.headers.get("Content-Encoding") == BYTES_CODING

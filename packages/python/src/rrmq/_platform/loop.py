@@ -85,10 +85,15 @@ async def await_on(work: Coroutine[Any, Any, T]) -> T:
 
 async def await_awake(work: Coroutine[Any, Any, T]) -> T:
     """Works like `await_on`, and keeps an idle event loop from delaying signal handlers."""
-    future = asyncio.wrap_future(submit(work))
+    loop = asyncio.get_running_loop()
+    timer: asyncio.TimerHandle
+
+    def wake() -> None:
+        nonlocal timer
+        timer = loop.call_later(WAKE_SECONDS, wake)
+
+    wake()
     try:
-        while not future.done():
-            await asyncio.wait([future], timeout=WAKE_SECONDS)
-        return future.result()
+        return await await_on(work)
     finally:
-        future.cancel()
+        timer.cancel()

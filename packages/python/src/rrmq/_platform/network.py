@@ -2,27 +2,23 @@
 
 import asyncio
 import copy
-import encodings.idna  # noqa: F401
 import math
 import os
 import socket
-import ssl
 import threading
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, closing, suppress
 from typing import Any, TypeVar
 
-# Otherwise, the first request imports httpcore and the IDNA codec. A fork at that time deadlocks the child.
-import httpcore  # noqa: F401
-import httpx
+from .connector import ConnectFailed, Connector
+from .http import Address, Connection, Feed, Request, Response
+from .sockets import BlockingSocket, LoopSocket
 
 T = TypeVar("T")
 # Asks one node whether it is the leader, within a timeout.
 Probe = Callable[[float], Coroutine[Any, Any, bool]]
-# Takes the next bytes of an event stream, and returns whether the stream is finished.
-Feed = Callable[[bytes], bool]
 
 # These limits keep a large `gather`, or many greenlets, within the usual limit of open files.
 REQUESTS_MAX = 32
@@ -44,31 +40,56 @@ def _drain(items: deque[T]) -> Iterator[T]:
             yield items.pop()
 
 
-def _is_event_stream(response: httpx.Response) -> bool:
-    return response.is_success and "text/event-stream" in response.headers.get("Content-Type", "")
+def is_timeout(error: BaseException) -> bool:
+    return isinstance(error.__cause__ if isinstance(error, ConnectFailed) else error, TimeoutError)
 
 
-class Connector:
-    """The state that all of a client's connections share."""
+class _Pool:
+    """The connections of one process. It needs no lock, because a caller removes the one that it uses."""
 
-    def __init__(self, context: ssl.SSLContext | None) -> None:
-        self.is_closed = False
-        self._is_default = context is None
-        self._context = context or httpx.create_ssl_context()
-        self._class = ssl.SSLContext
+    def __init__(self, connector: Connector, kind: type[BlockingSocket | LoopSocket]) -> None:
+        self._connector = connector
+        self._open_socket = kind.connect
+        self._idle: defaultdict[Address, deque[Connection]] = defaultdict(deque)
 
-    def get_ssl_context(self) -> ssl.SSLContext:
-        # A context stops working when gevent patches the ssl module, as it does after gunicorn's --preload.
-        if self._is_default and self._class is not ssl.SSLContext:
-            self._context, self._class = httpx.create_ssl_context(), ssl.SSLContext
-        return self._context
+    async def send(self, request: Request, silence: float, receive_timeout: float) -> Response:
+        idle = self._idle[request.address]
+        connection = _take_reusable(idle) or await self._connect(request, silence)
+        try:
+            response = await connection.exchange(request, silence, receive_timeout)
+        except BaseException:
+            connection.close()
+            raise
+        idle.append(connection)
+        if self._connector.is_closed:
+            self.discard_idle()
+        return response
+
+    async def stream(self, request: Request, silence: float, receive_timeout: float, feed: Feed) -> Response:
+        """Reads an event stream on its own connection."""
+        with closing(await self._connect(request, silence)) as connection:
+            return await connection.exchange(request, silence, receive_timeout, feed)
+
+    def discard_idle(self) -> None:
+        for idle in list(self._idle.values()):
+            for connection in _drain(idle):
+                connection.close()
+
+    async def _connect(self, request: Request, timeout: float) -> Connection:
+        return await self._connector.connect(self._open_socket, request.address, timeout)
 
 
-class _LoopPool:
-    """Each connection has its own httpx client, because httpx's pool takes quadratic time."""
+def _take_reusable(idle: deque[Connection]) -> Connection | None:
+    with suppress(IndexError):
+        while not (connection := idle.pop()).is_reusable():
+            connection.close()
+        return connection
+    return None
 
-    def __init__(self) -> None:
-        self.idle: deque[httpx.AsyncClient] = deque()
+
+class _LoopPool(_Pool):
+    def __init__(self, connector: Connector) -> None:
+        super().__init__(connector, LoopSocket)
         self.requests = asyncio.Semaphore(REQUESTS_MAX)
         self.waits = asyncio.Semaphore(WAITS_MAX)
         self.search: asyncio.Future[list[bool]] | None = None
@@ -82,44 +103,22 @@ class LoopNetwork:
         self._pools: dict[int, _LoopPool] = {}
 
     @property
-    def _pool(self) -> _LoopPool:
+    def pool(self) -> _LoopPool:
         # A forked child must neither use nor close its parent's connections.
-        return self._pools.get(os.getpid()) or self._pools.setdefault(os.getpid(), _LoopPool())
+        return self._pools.get(os.getpid()) or self._pools.setdefault(os.getpid(), _LoopPool(self._connector))
 
     def take_turn(self, is_wait: bool) -> AbstractAsyncContextManager[None]:
-        return self._pool.waits if is_wait else self._pool.requests
+        return self.pool.waits if is_wait else self.pool.requests
 
-    async def send(self, method: str, url: str, silence: float, wait: float, **parts: Any) -> httpx.Response:
-        idle = self._pool.idle
-        http = next(_drain(idle), None) or httpx.AsyncClient(verify=self._connector.get_ssl_context())
-        try:
-            timeout = httpx.Timeout(silence, read=silence + wait)
-            return await http.request(method, url, timeout=timeout, **parts)
-        finally:
-            # httpx has closed the connection if the request failed.
-            if self._connector.is_closed:
-                await http.aclose()
-            else:
-                idle.append(http)
-
-    async def stream(self, url: str, feed: Feed, **parts: Any) -> httpx.Response | None:
-        """Reads an event stream on its own connection. Returns the response if it is not a stream."""
-        http = httpx.AsyncClient(verify=self._connector.get_ssl_context())
-        async with http, http.stream("GET", url, **parts) as response:
-            if not _is_event_stream(response):
-                await response.aread()
-                return response
-            async for chunk in response.aiter_bytes():
-                if feed(chunk):
-                    return None
-        raise httpx.ReadError("The response ended early")
+    async def send(self, request: Request, silence: float, wait: float) -> Response:
+        return await self.pool.send(request, silence, silence + wait)
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
     async def search(self, probes: Sequence[Probe], timeout: float) -> None:
         """Starts the probes in the background."""
-        pool = self._pool
+        pool = self.pool
         if pool.search is None or pool.search.done():
             pool.search = asyncio.gather(*(probe(timeout) for probe in probes))
 
@@ -130,19 +129,17 @@ class LoopNetwork:
         except asyncio.TimeoutError:
             raise LimitReached from None
 
-    async def discard_idle(self) -> None:
-        await asyncio.shield(asyncio.gather(*(http.aclose() for http in _drain(self._pool.idle))))
-
     async def close(self) -> None:
-        if search := self._pool.search:
+        if search := self.pool.search:
             search.cancel()
             await asyncio.gather(search, return_exceptions=True)
-        await self.discard_idle()
+        self.pool.discard_idle()
+        await asyncio.sleep(0)  # The loop closes the sockets in its next iteration.
 
 
-class _BlockingPool:
-    def __init__(self) -> None:
-        self.idle: deque[httpx.Client] = deque()
+class _BlockingPool(_Pool):
+    def __init__(self, connector: Connector) -> None:
+        super().__init__(connector, BlockingSocket)
         # The callers in order of arrival. Those at the front may send.
         self.requests: list[object] = []
         self.waits: list[object] = []
@@ -160,12 +157,12 @@ class BlockingNetwork:
         self._deadline = math.inf
 
     @property
-    def _pool(self) -> _BlockingPool:
+    def pool(self) -> _BlockingPool:
         # A forked child must neither use nor close its parent's connections. A green socket works only in the
         # native thread that created it, and a socket from before the monkey patch would block all greenlets.
         is_green = socket.socket.__module__.startswith(("gevent", "eventlet"))
         key = (os.getpid(), threading.get_native_id() if is_green else 0)
-        return self._pools.get(key) or self._pools.setdefault(key, _BlockingPool())
+        return self._pools.get(key) or self._pools.setdefault(key, _BlockingPool(self._connector))
 
     def _clip(self, seconds: float) -> float:
         remaining = self._deadline - time.monotonic()
@@ -175,7 +172,7 @@ class BlockingNetwork:
 
     @asynccontextmanager
     async def take_turn(self, is_wait: bool) -> AsyncIterator[None]:
-        line, size = (self._pool.waits, WAITS_MAX) if is_wait else (self._pool.requests, REQUESTS_MAX)
+        line, size = (self.pool.waits, WAITS_MAX) if is_wait else (self.pool.requests, REQUESTS_MAX)
         caller = object()
         try:
             line.append(caller)
@@ -185,32 +182,13 @@ class BlockingNetwork:
         finally:
             line.remove(caller)
 
-    async def send(self, method: str, url: str, silence: float, wait: float, **parts: Any) -> httpx.Response:
-        timeout = httpx.Timeout(self._clip(silence), read=self._clip(silence + wait))
-        idle = self._pool.idle
-        http = next(_drain(idle), None) or httpx.Client(verify=self._connector.get_ssl_context())
+    async def send(self, request: Request, silence: float, wait: float) -> Response:
         try:
-            response = http.request(method, url, timeout=timeout, **parts)
-        except BaseException as error:
-            # An interrupt can leave the client in any state.
-            http.close()
-            if isinstance(error, httpx.TimeoutException):
+            return await self.pool.send(request, self._clip(silence), self._clip(silence + wait))
+        except OSError as error:
+            if is_timeout(error):
                 self._clip(0)  # The node is not at fault if the caller's time has run out.
             raise
-        idle.append(http)
-        if self._connector.is_closed:
-            await self.discard_idle()
-        return response
-
-    async def stream(self, url: str, feed: Feed, **parts: Any) -> httpx.Response | None:
-        """Reads an event stream on its own connection. Returns the response if it is not a stream."""
-        with httpx.stream("GET", url, verify=self._connector.get_ssl_context(), **parts) as response:
-            if not _is_event_stream(response):
-                response.read()
-                return response
-            if any(map(feed, response.iter_bytes())):
-                return None
-        raise httpx.ReadError("The response ended early")
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(self._clip(seconds))
@@ -227,12 +205,8 @@ class BlockingNetwork:
         limited._deadline = time.monotonic() + seconds
         return await work(limited)
 
-    async def discard_idle(self) -> None:
-        for http in _drain(self._pool.idle):
-            http.close()
-
     async def close(self) -> None:
-        await self.discard_idle()
+        self.pool.discard_idle()
 
 
 Network = LoopNetwork | BlockingNetwork

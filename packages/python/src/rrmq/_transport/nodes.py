@@ -3,7 +3,9 @@
 import re
 from collections.abc import Mapping, Sequence
 
-import httpx
+from .._platform.http import parse_address
+
+_EPOCH = re.compile(r"(\w{1,64})/(\d{1,15})", re.ASCII)
 
 
 class Nodes:
@@ -11,8 +13,12 @@ class Nodes:
 
     def __init__(self, urls: str | Sequence[str]) -> None:
         self.urls = [url.strip().rstrip("/") for url in (urls.split(",") if isinstance(urls, str) else urls)]
-        if not self.urls or not all(re.match(r"https?://[^/]", u) and httpx.URL(u).host for u in self.urls):
+        if not self.urls or not all(re.match(r"https?://[^/]", url) for url in self.urls):
             raise ValueError("Specify at least one node, and start each URL with http:// or https://.")
+        try:
+            self.addresses = [parse_address(url) for url in self.urls]
+        except ValueError as error:
+            raise ValueError(f"A node's URL is invalid. {error}.") from None
         self.current = 0
         # The nodes that have failed since the client last reached the leader.
         self.failed: set[int] = set()
@@ -41,17 +47,19 @@ class Nodes:
 
     def note_commits(self, headers: Mapping[str, str]) -> None:
         """Allows for twice the reported commit time, because a write may wait for the one before it."""
-        reported = headers.get("RRMQ-Commit-Ms", "")
-        self.patience = 2 * int(reported) / 1000 if re.fullmatch(r"[0-9]{1,9}", reported) else 0.0
+        reported = headers.get("Rrmq-Commit-Ms", "")
+        self.patience = (
+            2 * int(reported) / 1000 if reported and re.fullmatch(r"[0-9]{1,9}", reported) else 0.0
+        )
 
     def observe(self, headers: Mapping[str, str], latency: float) -> None:
         if latency >= 0:
             self.latency = max(latency, self.latency * 0.9)
         # Followers forward requests, so the client never needs an address that it was not given.
-        leader = headers.get("RRMQ-Leader")
+        leader = headers.get("Rrmq-Leader")
         if leader in self.urls and self.urls.index(leader) not in self.failed:
             self.current = self.urls.index(leader)
-        if match := re.fullmatch(r"(\w{1,64})/(\d{1,15})", headers.get("RRMQ-Cluster", ""), re.ASCII):
+        if match := _EPOCH.fullmatch(headers.get("Rrmq-Cluster", "")):
             cluster, epoch = match[1], int(match[2])
             if cluster != self._epoch[0] or epoch > self._epoch[1]:
                 self._epoch = (cluster, epoch)

@@ -9,18 +9,18 @@ import ssl
 import uuid
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext, suppress
-from functools import partial
+from functools import lru_cache, partial
 from time import monotonic
 from typing import Any, Literal, TypedDict, TypeVar
-from urllib.parse import quote
-
-import httpx
+from urllib.parse import quote, urlencode
 
 from .._common.call_shapes import check_options
 from .._common.durations import Duration, to_ms
 from .._common.json import Json, parse_response
 from .._errors import RrmqError
-from .._platform.network import BlockingNetwork, Connector, Feed, LoopNetwork, Network
+from .._platform.connector import ConnectFailed, Connector
+from .._platform.http import Feed, Request, Response
+from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeout
 from .nodes import Nodes
 
 T = TypeVar("T")
@@ -53,10 +53,11 @@ class ClientOptions(TypedDict, total=False):
 
 
 def api_path(*segments: str) -> str:
-    # Dots are encoded too, because httpx would resolve the names "." and "..".
+    # Dots are encoded too, because a proxy would resolve the names "." and "..".
     return "/v1/" + "/".join(quote(each, safe="").replace(".", "%2E") for each in segments)
 
 
+@lru_cache(maxsize=1024)
 def topic_path(*segments: str) -> str:
     return api_path("topics", *segments)
 
@@ -66,17 +67,22 @@ def is_outage(error: RrmqError) -> bool:
     return error.retryable or error.code == "disk-full"
 
 
+@lru_cache(maxsize=64)
+def _encode_worker_name(name: str | None, pid: int) -> str:
+    return quote(name or f"{socket.gethostname()[:100]}:{pid}", safe=":")
+
+
 def parse_problem(body: Json) -> RrmqError:
     return RrmqError(body["detail"], body["code"], retryable=body["retryable"], outcome=body["outcome"])
 
 
-def _parse_error(response: httpx.Response) -> RrmqError:
+def _parse_error(request: Request, response: Response) -> RrmqError:
     with suppress(ValueError, KeyError, TypeError):
         return parse_problem(response.json())
-    status = response.status_code
+    status = response.status
     is_uncertain = status >= 500 or status == 408
     return RrmqError(
-        f"{response.url.host} responded with status {status}. Check that the URL points to an RRMQ node.",
+        f"{request.address.host} responded with status {status}. Check that the URL points to an RRMQ node.",
         "body-too-large" if status == 413 else "unexpected-reply",
         retryable=is_uncertain or status == 429,
         outcome="unknown" if is_uncertain else "none",
@@ -91,7 +97,7 @@ class _Lane:
     """
 
     def __init__(self) -> None:
-        self.id = uuid.uuid4()
+        self.id = str(uuid.uuid4())
         self.sent = 0
         self.received = 0
 
@@ -106,7 +112,8 @@ class Transport:
             raise ValueError(f"timeout must be more than 0 and at most {TIMEOUT_SECONDS_MAX} seconds.")
         self._nodes = Nodes(urls)
         self.urls, self.options = self._nodes.urls, options
-        self._connector = Connector(options.get("ssl_context"))
+        needs_tls = any(each.scheme == "https" for each in self._nodes.addresses)
+        self._connector = Connector(options.get("ssl_context"), needs_tls=needs_tls)
         self.network: Network = LoopNetwork(self._connector)
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
@@ -119,8 +126,7 @@ class Transport:
 
     @property
     def worker_header(self) -> dict[str, str]:
-        name = self._worker_name or f"{socket.gethostname()[:100]}:{os.getpid()}"
-        return {"RRMQ-Worker": quote(name, safe=":")}
+        return {"RRMQ-Worker": _encode_worker_name(self._worker_name, os.getpid())}
 
     def to_blocking(self) -> "Transport":
         """Returns a transport for `run_blocking`, which shares this one's knowledge of the cluster."""
@@ -145,10 +151,9 @@ class Transport:
 
     async def get_pages(self, path: str, **query: int | str) -> list[Json]:
         pages: list[Json] = []
-        params = httpx.QueryParams(query)
         while not pages or pages[-1]["nextCursor"] is not None:
-            pages.append(await self.get(f"{path}?{params}"))
-            params = params.set("cursor", pages[-1]["nextCursor"])
+            pages.append(await self.get(f"{path}?{urlencode(query)}"))
+            query["cursor"] = pages[-1]["nextCursor"]
         return pages
 
     async def request(
@@ -162,7 +167,7 @@ class Transport:
         timeout: float | None = None,
         once: bool = False,
         urgent: bool = False,
-    ) -> httpx.Response:
+    ) -> Response:
         """Sends a request. The default method is GET, or POST if there is a body.
 
         `wait` is the duration of a long poll. `once` adds an idempotency key, and also retries while the
@@ -210,18 +215,28 @@ class Transport:
 
         self._check_open()
         nodes, index = self._nodes, self._nodes.current
-        url, headers = nodes.urls[index] + path, {**self._headers, **nodes.epoch_header}
-        timeout = httpx.Timeout(SILENCE_SECONDS, read=STREAM_SILENCE_SECONDS)
+        request = self._make_request("GET", index, path, {})
         try:
-            if refusal := await self.network.stream(url, feed_while_open, headers=headers, timeout=timeout):
-                raise _parse_error(refusal)
-        except (httpx.RequestError, OSError) as cause:
+            response = await self.network.pool.stream(
+                request, SILENCE_SECONDS, STREAM_SILENCE_SECONDS, feed_while_open
+            )
+            if not response.is_success("text/event-stream"):
+                raise _parse_error(request, response)
+        except OSError as cause:
             nodes.skip(index)
             raise RrmqError(f"The event stream failed: {cause!r}.", "unreachable", retryable=True) from cause
         except RrmqError as error:
             if error.retryable:
                 nodes.skip(index)
             raise
+
+    def _make_request(
+        self, method: str, index: int, path: str, headers: Mapping[str, str], body: bytes | None = None
+    ) -> Request:
+        nodes = self._nodes
+        return Request(
+            method, nodes.addresses[index], path, {**self._headers, **nodes.epoch_header, **headers}, body
+        )
 
     def _check_open(self) -> None:
         if self._connector.is_closed:
@@ -235,7 +250,7 @@ class Transport:
         headers: Mapping[str, str],
         silence: float,
         wait: float,
-    ) -> httpx.Response:
+    ) -> Response:
         lanes = self._lanes.setdefault((os.getpid(), path), [])
         lane = lanes.pop() if lanes else _Lane()
         lane.sent += 1
@@ -255,42 +270,42 @@ class Transport:
         headers: Mapping[str, str],
         silence: float,
         wait: float,
-    ) -> httpx.Response:
+    ) -> Response:
         self._check_open()
         nodes = self._nodes
         if nodes.failed and monotonic() >= nodes.search_at:
             await self._find_leader(min(silence, RESPONSE_SECONDS))
         started, index = monotonic(), nodes.current
-        url, headers = nodes.urls[index] + path, {**self._headers, **nodes.epoch_header, **headers}
+        request = self._make_request(method, index, path, headers, body)
         try:
-            response = await self.network.send(method, url, silence, wait, content=body, headers=headers)
-        except (httpx.RequestError, OSError) as cause:
+            response = await self.network.send(request, silence, wait)
+        except OSError as cause:
             nodes.skip(index)
             # A gateway that has forgotten one connection has probably forgotten all of them.
-            await self.network.discard_idle()
-            address = httpx.URL(url).netloc.decode()
+            self.network.pool.discard_idle()
             raise RrmqError(
-                f"The request to {address} failed: {str(cause) or type(cause).__name__}.",
-                "timeout" if isinstance(cause, httpx.TimeoutException) else "unreachable",
+                f"The request to {request.address.authority} failed: {str(cause) or type(cause).__name__}.",
+                "timeout" if is_timeout(cause) else "unreachable",
                 retryable=True,
-                outcome="none" if isinstance(cause, httpx.ConnectError | httpx.ConnectTimeout) else "unknown",
+                outcome="none" if isinstance(cause, ConnectFailed) else "unknown",
             ) from cause
         nodes.observe(response.headers, monotonic() - started - wait)
-        if response.is_success and "json" in response.headers.get("Content-Type", ""):
+        if response.is_success("json"):
             nodes.note_commits(response.headers)
             return response
-        if response.is_server_error or response.is_redirect:
+        if response.status >= 500 or 300 <= response.status < 400:
             nodes.skip(index)
-        raise _parse_error(response)
+        raise _parse_error(request, response)
 
     async def _find_leader(self, timeout: float) -> None:
         """Switches to the leader if it is reachable. Until then, a follower forwards the requests."""
         nodes, started = self._nodes, monotonic()
 
         async def probe(index: int, timeout: float) -> bool:
-            with suppress(httpx.HTTPError, OSError, ValueError, KeyError, TypeError):
-                url, headers = f"{nodes.urls[index]}/status", {**self._headers, **nodes.epoch_header}
-                response = await self.network.send("GET", url, timeout, 0, headers=headers)
+            with suppress(OSError, ValueError, KeyError, TypeError):
+                response = await self.network.send(
+                    self._make_request("GET", index, "/status", {}), timeout, 0
+                )
                 if response.json()["role"] == "Leader":
                     nodes.note_leader(index)
                     nodes.note_commits(response.headers)
