@@ -2,6 +2,7 @@
 
 import os
 import sys
+import threading
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -14,6 +15,18 @@ def require_real_threads() -> None:
         raise RuntimeError(
             "A worker cannot run in a process that gevent has patched, because a busy handler would keep it "
             "from extending its leases. Run the worker in a separate process, for example with rrmq-worker."
+        )
+
+
+def refuse_main_import() -> None:
+    """Raises if a call that blocks would keep a new process of `multiprocessing` from ever starting."""
+    multiprocessing = sys.modules.get("multiprocessing")
+    # Python sets this attribute while it imports the main script, and has no public equivalent.
+    is_importing = multiprocessing and getattr(multiprocessing.current_process(), "_inheriting", False)
+    if is_importing and threading.current_thread() is threading.main_thread():
+        raise RuntimeError(
+            "A worker cannot run while multiprocessing imports the main script in a new process. "
+            'Move the code that starts your workers under `if __name__ == "__main__":`.'
         )
 
 
