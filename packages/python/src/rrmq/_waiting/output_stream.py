@@ -3,8 +3,7 @@
 import json
 import random
 from collections.abc import Callable
-
-import httpx
+from urllib.parse import urlencode
 
 from .._common.contract import JOB_OUTPUT_VERSION
 from .._errors import RrmqError
@@ -65,7 +64,7 @@ class OutputStream:
         self._parser = EventParser()
         path = topic_path(self._topic, "messages", self._id, "output")
         try:
-            await transport.stream(f"{path}?{httpx.QueryParams(self._query)}", self._feed)
+            await transport.stream(f"{path}?{urlencode(self._query)}", self._feed)
         except RrmqError as error:
             if error.code == "unknown-path":
                 text = f"topic.output() needs cluster version {JOB_OUTPUT_VERSION}. Upgrade all nodes first."
