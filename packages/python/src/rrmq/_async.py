@@ -19,6 +19,7 @@ from ._consuming.shutdown import stop_all
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
 from ._messages.stored import StoredMessage
 from ._platform.loop import await_on
+from ._platform.process import refuse_main_import
 from ._publishing.producer import BaseTopic
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
@@ -123,6 +124,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
         **options: Unpack[WorkerOptions],
     ) -> None:
         """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""
+        refuse_main_import()
         refuse_extra(extra, START_USAGE.replace("start", "consume"))
         await run_async(self.start(handler, **options))
 

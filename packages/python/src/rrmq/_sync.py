@@ -20,6 +20,7 @@ from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, 
 from ._messages.stored import StoredMessage
 from ._platform.loop import block_on, has_loop
 from ._platform.network import run_blocking
+from ._platform.process import refuse_main_import
 from ._publishing.producer import BaseTopic
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
@@ -125,6 +126,7 @@ class Topic(BaseTopic[Body, Result]):
         **options: Unpack[WorkerOptions],
     ) -> None:
         """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""
+        refuse_main_import()
         refuse_extra(extra, START_USAGE.replace("start", "consume"))
         run(self.start(handler, **options))
 
