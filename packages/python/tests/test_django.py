@@ -8,7 +8,7 @@ import sys
 import threading
 import unittest
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any
 
 import django
@@ -35,6 +35,14 @@ DATABASES: dict[str, dict[str, object]] = {
     "manual": {"AUTOCOMMIT": False, "CONN_MAX_AGE": None},
 }
 CONNECTED = ["default", "persistent", "pooled"]
+HAS_POOLS = django.VERSION >= (5, 1)
+needs_pools = pytest.mark.skipif(not HAS_POOLS, reason="Connection pools need Django 5.1.")
+
+
+@pytest.fixture(autouse=True)
+def skip_missing_pools(request: pytest.FixtureRequest) -> None:
+    if not HAS_POOLS and "alias" in request.fixturenames and request.getfixturevalue("alias") == "pooled":
+        pytest.skip("Connection pools need Django 5.1.")
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -56,7 +64,8 @@ def postgres(cluster: Cluster) -> Iterator[Postgres]:
         yield postgres
         get_client().close()
         connections.close_all()
-        connections["pooled"].close_pool()  # type: ignore[attr-defined]
+        if HAS_POOLS:
+            connections["pooled"].close_pool()  # type: ignore[attr-defined]
     # The other test modules run without Django.
     HOST_MIDDLEWARE.clear()
     ASYNC_HOST_MIDDLEWARE.clear()
@@ -119,6 +128,7 @@ def test_the_next_attempt_of_a_step_reconnects(postgres: Postgres, topic: rrmq.T
     assert run(topic) == 2
 
 
+@needs_pools
 def test_connections_live_as_long_as_their_settings_say(postgres: Postgres, topic: rrmq.Topic) -> None:
     topic.start(lambda job: {alias: query(alias) for alias in CONNECTED})
     first, second = run(topic), run(topic)
@@ -241,6 +251,7 @@ async def test_concurrent_asyncio_jobs_have_their_own_connections(async_topic: r
 
 
 @pytest.mark.anyio
+@needs_pools
 async def test_a_cancelled_asyncio_job_returns_its_pooled_connection(async_topic: rrmq.AsyncTopic) -> None:
     async def handle(job: rrmq.AsyncJob[bool]) -> None:
         await sync_to_async(query)("pooled")
@@ -299,6 +310,7 @@ def test_a_message_that_the_cluster_would_refuse_rolls_its_row_back(
         (topic, 1, {"priority": 10}, "invalid-body"),
         (get_client().topic("missing"), 1, {}, "unknown-topic"),
         (small, "four", {}, "message-too-large"),
+        (get_client().topic(cluster.create_topic(limits={"maxBytes": 5})), "four", {}, "message-too-large"),
     ]
     for target, body, options, code in cases:
         with pytest.raises(rrmq.RrmqError) as raised, transaction.atomic():
@@ -310,6 +322,25 @@ def test_a_message_that_the_cluster_would_refuse_rolls_its_row_back(
     with transaction.atomic():
         publish_on_commit(small, "four")
     assert small.count() == 1
+
+
+@pytest.mark.parametrize(
+    "scope", ["admin", "publish:{}", "publish:*", "manage:{}", "receive:*", "publish:{}x*"]
+)
+def test_a_token_is_refused_before_the_commit_exactly_if_it_cannot_publish(
+    cluster: Cluster, topic: rrmq.Topic, scope: str
+) -> None:
+    token = cluster.api("POST", "tokens", name="test", scopes=[scope.format(topic.name)])["token"]
+    with rrmq.connect(cluster.urls, token=token) as client:
+        with suppress(rrmq.RrmqError):
+            client.topic(topic.name).publish(1)
+        may_publish = topic.count() == 1
+        with (
+            transaction.atomic(),
+            nullcontext() if may_publish else pytest.raises(rrmq.RrmqError, match="scope"),
+        ):
+            publish_on_commit(client.topic(topic.name), 2)
+    assert topic.count() == 2 * may_publish
 
 
 def test_an_outage_before_the_commit_refuses_nothing(cluster: Cluster, topic: rrmq.Topic) -> None:

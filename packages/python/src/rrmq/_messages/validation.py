@@ -121,9 +121,9 @@ def _find_problem(fields: Json, body: bytes) -> str | None:
     return None
 
 
-def check_size(size: int, bytes_max: int) -> None:
+def check_size(size: int, bytes_max: float) -> None:
     if size > bytes_max:
-        raise RrmqError(f"The body has {size} bytes, but the limit is {bytes_max}.", "message-too-large")
+        raise RrmqError(f"The body has {size} bytes, but the limit is {bytes_max:.0f}.", "message-too-large")
 
 
 def check_message(message: bytes) -> int:

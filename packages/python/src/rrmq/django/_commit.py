@@ -1,19 +1,21 @@
 """Publishes a message when a database transaction commits, after checking that it will be accepted."""
 
 import math
+from functools import partial
 from time import monotonic
 from weakref import WeakKeyDictionary
 
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 from typing_extensions import Never, Unpack
 
+from .._admin.topics import fetch_topic
 from .._common.call_shapes import NO_BODY, refuse_extra
 from .._errors import RrmqError
 from .._messages.codec import Body, MessageOptions, Result
 from .._messages.validation import check_message, check_size
 from .._platform.network import LimitReached, run_blocking
 from .._sync import Topic
-from .._transport.transport import Transport, topic_path
+from .._transport.transport import Transport, api_path
 
 # The transaction may hold locks, so the check of a topic is short and rare.
 CHECK_SECONDS = 1
@@ -41,17 +43,27 @@ def check_topic(topic: Topic[Body, Result], size: int) -> None:
     # Only a new response refuses a message, because an operator may have raised the limit.
     if monotonic() < recheck_at and size <= bytes_max:
         return
-    limit = None
+    bytes_max = math.inf
     try:
-        read = topic._sender.limit(CHECK_SECONDS, lambda sender: sender.get(topic_path(topic.name)))
-        limit = run_blocking(read)["settings"].get("limits", {}).get("maxMessageBytes")
+        bytes_max = run_blocking(topic._sender.limit(CHECK_SECONDS, partial(_fetch_size_limit, topic.name)))
     except LimitReached:
         pass
     except RrmqError as error:
         if not error.retryable:
             raise
-    checked[topic.name] = (monotonic() + RECHECK_SECONDS, limit or math.inf)
-    check_size(size, limit or size)
+    checked[topic.name] = (monotonic() + RECHECK_SECONDS, bytes_max)
+    check_size(size, bytes_max)
+
+
+async def _fetch_size_limit(name: str, sender: Transport) -> float:
+    limits = (await fetch_topic(sender, name)).settings["limits"]
+    # Any scope lets a token read the topic.
+    if sender.options.get("token"):
+        scopes, needed = (await sender.get(api_path("caller")))["scopes"], f"publish:{name}"
+        prefixes = tuple(each[:-1] for each in scopes if each.endswith("*"))
+        if not ("admin" in scopes or needed in scopes or needed.startswith(prefixes)):
+            raise RrmqError(f'The token needs the scope "{needed}".', "forbidden")
+    return float(min(limits.get("maxMessageBytes") or math.inf, limits.get("maxBytes") or math.inf))
 
 
 def publish_on_commit(
