@@ -16,7 +16,7 @@ import pytest
 pytest.importorskip("django.tasks")
 
 import django
-from cluster import ROOT, Cluster, until
+from cluster import ROOT, TIMEOUT, Cluster, until
 from django.conf import settings
 from django.core import checks
 from django.core.management import CommandError, call_command
@@ -30,6 +30,7 @@ import rrmq
 from rrmq._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from rrmq.django import get_client
 from rrmq.django.tasks import Backend, durable, enqueue_on_commit, options
+from rrmq.django.tasks._registry import import_tasks
 
 HOSTS = Path(__file__).parent / "hosts"
 BACKEND = "rrmq.django.tasks.Backend"
@@ -221,6 +222,15 @@ def test_the_settings_of_an_operator_stay_and_apply(
     assert app.tasks.calls == [()]
 
 
+def test_a_task_runs_again_after_its_worker_has_crashed(app: App, cluster: Cluster) -> None:
+    result = app.tasks.flaky.enqueue(0)
+    cluster.api("POST", f"topics/{app.prefix}default/receive", leaseMs=1000)
+    app.start()
+    assert reach(result).return_value == [result.id, 2, 1]
+    assert (result.worker_ids[0], result.errors[0].exception_class) == ("unknown", rrmq.JobFailed)
+    assert "crashed" in result.errors[0].traceback
+
+
 def test_a_job_timeout_cancels_an_async_task(app: App) -> None:
     app.configure(WORKER={"job_timeout": 0.2})
     app.start()
@@ -339,12 +349,28 @@ def test_a_message_runs_only_a_declared_task(app: App) -> None:
     ]
     for receipt in topic.publish_many(messages):
         with pytest.raises(rrmq.JobFailed):
-            topic.wait_for(receipt.id)
+            topic.wait_for(receipt.id, timeout=TIMEOUT)
         with pytest.raises(TaskResultDoesNotExist):
             app.backend.get_result(receipt.id)
     assert app.tasks.calls == [] and "colorsys" not in sys.modules
-    assert topic.publish_and_wait(name="billing.tasks.echo") == [[], {}]
+    assert topic.publish_and_wait(name="billing.tasks.echo", timeout=TIMEOUT) == [[], {}]
     assert reach(app.tasks.declared_elsewhere.using(backend="default").enqueue()).return_value == "found"
+
+
+def test_tasks_are_discovered_in_apps_and_views_but_not_in_those_of_a_missing_queue(
+    app: App, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    declaration = "from django.tasks import task\n@task\ndef run(): return __name__\nurlpatterns = []"
+    modules = {"reusable/tasks.py": "import huey", "own/tasks.py": declaration, "own/urls.py": declaration}
+    for name, code in modules.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(code)
+    monkeypatch.syspath_prepend(tmp_path)
+    import_tasks.cache_clear()
+    with override_settings(INSTALLED_APPS=["reusable", "own", "rrmq.django"], ROOT_URLCONF="own.urls"):
+        app.start()
+    for module in ("own.tasks", "own.urls"):
+        assert app.backend.get_topic().publish_and_wait(name=f"{module}.run", timeout=TIMEOUT) == module
 
 
 def test_an_unknown_task_waits_for_a_worker_that_has_it(app: App, caplog: pytest.LogCaptureFixture) -> None:

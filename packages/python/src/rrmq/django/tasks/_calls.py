@@ -20,7 +20,10 @@ _PRIORITY_BOUNDS = (-50, -10, -1, 0, 1, 2, 6, 11, 51)
 
 def round_trip(value: object) -> Any:
     """Returns a value as it is after its conversion to JSON, which Django specifies for tasks."""
-    return json.loads(json.dumps(normalize_json(value), allow_nan=False))
+    try:
+        return json.loads(json.dumps(normalize_json(value), allow_nan=False))
+    except TypeError as error:
+        raise TypeError(f"A task's argument or return value is not JSON serializable. {error}") from None
 
 
 @dataclass(frozen=True)

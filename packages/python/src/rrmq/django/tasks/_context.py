@@ -39,11 +39,10 @@ def durable(function: F) -> F:
     if next(iter(inspect.signature(function).parameters), None) != "context":
         raise TypeError(f'The first parameter of {function.__name__} must be "context".')
 
-    def create_handler(context: object, args: Any, kwargs: Any) -> Callable[[Any], Any]:
+    def add_job(context: object, job: object) -> JobContext:
         if not isinstance(context, TaskContext):
             raise TypeError(f"Declare {function.__name__} with @task(takes_context=True).")
-        result = context.task_result
-        return lambda job: function(JobContext(task_result=result, job=job), *args, **kwargs)
+        return JobContext(task_result=context.task_result, job=job)
 
     @wraps(function)
     def call(context: object, /, *args: Any, **kwargs: Any) -> Any:
@@ -51,7 +50,14 @@ def durable(function: F) -> F:
             return function(context, *args, **kwargs)
         from ...testing import run_handler
 
-        return _unwrap(run_handler(create_handler(context, args, kwargs), max_failures=1))
+        # The value bypasses the job, so that the backend applies its own rules to it.
+        values = []
+
+        def handle(job: object) -> None:
+            values.append(function(add_job(context, job), *args, **kwargs))
+
+        _check_completed(run_handler(handle, max_failures=1))
+        return values[-1]
 
     @wraps(function)
     async def call_async(context: object, /, *args: Any, **kwargs: Any) -> Any:
@@ -59,17 +65,17 @@ def durable(function: F) -> F:
             return await function(context, *args, **kwargs)
         from ...testing import run_handler_async
 
-        handler = create_handler(context, args, kwargs)
+        values = []
 
-        async def handle(job: object) -> Any:
-            return await handler(job)
+        async def handle(job: object) -> None:
+            values.append(await function(add_job(context, job), *args, **kwargs))
 
-        return _unwrap(await run_handler_async(handle, max_failures=1))
+        _check_completed(await run_handler_async(handle, max_failures=1))
+        return values[-1]
 
     return cast(F, call_async if inspect.iscoroutinefunction(function) else call)
 
 
-def _unwrap(outcome: "Outcome") -> Any:
+def _check_completed(outcome: "Outcome") -> None:
     if outcome.state == "dead":
         raise outcome.error or Reject(outcome.reason)
-    return outcome.result

@@ -2,15 +2,22 @@
 
 import sys
 from functools import cache
+from importlib import import_module
 from inspect import getattr_static
 from typing import Any, TypeAlias
 
+from django.apps import apps
 from django.conf import settings
 from django.tasks import Task
 from django.urls import get_resolver
-from django.utils.module_loading import autodiscover_modules
+from django.utils.module_loading import module_has_submodule
+
+from ..._common.log import log
 
 AnyTask: TypeAlias = "Task[..., Any]"
+
+# A reusable app may have optional tasks for one of these.
+_OTHER_QUEUES = ("celery", "django_q", "django_rq", "dramatiq", "huey")
 
 _tasks: dict[str, AnyTask] = {}
 
@@ -25,7 +32,16 @@ def register(task: AnyTask) -> None:
 @cache
 def import_tasks() -> None:
     """Imports each app's module `tasks`, and the URLconf, whose views import the tasks that they enqueue."""
-    autodiscover_modules("tasks")
+    for app in apps.get_app_configs():
+        try:
+            if module_has_submodule(app.module, "tasks"):
+                import_module(f"{app.name}.tasks")
+        except ModuleNotFoundError as error:
+            if error.name not in _OTHER_QUEUES:
+                raise
+            log.warning(
+                "Skipping %s.tasks, because it needs %s, which is not installed.", app.name, error.name
+            )
     if getattr(settings, "ROOT_URLCONF", None):
         _ = get_resolver().url_patterns
 

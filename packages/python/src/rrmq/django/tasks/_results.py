@@ -29,6 +29,11 @@ FALLBACK_CLASS = "rrmq.JobFailed"
 # The cluster cuts earlier reasons to 512 bytes, and the line after the title must survive that.
 TITLE_BYTES_MAX = 200
 
+_DEFAULT_REASONS = {
+    "lease-expired": "The worker crashed or lost its lease.",
+    "nack": "The attempt failed.",
+    "rejected": "The task was rejected.",
+}
 _ATTEMPT = re.compile(r"\n    at worker (.*), which started at (\S+) and raised (\S+)\n")
 # A title never contains a line like the one above, so an exception's message cannot forge it.
 _TITLE_END = re.compile(r"\n(?:Caused by: |Traceback \(|    at )")
@@ -107,7 +112,7 @@ def _get_status(message: StoredMessage[Any, Any]) -> TaskResultStatus:
 
 def to_result(call: Call, message: StoredMessage[Any, Any]) -> AnyResult:
     enqueued_at, status = read_enqueued_at(message._fields), _get_status(message)
-    failures = [parse_failure(each.reason or "The attempt failed.") for each in message.history]
+    failures = [parse_failure(each.reason or _DEFAULT_REASONS[each.kind]) for each in message.history]
     errors = [error for _, error in failures]
     if message.reason and message.reason not in (each.reason for each in message.history):
         errors.append(parse_failure(message.reason)[1])
@@ -117,7 +122,7 @@ def to_result(call: Call, message: StoredMessage[Any, Any]) -> AnyResult:
     attempts = ([_Attempt()] * forgotten + [attempt for attempt, _ in failures])[: message.deliveries]
     if status in (RUNNING, SUCCESSFUL):
         attempts.append(_Attempt(message.worker or UNKNOWN_WORKER, message.started_at))
-    # The start of a completed job with durable steps is only that of its last run.
+    # An attempt with durable steps records only the start of its last run.
     is_first_known = bool(attempts and attempts[0].started_at) and "ownFlow" not in message._fields
     if attempts and not is_first_known and (first := message._fields.get("firstDeliveredAt")):
         attempts[0] = attempts[0]._replace(started_at=parse_timestamp(first))
