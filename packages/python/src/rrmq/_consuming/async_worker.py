@@ -15,7 +15,7 @@ from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
 from .._messages.delivery import Delivery, current_delivery
 from .._platform.loop import await_awake, await_on
-from .._platform.process import require_real_threads
+from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
 from .._publishing.producer import BaseTopic, to_codec
 from .._steps.host import StepHost, parse_settings
@@ -307,6 +307,7 @@ async def run_async(*workers: AsyncWorker) -> None:
     consumers = [worker._consumer for worker in workers]
     with stop_on_signals(consumers):
         try:
+            refuse_main_import()
             await await_awake(wait_for_any(consumers))
         finally:
             await await_awake(stop_all(consumers))

@@ -18,7 +18,7 @@ from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
 from .._messages.delivery import Delivery, current_delivery
 from .._platform.loop import block_on, submit, wait_for_result
-from .._platform.process import require_real_threads
+from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
 from .._publishing.producer import BaseTopic, to_codec
 from .._steps.host import StepHost, parse_settings
@@ -311,6 +311,7 @@ def run(*workers: Worker) -> None:
     consumers = [worker._consumer for worker in workers]
     with stop_on_signals(consumers):
         try:
+            refuse_main_import()
             block_on(wait_for_any(consumers))
         finally:
             block_on(stop_all(consumers))
