@@ -27,6 +27,10 @@ jobs:
         with:
           go-version: '1.26'
           cache: false
+      # .ci/run installs the oldest and the newest supported Python with micromamba.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       # The checkout belongs to the runner's user, but the container runs as root.
       - run: git config --system --add safe.directory '*'
       - run: .ci/run
