@@ -2,7 +2,10 @@
 
 import asyncio
 import ctypes
+import fcntl
+import multiprocessing
 import os
+import subprocess
 import time
 from importlib import import_module
 from pathlib import Path
@@ -22,6 +25,15 @@ def is_first_run(job: rrmq.Job | rrmq.AsyncJob) -> bool:
     return len(Path(f"{job.body}.started").read_text().split()) == 1
 
 
+def start_subprocesses() -> None:
+    """Starts processes that keep the command's stderr open, and one that has left on purpose."""
+    subprocess.Popen(["sh", "-c", "trap '' TERM; sleep 600"])
+    subprocess.Popen(["sleep", "600"], preexec_fn=os.setpgrp)
+    multiprocessing.get_context("fork").Process(target=time.sleep, args=[600], daemon=True).start()
+    detached = subprocess.Popen(["sleep", "60"], start_new_session=True, stderr=subprocess.DEVNULL)
+    Path("detached.started").write_text(str(detached.pid))
+
+
 def handle(job: rrmq.Job[str]) -> object:
     note(job)
     if job.body == "spin":
@@ -33,11 +45,15 @@ def handle(job: rrmq.Job[str]) -> object:
         os._exit(3)
     elif job.body == "step":
         return job.step("step", os.getpid)
+    elif job.body == "parent":
+        start_subprocesses()
     elif job.body == "wait":
         job.sleep("outer", 2.2)
         job.step("step", job.sleep, "inner", 2.2)
-    while job.body == "gated" and not Path("gate").exists():
+    while job.body.startswith(("gated", "parent")) and not Path("gate").exists():
         time.sleep(0.01)
+    if job.body == "gated-step":
+        job.step("after the gate", os.getpid)
     return os.getpid()
 
 
@@ -52,6 +68,16 @@ async def handle_async(job: rrmq.AsyncJob[str]) -> object:
 
 def start(urls: str, topic: str) -> rrmq.Worker:
     return rrmq.connect(urls).topic(topic).start(handle, concurrency=2)
+
+
+def start_impatient(urls: str, topic: str) -> rrmq.Worker:
+    return rrmq.connect(urls).topic(topic).start(handle, concurrency=2, shutdown_timeout=0)
+
+
+def start_exclusive(urls: str, topic: str) -> rrmq.Worker:
+    """Fails while another process runs, like a function that opens a port for metrics."""
+    fcntl.flock(os.open("lock", os.O_CREAT), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    return start(urls, topic)
 
 
 async def start_async(urls: str, topic: str) -> list[rrmq.AsyncWorker]:

@@ -1,7 +1,9 @@
 import os
+import re
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import suppress
@@ -15,6 +17,7 @@ from scenarios import run_selected
 
 import rrmq
 from rrmq._command import main
+from rrmq._command.retirement import HANDOVER_SECONDS
 
 
 class Command:
@@ -39,7 +42,7 @@ class Command:
         return id
 
     def finish(self, code: int) -> str:
-        """Returns the log, which ends when the last child has exited."""
+        """Returns the log, which ends when the last child and its subprocesses have exited."""
         log = self.process.communicate(timeout=TIMEOUT)[1]
         assert self.process.returncode == code, log
         return log
@@ -57,7 +60,7 @@ def fails_only_the_culprit(command: Command, function: str, body: str) -> None:
     assert "hard timeout of 3.5 s" in str(command.wait_for(ids[body], "dead")["history"])
     assert command.wait_for(ids["innocent"], "completed")["failures"] == 0
     command.process.terminate()
-    assert f"Job {ids[body]} in" in command.finish(0)
+    assert re.search(f"Job {ids[body]} in .* The job becomes a dead letter", command.finish(0))
 
 
 def does_not_count_waiting(command: Command) -> None:
@@ -94,6 +97,52 @@ def finishes_the_steps_of_its_last_job(command: Command) -> None:
     assert len(pids) == 2
     command.process.terminate()
     command.finish(0)
+
+
+def hands_over_idle_slots(command: Command) -> None:
+    command.start("command_app:start_impatient", "--max-jobs", "1")
+    first = command.begin_job("gated-step")
+    command.topic.publish_and_wait("quick", timeout=TIMEOUT)
+    second = command.begin_job("gated")
+    # Two old processes now use both slots, so a third process must not start this job.
+    command.topic.publish("gated-third")
+    # The second process needs no replacement, and would have asked for one by now.
+    time.sleep(2 * HANDOVER_SECONDS)
+    assert not (command.folder / "gated-third.started").exists()
+    (command.folder / "gate").touch()
+    until((command.folder / "gated-third.started").exists)
+    assert [command.wait_for(id, "completed")["deliveries"] for id in (first, second)] == [1, 1]
+    command.process.terminate()
+    assert command.finish(0).count("is being replaced while") == 1
+
+
+def outlasts_an_exclusive_predecessor(command: Command) -> None:
+    command.start("command_app:start_exclusive", "--max-jobs", "1")
+    id = command.begin_job("gated")
+    assert any("will be replaced in" in line for line in command.process.stderr or ())
+    (command.folder / "gate").touch()
+    assert command.topic.publish_and_wait("quick", timeout=TIMEOUT) != command.topic.wait_for(id)
+    command.process.terminate()
+    command.finish(0)
+
+
+def ends_subprocesses(command: Command, victims: str, *flags: str) -> None:
+    command.start("command_app:start", *flags)
+    command.begin_job("parent")
+    detached = command.folder / "detached.started"
+    detached_pid = int(until(lambda: detached.read_text() if detached.exists() else None))
+    if "supervisor" in victims:
+        command.process.kill()
+    if "child" in victims:
+        os.kill(int((command.folder / "parent.started").read_text()), signal.SIGKILL)
+    elif "--hard-timeout" not in flags:
+        (command.folder / "gate").touch()
+    if "supervisor" not in victims:
+        assert any("replaced" in line for line in command.process.stderr or ())
+        command.process.terminate()
+    command.finish(-signal.SIGKILL if "supervisor" in victims else 0)
+    # This fails if the process with its own session has ended too.
+    os.kill(detached_pid, signal.SIGKILL)
 
 
 def stops_gracefully(command: Command, number: int, code: int) -> None:
@@ -134,6 +183,13 @@ SCENARIOS: dict[str, Callable[[Command], None]] = {
     "does not count durable waits": does_not_count_waiting,
     "replaces crashed and used processes": replaces_processes,
     "finishes the steps of its last job": finishes_the_steps_of_its_last_job,
+    "gives idle slots to a replacement during a long job": hands_over_idle_slots,
+    "outlasts a predecessor that holds a resource": outlasts_an_exclusive_predecessor,
+    "ends the subprocesses of a used process": lambda it: ends_subprocesses(it, "", "--max-jobs", "1"),
+    "ends subprocesses at the hard timeout": lambda it: ends_subprocesses(it, "", "--hard-timeout", "2"),
+    "ends the subprocesses of a killed child": partial(ends_subprocesses, victims="child"),
+    "ends subprocesses without a supervisor": partial(ends_subprocesses, victims="supervisor"),
+    "ends subprocesses after both are killed": partial(ends_subprocesses, victims="supervisor and child"),
     "finishes its jobs after SIGTERM": partial(stops_gracefully, number=signal.SIGTERM, code=0),
     "leaves no child after SIGKILL": partial(stops_gracefully, number=signal.SIGKILL, code=-signal.SIGKILL),
     "releases its jobs after a second signal": hurries_after_a_second_signal,

@@ -32,10 +32,16 @@ def _parse_seconds(text: str) -> float:
     return float(text)
 
 
-def add_arguments(parser: argparse.ArgumentParser) -> None:
+def add_arguments(parser: argparse.ArgumentParser, *, needs_target: bool = True) -> None:
     add = parser.add_argument
     text = "The function that starts the workers of one process and returns them."
-    add("target", type=_parse_target, metavar="MODULE:FUNCTION", help=text)
+    add(
+        "target",
+        nargs=None if needs_target else "?",
+        type=_parse_target,
+        metavar="MODULE:FUNCTION",
+        help=text,
+    )
     add("arguments", nargs="*", metavar="ARGUMENT", help="Strings that are passed to the function.")
     add("--processes", type=_parse_count, default=1, metavar="N", help="Run N processes (default: 1).")
     text = "Kill a process whose handler runs for this long, and fail the job (default: no limit)."

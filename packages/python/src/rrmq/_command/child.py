@@ -10,8 +10,9 @@ import signal
 import socket
 import sys
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from pkgutil import resolve_name
 
@@ -21,11 +22,13 @@ from .._consuming.consumer import Consumer, Observer
 from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
+from .._handlers.reports import identify
 from .._messages.delivery import Delivery, suspect_ids
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now
 from .._platform.signals import stop_on_signals
 from .hard_timeout import describe_client
+from .pool_main import repeat_in_pools
 from .protocol import (
     BEAT_SECONDS,
     EXIT_SECONDS,
@@ -35,11 +38,10 @@ from .protocol import (
     enable_logging,
     to_line,
 )
+from .retirement import finish_jobs, share_slots
 
 # A frozen process that nothing has killed this long after the hard timeout ends itself.
 ORPHAN_SECONDS = 10
-# After `--max-jobs`, the running jobs may start further steps for this long.
-RETIRE_SECONDS = 10
 
 
 def _exit_later(code: int) -> None:
@@ -50,10 +52,14 @@ def _exit_later(code: int) -> None:
 
 
 class Child(Observer):
-    def __init__(self, channel: socket.socket, settings: Settings) -> None:
+    def __init__(self, channel: socket.socket, settings: Settings, busy: Mapping[str, int]) -> None:
         self._channel = channel
         self._settings = settings
         self._consumers: list[Consumer] = []
+        self._consumers_with_companions: list[Consumer] = []
+        # The slots in which earlier processes still run jobs, by topic.
+        self._busy = busy
+        self._sharing = threading.Lock()
         self._sending = threading.Lock()
         self._started_jobs = count(1)
         self._is_stopping = False
@@ -68,7 +74,10 @@ class Child(Observer):
     def note_worker(self, consumer: Consumer) -> None:
         # A companion stops with its parent, which also reports its errors.
         if consumer.parent is None:
-            self._consumers.append(consumer)
+            with self._sharing:
+                consumer.reserved_slots = share_slots([*self._consumers, consumer], self._busy)[-1]
+                self._consumers.append(consumer)
+        self._consumers_with_companions.append(consumer)
         client = describe_client(consumer.transport) if self._settings.hard_timeout else None
         self._send("worker", id(consumer), consumer.codec.name, client)
         if self._is_stopping:
@@ -86,14 +95,16 @@ class Child(Observer):
 
     def note_started(self, consumer: Consumer, delivery: Delivery, *, is_new: bool) -> None:
         if self._settings.hard_timeout:
-            self._send("start", id(delivery), id(consumer), delivery.id, delivery.token, consumer.lease)
+            about = (identify(delivery, consumer.codec.name), delivery.is_last_attempt)
+            self._send(
+                "start", id(delivery), id(consumer), delivery.id, delivery.token, consumer.lease, *about
+            )
         if is_new and next(self._started_jobs) == self._settings.max_jobs:
             log.info("The process has started %d jobs, and stops after them.", self._settings.max_jobs)
-            # A stopping worker starts no step, so this job would be released without any progress.
             self._is_retiring = True
             for each in self._consumers:
                 each.set_paused(True)
-            submit(self._stop_when_paused())
+            submit(self._retire())
 
     def note_spared(self, delivery: Delivery) -> None:
         if self._settings.hard_timeout:
@@ -109,6 +120,8 @@ class Child(Observer):
                 kind, value = json.loads(line)
                 if kind == "suspects":
                     suspect_ids.update(value)
+                elif kind == "busy":
+                    self._reserve_slots(value)
                 else:
                     self._stop_within(value)
         log.warning("The supervisor has gone, so this process stops.")
@@ -118,6 +131,7 @@ class Child(Observer):
         settings = self._settings
         try:
             if settings.setup:
+                repeat_in_pools(settings.setup)
                 resolve_name(settings.setup)()
             # A regular function runs outside of the event loop, where Django allows database queries.
             started = resolve_name(settings.target)(*settings.arguments)
@@ -140,9 +154,14 @@ class Child(Observer):
         if not self._consumers:
             _exit_later(0)
 
-    async def _stop_when_paused(self) -> None:
-        pauses = [asyncio.create_task(each.wait_until_paused()) for each in self._consumers]
-        await asyncio.wait(pauses, timeout=RETIRE_SECONDS)
+    def _reserve_slots(self, busy: Mapping[str, int]) -> None:
+        with self._sharing:
+            self._busy = busy
+            for consumer, share in zip(self._consumers, share_slots(self._consumers, busy), strict=True):
+                consumer.reserve_slots(share)
+
+    async def _retire(self) -> None:
+        await finish_jobs(self._consumers_with_companions, partial(self._send, "retire"))
         self.stop()
 
     def _log_failed_setup(self) -> None:
@@ -184,13 +203,29 @@ class Child(Observer):
             await asyncio.sleep(BEAT_SECONDS)
 
 
-def main(descriptor: int, settings: Settings, suspects: list[str]) -> None:
+def _keep_from_forks(descriptor: int) -> None:
+    descriptors = [descriptor]
+
+    def close() -> None:
+        # In the fork of a fork, the number may belong to another file.
+        if descriptors:
+            os.close(descriptors.pop())
+
+    os.register_at_fork(after_in_child=close)
+
+
+def main(
+    descriptor: int, lifeline: int, settings: Settings, suspects: list[str], busy: dict[str, int]
+) -> None:
+    """`descriptor` is the channel to the supervisor. The reaper acts when `lifeline` closes."""
     os.set_inheritable(descriptor, False)
+    os.set_inheritable(lifeline, False)
+    _keep_from_forks(lifeline)
     if isinstance(sys.stdout, io.TextIOWrapper):
         # A process that is killed would lose its buffered output.
         sys.stdout.reconfigure(line_buffering=True)
     suspect_ids.update(suspects)
-    child = Consumer.observer = Child(socket.socket(fileno=descriptor), settings)
+    child = Consumer.observer = Child(socket.socket(fileno=descriptor), settings, busy)
     os.register_at_fork(after_in_child=lambda: setattr(Consumer, "observer", Observer()))
     threading.Thread(target=child.listen, name="rrmq-supervisor", daemon=True).start()
     with stop_on_signals([child]):

@@ -66,6 +66,8 @@ class Running:
     id: str
     token: str
     started_at: float
+    label: str
+    is_last_attempt: bool
 
 
 class JobTracker:
@@ -96,8 +98,8 @@ class JobTracker:
                 self._spared.discard(token)
             case ["spare", token] if token in self._held:
                 self._spared.add(token)
-            case ["start", key, worker, id, token, lease]:
-                self._running[key] = Running(self._workers[worker], id, token, monotonic())
+            case ["start", key, worker, id, token, lease, *about]:
+                self._running[key] = Running(self._workers[worker], id, token, monotonic(), *about)
                 if token in self._held:
                     self._leases[token] = lease
             case ["end", key]:
@@ -110,6 +112,10 @@ class JobTracker:
             return []
         # The oldest handler may only be waiting for the one that has frozen the process.
         return list(self._running.values()) if self._is_frozen and oldest.id not in suspects else [oldest]
+
+    def is_fatal(self, culprit: Running) -> bool:
+        """Returns whether a kill makes the job a dead letter. The job of a hook has no lease anymore."""
+        return culprit.is_last_attempt and culprit.token in self._held
 
     def keep_leases(self) -> None:
         """Extends the leases of a frozen child. Their expiry would count against each of its jobs."""

@@ -1,8 +1,11 @@
 """What the supervisor and its children share. They exchange JSON arrays on a socket, one per line.
 
-The supervisor sends `stop` with a timeout, and `suspects` with the IDs of jobs that must run alone.
-A child sends `worker` for each of its workers. With a hard timeout, it also sends `beat` while it can run
-Python code, `hold` and `drop` for each lease, and `start` and `end` when a handler takes and leaves a slot.
+The supervisor sends `stop` with a timeout, `suspects` with the IDs of jobs that must run alone, and `busy`
+with the number of slots per topic that the child's predecessors still use.
+
+A child sends `worker` for each of its workers. After `--max-jobs`, it sends `retire` with its own busy slots
+to ask for a replacement, and again when they change. With a hard timeout, it also sends `beat` while it can
+run Python code, `hold` and `drop` for each lease, and `start` and `end` for each use of a slot.
 """
 
 import logging

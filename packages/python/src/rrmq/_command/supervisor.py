@@ -1,23 +1,18 @@
 """Starts, restarts, kills and stops the processes of the worker command. It runs on the background loop."""
 
 import asyncio
-import json
+import logging
 import math
-import os
 import signal
-import socket
-import subprocess
-import sys
-from collections import deque
-from contextlib import suppress
+from collections import Counter, deque
+from collections.abc import Awaitable, Iterable
 from time import monotonic
 
 from .._common.log import log
-from .._messages.codec import encode
-from .hard_timeout import JobTracker, Running
-from .protocol import EXIT_SECONDS, SETUP_FAILED, WORKER_REFUSED, Settings, to_line
+from .child_process import TICK_SECONDS, ChildProcess
+from .hard_timeout import Running
+from .protocol import EXIT_SECONDS, SETUP_FAILED, WORKER_REFUSED, Settings
 
-TICK_SECONDS = 0.05
 # The pause before a restart doubles with each crash, and starts again after a process has lived this long.
 BACKOFF_SECONDS_MIN = 0.5
 BACKOFF_SECONDS_MAX = 30.0
@@ -25,67 +20,6 @@ BACKOFF_SECONDS_MAX = 30.0
 FAILED_STARTS_MAX = 8
 # The list of suspects is a command-line argument of each new child.
 SUSPECTS_MAX = 4000
-
-# A child is a new interpreter, so it shares no thread or connection with the supervisor.
-_BOOTSTRAP = (
-    "import json, sys; sys.path[:], fd, settings, suspects = json.loads(sys.argv.pop()); "
-    "from rrmq._command import Settings, child; child.main(fd, Settings(**settings), suspects)"
-)
-
-
-class _Process:
-    def __init__(self, settings: Settings, suspects: list[str]) -> None:
-        self.has_worker = False
-        self.is_killed = False
-        self.jobs = JobTracker(settings.hard_timeout or math.inf)
-        self._unread = b""
-        self._channel, theirs = socket.socketpair()
-        self._channel.setblocking(False)
-        with theirs:
-            arguments = encode([[os.getcwd(), *map(str, sys.path)], theirs.fileno(), settings, suspects])
-            # In its own session, the child gets no Ctrl-C, and a kill also reaches its subprocesses.
-            self.popen = subprocess.Popen(
-                [sys.executable, "-c", _BOOTSTRAP, arguments],
-                stdin=subprocess.DEVNULL,
-                pass_fds=[theirs.fileno()],
-                start_new_session=True,
-            )
-        asyncio.get_running_loop().add_reader(self._channel, self._read)
-
-    def send(self, *message: object) -> None:
-        with suppress(OSError):
-            self._channel.sendall(to_line(*message))
-
-    async def kill(self) -> None:
-        self.is_killed = True
-        with suppress(OSError):
-            os.killpg(self.popen.pid, signal.SIGKILL)
-        while self.popen.poll() is None:
-            await asyncio.sleep(TICK_SECONDS)
-        while self._read():
-            pass
-
-    def close(self) -> None:
-        while self._read():
-            pass
-        asyncio.get_running_loop().remove_reader(self._channel)
-        self._channel.close()
-
-    def _read(self) -> bool:
-        """Returns whether the child had sent anything."""
-        try:
-            data = self._channel.recv(1 << 16)
-        except BlockingIOError:
-            return False
-        except OSError:
-            data = b""
-        if not data:
-            asyncio.get_running_loop().remove_reader(self._channel)
-        *lines, self._unread = (self._unread + data).split(b"\n")
-        for message in map(json.loads, lines):
-            self.has_worker |= message[0] == "worker"
-            self.jobs.note(message)
-        return bool(data)
 
 
 def _describe_exit(code: int) -> str:
@@ -96,10 +30,23 @@ def _describe_exit(code: int) -> str:
     )
 
 
+def _count_busy(processes: Iterable[ChildProcess]) -> Counter[str]:
+    return sum((Counter(each.busy or {}) for each in processes), Counter())
+
+
+async def _see_off(
+    process: ChildProcess, watching: Awaitable[int], retired: dict[ChildProcess, asyncio.Task[None]]
+) -> None:
+    code = await watching
+    del retired[process]
+    level = logging.INFO if code == 0 or process.is_killed else logging.ERROR
+    log.log(level, "The replaced process %d %s.", process.popen.pid, _describe_exit(code))
+
+
 class Supervisor:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
-        self._processes: set[_Process] = set()
+        self._processes: set[ChildProcess] = set()
         self._suspects: deque[str] = deque(maxlen=SUSPECTS_MAX)
         self._is_stopping = False
         self._kill_at = math.inf
@@ -117,12 +64,27 @@ class Supervisor:
 
     async def _keep_running(self) -> None:
         backoff, failed_starts_left = BACKOFF_SECONDS_MIN, 1
+        # The predecessors that are still finishing their jobs after `--max-jobs`.
+        retired: dict[ChildProcess, asyncio.Task[None]] = {}
         while not self._is_stopping:
-            process, started_at = _Process(self._settings, list(self._suspects)), monotonic()
-            code = await self._watch(process)
+            busy, started_at, has_predecessor = _count_busy(retired), monotonic(), bool(retired)
+            process = ChildProcess(self._settings, list(self._suspects), busy)
+            watching = asyncio.create_task(self._watch(process))
+            while not watching.done() and process.busy is None:
+                if busy != (busy := _count_busy(retired)):
+                    process.send("busy", busy)
+                await asyncio.wait([watching], timeout=TICK_SECONDS)
+            if not watching.done():
+                log.info("Process %d is being replaced while it finishes its jobs.", process.popen.pid)
+                retired[process] = asyncio.create_task(_see_off(process, watching, retired))
+                failed_starts_left = FAILED_STARTS_MAX
+                continue
+            code = watching.result()
             ending = f"Process {process.popen.pid} {_describe_exit(code)}"
             has_started = process.has_worker and code != SETUP_FAILED
-            failed_starts_left = FAILED_STARTS_MAX if has_started else failed_starts_left - 1
+            # A start can fail only because a predecessor still holds a resource, such as a port.
+            is_counted = not (has_started or has_predecessor)
+            failed_starts_left = failed_starts_left - 1 if is_counted else FAILED_STARTS_MAX
             if self._is_stopping:
                 log.info("%s.", ending)
             elif code == WORKER_REFUSED or not failed_starts_left:
@@ -136,10 +98,11 @@ class Supervisor:
                     backoff = BACKOFF_SECONDS_MIN
                 log.error("%s, and will be replaced in %g s.", ending, backoff)
                 restart_at, backoff = monotonic() + backoff, min(2 * backoff, BACKOFF_SECONDS_MAX)
-                while monotonic() < restart_at and not self._is_stopping:
+                while monotonic() < restart_at and not self._is_stopping and (retired or not has_predecessor):
                     await asyncio.sleep(TICK_SECONDS)
+        await asyncio.gather(*retired.values())
 
-    async def _watch(self, process: _Process) -> int:
+    async def _watch(self, process: ChildProcess) -> int:
         """Returns the exit code of a process."""
         self._processes.add(process)
         is_told = is_hurried = False
@@ -163,14 +126,16 @@ class Supervisor:
                 process.jobs.keep_leases()
                 await asyncio.sleep(TICK_SECONDS)
         self._processes.remove(process)
-        process.close()
+        await process.close()
         return code
 
-    async def _enforce_timeout(self, process: _Process, culprits: list[Running]) -> None:
+    async def _enforce_timeout(self, process: ChildProcess, culprits: list[Running]) -> None:
         await process.kill()
-        names = ", ".join(f"{each.id} in {each.worker.topic!r}" for each in culprits)
+        names = ", ".join(each.label for each in culprits)
         if len(culprits) == 1:
-            log.error("Job %s exceeded the hard timeout, so process %d was killed.", names, process.popen.pid)
+            fate = " The job becomes a dead letter." if process.jobs.is_fatal(culprits[0]) else ""
+            text = "Job %s exceeded the hard timeout, so process %d was killed.%s"
+            log.error(text, names, process.popen.pid, fate)
             return await process.jobs.settle(culprits[0])
         text = (
             "Process %d was frozen at the hard timeout and was killed. Each of these jobs will run alone: %s"

@@ -1,0 +1,108 @@
+"""The supervisor's handle on one child, its channel and its reaper."""
+
+import asyncio
+import json
+import math
+import os
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Mapping
+from contextlib import suppress
+from time import monotonic
+from typing import Any
+
+from .._messages.codec import encode
+from . import reaper
+from .hard_timeout import JobTracker
+from .protocol import EXIT_SECONDS, Settings, to_line
+
+TICK_SECONDS = 0.05
+
+# A child is a new interpreter, so it shares no thread or connection with the supervisor.
+_BOOTSTRAP = (
+    "import json, sys; sys.path[:], descriptors, settings, *state = json.loads(sys.argv.pop()); "
+    "from rrmq._command import Settings, child; child.main(*descriptors, Settings(**settings), *state)"
+)
+
+
+def _start(arguments: list[str | bytes], **options: Any) -> subprocess.Popen[bytes]:
+    # In its own session, a process gets no Ctrl-C, and the session identifies its subprocesses.
+    return subprocess.Popen([sys.executable, *arguments], start_new_session=True, **options)
+
+
+class ChildProcess:
+    def __init__(self, settings: Settings, suspects: list[str], busy: Mapping[str, int]) -> None:
+        self.has_worker = False
+        self.is_killed = False
+        self.jobs = JobTracker(settings.hard_timeout or math.inf)
+        # The slots that the child still uses, once it has asked for a replacement.
+        self.busy: Mapping[str, int] | None = None
+        self._unread = b""
+        self._channel, theirs = socket.socketpair()
+        self._channel.setblocking(False)
+        watched, lifeline = socket.socketpair()
+        with theirs, watched, lifeline:
+            descriptors = [theirs.fileno(), lifeline.fileno()]
+            state = encode([[os.getcwd(), *map(str, sys.path)], descriptors, settings, suspects, dict(busy)])
+            self.popen = _start(["-c", _BOOTSTRAP, state], stdin=subprocess.DEVNULL, pass_fds=descriptors)
+            self._reaper = _start(["-I", "-S", reaper.__file__, str(self.popen.pid)], stdin=watched)
+        asyncio.get_running_loop().add_reader(self._channel, self._read)
+
+    def send(self, *message: object) -> None:
+        with suppress(OSError):
+            self._channel.sendall(to_line(*message))
+
+    async def kill(self) -> None:
+        self.is_killed = True
+        self._kill_group()
+        while self.popen.poll() is None:
+            await asyncio.sleep(TICK_SECONDS)
+        while self._read():
+            pass
+
+    async def close(self) -> None:
+        """Waits until the subprocesses of a child that has exited are gone too."""
+        while self._read():
+            pass
+        asyncio.get_running_loop().remove_reader(self._channel)
+        self._channel.close()
+        deadline = monotonic() + EXIT_SECONDS
+        while self._reaper.poll() is None and monotonic() < deadline:
+            self._collect_orphans()
+            await asyncio.sleep(TICK_SECONDS / 5)
+        if self._reaper.returncode != 0:
+            # The reaper was killed, or a fork in native code keeps the lifeline open.
+            self._kill_group()
+            self._reaper.kill()
+            self._reaper.wait()
+        self._collect_orphans()
+
+    def _kill_group(self) -> None:
+        with suppress(OSError):
+            os.killpg(self.popen.pid, signal.SIGKILL)
+
+    def _collect_orphans(self) -> None:
+        """Removes the zombies that the supervisor inherits if it is process 1 of a container."""
+        with suppress(ChildProcessError):
+            while os.waitpid(-self.popen.pid, os.WNOHANG)[0]:
+                pass
+
+    def _read(self) -> bool:
+        """Returns whether the child had sent anything."""
+        try:
+            data = self._channel.recv(1 << 16)
+        except BlockingIOError:
+            return False
+        except OSError:
+            data = b""
+        if not data:
+            asyncio.get_running_loop().remove_reader(self._channel)
+        *lines, self._unread = (self._unread + data).split(b"\n")
+        for message in map(json.loads, lines):
+            self.has_worker |= message[0] == "worker"
+            if message[0] == "retire":
+                self.busy = message[1]
+            self.jobs.note(message)
+        return bool(data)
