@@ -12,6 +12,11 @@ START_USAGE = 'start(handler, concurrency=5) or start({"welcome": handler})'
 
 _RETRIES = "autoretry_for max_retries retries retry_limit"
 _TIME_LIMITS = "expire_in job_timeout soft_time_limit time_limit timeout"
+# A handler that ignores `job_timeout` would run beside its own retries.
+_TIME_ADVICE = (
+    "To end a slow attempt, run the worker with rrmq-worker --hard-timeout. The worker option job_timeout "
+    "also cancels an asyncio handler, but a synchronous handler must check job.cancelled to stop."
+)
 
 # The names of other queues, an option that the method must have, and the advice. The first match applies.
 _ADVICE = (
@@ -36,8 +41,8 @@ _ADVICE = (
     ("result_expires result_ttl", "retention", "Use retention."),
     ("headers", "attributes", "Use attributes."),
     ("queue routing_key", "key", "Choose the queue with client.topic(name)."),
-    (_TIME_LIMITS, "key", "To limit an attempt, pass job_timeout to the worker."),
-    (_TIME_LIMITS, "job_timeout", "Use job_timeout. A synchronous handler must check job.cancelled to stop."),
+    (_TIME_LIMITS, "key", _TIME_ADVICE),
+    (_TIME_LIMITS, "job_timeout", _TIME_ADVICE),
     ("rate_limit", "job_timeout", "Set rate on the topic. It applies to all workers together."),
     ("crontab schedule", "cron", "Use cron or every."),
     ("timezone tz", "time_zone", "Use time_zone."),
