@@ -6,7 +6,6 @@ import socket
 import threading
 from collections.abc import Coroutine
 from concurrent.futures import Future
-from concurrent.futures import TimeoutError as WaitTimeout
 from contextlib import suppress
 from typing import Any, TypeVar
 
@@ -63,9 +62,11 @@ def submit(work: Coroutine[Any, Any, T]) -> Future[T]:
 
 def wait_for_result(future: Future[T]) -> T:
     """Blocks until `future` ends, without delaying signal handlers."""
+    pending = threading.Lock()
+    pending.acquire()
+    future.add_done_callback(lambda _: pending.release())
     while not future.done():
-        with suppress(WaitTimeout):
-            future.exception(WAKE_SECONDS)
+        pending.acquire(timeout=WAKE_SECONDS)
     return future.result()
 
 
@@ -80,7 +81,29 @@ def block_on(work: Coroutine[Any, Any, T]) -> T:
 
 async def await_on(work: Coroutine[Any, Any, T]) -> T:
     """Runs `work` on the background loop and awaits it from the caller's loop."""
-    return await asyncio.wrap_future(submit(work))
+    # `wrap_future(submit(work))` would add a third future, with locks, to each call.
+    caller, loop = asyncio.get_running_loop(), io_loop()
+    ended = asyncio.Event()
+    task: asyncio.Task[T]
+
+    def start() -> None:
+        nonlocal task
+        task = loop.create_task(work)
+        task.add_done_callback(report)
+
+    def report(_: object) -> None:
+        if not task.cancelled():
+            task.exception()  # Otherwise, asyncio logs the error if the caller has stopped waiting.
+        with suppress(RuntimeError):  # The caller's loop may be closed.
+            caller.call_soon_threadsafe(ended.set)
+
+    loop.call_soon_threadsafe(start)
+    try:
+        await ended.wait()
+    except asyncio.CancelledError:
+        loop.call_soon_threadsafe(lambda: task.cancel())
+        raise
+    return task.result()
 
 
 async def await_awake(work: Coroutine[Any, Any, T]) -> T:
