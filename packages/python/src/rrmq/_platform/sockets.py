@@ -1,6 +1,7 @@
 """Byte streams with one interface, so that the same coroutines speak HTTP with or without an event loop."""
 
 import asyncio
+import os
 import socket
 import ssl
 import weakref
@@ -74,6 +75,7 @@ class _Events(asyncio.BufferedProtocol):
         self.is_writable = True
         self.has_ended = False
         self.error: Exception | None = None
+        self._pid = os.getpid()
         self._buffer = memoryview(bytearray(CHUNK_BYTES))
         self._waiter: asyncio.Future[bool] | None = None
 
@@ -102,7 +104,8 @@ class _Events(asyncio.BufferedProtocol):
         self._wake()
 
     def abort(self) -> None:
-        if self.transport:
+        # A forked child shares its parent's epoll instance, from which it must not remove the socket.
+        if self.transport and os.getpid() == self._pid:
             self.transport.abort()
 
     async def wait(self, timeout: float) -> None:
