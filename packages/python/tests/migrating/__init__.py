@@ -1,0 +1,1 @@
+"""The rows of the Celery tables in the migration guide. Each side has one scenario per row."""
