@@ -113,6 +113,9 @@ class Consumer:
         self._isolation = get_isolation(self._loop)
         self._is_wake_pending = False
         self._changed = asyncio.Event()
+        self._tick_timer: asyncio.TimerHandle | None = None
+        # Each tick sets and clears this event.
+        self._ticked = asyncio.Event()
         self.version = ClusterVersion(transport)
         self.output = OutputWriter(transport, codec.name, lambda: self.is_stopping)
         self._slots = slots = Slots(self, self._update_hard_timeout)
@@ -389,17 +392,22 @@ class Consumer:
             self._leases.held.discard(delivery)
         self.observer.note_dropped(delivery)
         self._changed.set()
+        if not self._leases.held:
+            self._plan_tick()
 
     def _wake(self) -> None:
         if not self._is_wake_pending:
             self._is_wake_pending = True
-            delay = LINGER_SECONDS if self._slots.buffer else 0
-            self._loop.call_soon_threadsafe(self._loop.call_later, delay, self._notify)
+            if self._slots.buffer:
+                self._loop.call_soon_threadsafe(self._loop.call_later, LINGER_SECONDS, self._notify)
+            else:
+                self._loop.call_soon_threadsafe(self._notify)
 
     def _notify(self) -> None:
         self._is_wake_pending = False
         self._changed.set()
         self._settler.wake.set()
+        self._plan_tick()
 
     async def _wait_until(self, condition: Callable[[], bool]) -> None:
         while not condition():
@@ -413,9 +421,9 @@ class Consumer:
             for work in (
                 self._receive_all(),
                 self._settler.run(),
-                self._leases.extend_all(),
-                self._leases.check_all(),
-                self._tick(),
+                self._leases.extend_all(self._ticked),
+                self._leases.check_all(self._ticked),
+                self._sweep_all(),
                 *([self._run_companions(self)] if self._run_companions else ()),
             )
         ]
@@ -461,6 +469,7 @@ class Consumer:
 
     async def _receive_all(self) -> None:
         while True:
+            self._plan_tick()
             await self._wait_until(lambda: self.is_stopping or self._wants_jobs())
             if self.is_stopping:
                 return
@@ -473,9 +482,26 @@ class Consumer:
                 self._slots.add(deliveries)
             self._on_available()
 
-    async def _tick(self) -> None:
+    def _plan_tick(self) -> None:
+        """Keeps a tick scheduled, unless the worker has no job and only waits for its poll."""
+        with self._lock:
+            slots = self._slots
+            has_jobs = self._leases.held or slots.buffer or slots.running or slots.waiting
+            is_idle = self._receiver.is_busy and not (has_jobs or self._settler.unsent or self.is_stopping)
+        if self._tick_timer and is_idle:
+            self._tick_timer.cancel()
+            self._tick_timer = None
+        elif not (self._tick_timer or is_idle):
+            self._tick_timer = self._loop.call_later(TICK_SECONDS, self._tick)
+
+    def _tick(self) -> None:
+        self._tick_timer = None
+        self._ticked.set()
+        self._ticked.clear()
+
+    async def _sweep_all(self) -> None:
         while True:
-            await asyncio.sleep(TICK_SECONDS)
+            await self._ticked.wait()
             self._sweep()
 
     def _sweep(self) -> None:

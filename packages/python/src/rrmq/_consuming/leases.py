@@ -15,9 +15,9 @@ from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
 from .settler import expand_results
 from .slots import Slots
 
-REVIEW_SECONDS = 0.1
-# The pause between lease checks, and the age at which a job is first checked.
+# The age at which a job's lease is first checked. Later checks follow at the first tick after a pause.
 CHECK_SECONDS = 0.3
+CHECK_PAUSE_SECONDS = 0.25
 # Earlier releases have no lease checks, and do not report the topic's lease in receive responses.
 REFUSED_PAUSE_SECONDS = 60
 SETTINGS_REFRESH_SECONDS = 30
@@ -97,10 +97,11 @@ class Leases:
                 for each in (*self.held, *self._slots.buffer):
                     each.is_extension_due = True
 
-    async def check_all(self) -> None:
+    async def check_all(self, ticked: asyncio.Event) -> None:
         """Asks the leader whether running jobs are still leased, so that a cancellation arrives promptly."""
         while True:
-            await asyncio.sleep(CHECK_SECONDS)
+            await asyncio.sleep(CHECK_PAUSE_SECONDS)
+            await ticked.wait()
             cutoff = monotonic() - CHECK_SECONDS
             with self._slots.lock:
                 due = [
@@ -126,9 +127,9 @@ class Leases:
         for token in reply["ended"]:
             by_token[token].is_extension_due = True
 
-    async def extend_all(self) -> None:
+    async def extend_all(self, ticked: asyncio.Event) -> None:
         while True:
-            await asyncio.sleep(REVIEW_SECONDS)
+            await ticked.wait()
             interval = min(self.seconds / 3, EXTEND_SECONDS_MAX)
             cutoff = monotonic() - interval
             with self._slots.lock:
