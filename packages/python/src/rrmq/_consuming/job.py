@@ -256,7 +256,7 @@ class BaseJob(Generic[Body]):
 
     def _emit(self, value: object, owner: Attempt | None) -> None:
         delivery = self._delivery
-        # A logging handler that emits would otherwise turn httpx's record of each request into another one.
+        # A logging handler that emits would otherwise turn the SDK's own records into further requests.
         if delivery.is_decided or delivery.is_interrupted or is_io_thread():
             return
         self._check_process()
