@@ -218,17 +218,21 @@ async def test_a_url_can_have_a_path_and_a_password(serve: Serve, publish: Publi
 
 RESPONSES = {
     "chunked": HEAD + b"Transfer-Encoding: chunked\r\n\r\n%x\r\n%b\r\n0\r\n\r\n" % (len(RECEIPT), RECEIPT),
+    "of known length": ACCEPTED,
     "ended by closing": HEAD.replace(b"1.1", b"1.0") + b"\r\n" + RECEIPT,
     "after an informational response": b"HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + ACCEPTED,
 }
 
 
+@pytest.mark.parametrize("size", [7, 100])
 @pytest.mark.parametrize("form", RESPONSES)
-async def test_a_response_can_arrive_in_any_form(serve: Serve, publish: Publish, form: str) -> None:
+async def test_a_response_can_arrive_in_any_form(
+    serve: Serve, publish: Publish, form: str, size: int
+) -> None:
     async def handle(reader: Reader, writer: Writer) -> None:
         await read_request(reader)
-        for start in range(0, len(RESPONSES[form]), 7):
-            writer.write(RESPONSES[form][start : start + 7])
+        for start in range(0, len(RESPONSES[form]), size):
+            writer.write(RESPONSES[form][start : start + size])
             await asyncio.sleep(0.001)
 
     assert await publish(await serve(handle), 1) == ["1-1"]

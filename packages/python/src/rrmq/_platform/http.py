@@ -5,15 +5,14 @@ import base64
 # Otherwise, the first request imports the IDNA codec. A fork at that time deadlocks the child.
 import encodings.idna  # noqa: F401
 import json
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import partial
 from time import monotonic
-from types import SimpleNamespace
-from typing import Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
 
-from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
+import h11
 
 from .sockets import Socket
 
@@ -24,7 +23,8 @@ DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
 # A gateway may forget a connection that has been idle for longer.
 IDLE_SECONDS_MAX = 5
 # This bounds the memory that a server's headers can take.
-HEAD_BYTES_MAX = 256 * 1024
+HEAD_BYTES_MAX = 100 * 1024
+_USUAL_HEAD = re.compile(rb"HTTP/1\.1 (20[012]) [ -~]*\r\n((?:[\w-]+: [ -~]*\r\n)+)\r\n")
 
 
 class Address(NamedTuple):
@@ -81,65 +81,6 @@ class Response:
         return json.loads(self.content.decode())
 
 
-class _Reader:
-    """Reads one response."""
-
-    def __init__(self, socket: Socket, timeout: float) -> None:
-        self.keeps_alive = False
-        self._socket = socket
-        self._timeout = timeout
-        self._headers: dict[bytes, bytes] = {}
-        self._chunks: list[bytes] = []
-        self._parts: set[Literal["head", "body"]] = set()
-        # The callbacks run no Python code, in which httptools would catch a `KeyboardInterrupt`.
-        callbacks = SimpleNamespace(
-            on_message_begin=self._parts.clear,
-            on_header=self._headers.__setitem__,
-            on_headers_complete=partial(self._parts.add, "head"),
-            on_body=self._chunks.append,
-            on_message_complete=partial(self._parts.add, "body"),
-        )
-        self._parser = HttpResponseParser(callbacks)
-
-    async def read_head(self) -> Response:
-        size = 0
-        # A gateway can send informational responses before the final one.
-        while "head" not in self._parts or (status := self._parser.get_status_code()) < 200:
-            if size > HEAD_BYTES_MAX:
-                raise ConnectionError("The response's headers are too large")
-            if not (count := await self._read()):
-                raise ConnectionError("The server closed the connection without a response")
-            size += count
-        pairs = self._headers.items()
-        return Response(
-            status, {name.title().decode(): text.strip().decode("latin-1") for name, text in pairs}
-        )
-
-    async def read_body(self, headers: Mapping[str, str]) -> bytes:
-        while "body" not in self._parts:
-            if not await self._read():
-                if "Content-Length" in headers or "Transfer-Encoding" in headers:
-                    raise ConnectionError("The response ended early")
-                return b"".join(self._chunks)
-        is_last = "close" in headers.get("Connection", "").lower()
-        self.keeps_alive = not is_last and self._parser.get_http_version() == "1.1"
-        return b"".join(self._chunks)
-
-    async def read_events(self, feed: Feed) -> None:
-        while not feed(b"".join(self._chunks)):
-            self._chunks.clear()
-            if "body" in self._parts or not await self._read():
-                raise ConnectionError("The response ended early")
-
-    async def _read(self) -> int:
-        data = await self._socket.receive(self._timeout)
-        try:
-            self._parser.feed_data(data)
-        except (HttpParserError, HttpParserUpgrade) as error:
-            raise ConnectionError(f"The response is not valid HTTP ({error})") from None
-        return len(data)
-
-
 class Connection:
     """Sends one request at a time. The caller must close it after an exception."""
 
@@ -163,13 +104,10 @@ class Connection:
         except ConnectionError:
             # A server that refuses a request may respond and close before it has read the body.
             is_sent = False
-        reader = _Reader(self._socket, receive_timeout)
-        response = await reader.read_head()
-        if feed and response.is_success("text/event-stream"):
-            await reader.read_events(feed)
-        else:
-            response.content = await reader.read_body(response.headers)
-        if is_sent and reader.keeps_alive:
+        data = await self._socket.receive(receive_timeout)
+        usual = None if feed else await self._read_usual(data, receive_timeout)
+        response, keeps_alive = usual or await self._read_any(request.method, data, receive_timeout, feed)
+        if is_sent and keeps_alive:
             self._expires_at = monotonic() + IDLE_SECONDS_MAX
         else:
             self._expires_at = 0
@@ -182,8 +120,9 @@ class Connection:
         target = f"{f'[{address.host}]' if ':' in address.host else address.host}:{address.port}"
         headers = {"Host": target, **encode_credentials(self._proxy, "Proxy-Authorization")}
         await self._socket.send(_encode_head("CONNECT", target, headers), timeout)
-        if (status := (await _Reader(self._socket, timeout).read_head()).status) >= 300:
-            raise ConnectionError(f"The proxy responded with status {status}")
+        response, _ = await self._read_any("CONNECT", await self._socket.receive(timeout), timeout, None)
+        if response.status >= 300:
+            raise ConnectionError(f"The proxy responded with status {response.status}")
 
     def _encode(self, request: Request) -> bytes:
         method, address, path, given, body = request
@@ -195,6 +134,58 @@ class Connection:
             target = f"http://{address.authority}{target}"
             headers.update(encode_credentials(self._proxy, "Proxy-Authorization"))
         return _encode_head(method, target, headers) + (body or b"")
+
+    async def _read_usual(self, data: bytes, timeout: float) -> tuple[Response, bool] | None:
+        """Reads a success response of known length, for which h11 would add a third to the cost of a job."""
+        if not (head := _USUAL_HEAD.match(data)):
+            return None
+        lines = [line.partition(": ") for line in head[2].decode().splitlines()]
+        headers = {name.title(): value.strip() for name, _, value in lines}
+        length, connection = headers.get("Content-Length", ""), headers.get("Connection", "keep-alive")
+        if not length.isdigit() or connection != "keep-alive" or "Transfer-Encoding" in headers:
+            return None
+        chunks = [data[head.end() :]]
+        missing = int(length) - len(chunks[0])
+        while missing > 0:
+            if not (chunk := await self._socket.receive(timeout)):
+                raise ConnectionError("The response ended early")
+            chunks.append(chunk)
+            missing -= len(chunk)
+        return Response(int(head[1]), headers, b"".join(chunks)[: int(length)]), missing == 0
+
+    async def _read_any(
+        self, method: str, data: bytes, timeout: float, feed: Feed | None
+    ) -> tuple[Response, bool]:
+        """Returns the response that starts with `data`, and whether the connection can be used again."""
+        if not data:
+            raise ConnectionError("The server closed the connection without a response")
+        parser = h11.Connection(h11.CLIENT, HEAD_BYTES_MAX)
+        # The parser must know the request's method.
+        parser.send(h11.Request(method=method, target="/", headers=[("Host", "node")]))
+        parser.send(h11.EndOfMessage())
+        parser.receive_data(data)
+        response, chunks = Response(0, {}, b""), []
+        while parser.their_state in (h11.SEND_RESPONSE, h11.SEND_BODY):
+            try:
+                event = parser.next_event()
+            except h11.RemoteProtocolError as error:
+                raise ConnectionError(f"The response is incomplete or not HTTP ({error})") from None
+            if event is h11.NEED_DATA:
+                parser.receive_data(await self._socket.receive(timeout))
+            elif isinstance(event, h11.Response):
+                response.status = event.status_code
+                response.headers = {
+                    name.title().decode(): text.decode("latin-1") for name, text in event.headers
+                }
+                feed = feed if response.is_success("text/event-stream") else None
+            elif isinstance(event, h11.Data) and not feed:
+                chunks.append(event.data)
+            elif isinstance(event, h11.Data) and feed and feed(bytes(event.data)):
+                return response, False
+        if feed:
+            raise ConnectionError("The response ended early")
+        response.content = b"".join(chunks)
+        return response, parser.their_state is h11.DONE and not parser.trailing_data[0]
 
 
 def _encode_head(method: str, target: str, headers: Mapping[str, str]) -> bytes:
