@@ -8,14 +8,13 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import Any
 
-import httpx
-
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import to_ms
 from .._common.json import Json
 from .._common.log import log
 from .._errors import RrmqError
 from .._messages.codec import encode
+from .._platform.connector import create_ssl_context
 from .._transport.transport import Transport, topic_path
 from .protocol import BEAT_SECONDS, EXIT_SECONDS
 
@@ -41,7 +40,7 @@ class _Worker:
         headers = {**self.client["header"], **({"Prefer": "fetch=ahead"} if is_ahead else {})}
         context = None
         if self.client["authorities"]:
-            context = httpx.create_ssl_context()
+            context = create_ssl_context()
             context.load_verify_locations(cadata=self.client["authorities"])
         token = self.client["token"]
         transport = Transport(

@@ -42,6 +42,3 @@ def enable_logging(level: int) -> None:
         logging.basicConfig(
             level=level, format="%(asctime)s %(levelname)s [%(process)d] %(name)s: %(message)s"
         )
-    # httpx logs each request, and a worker polls every second.
-    if not (http := logging.getLogger("httpx")).level:
-        http.setLevel(logging.WARNING)
