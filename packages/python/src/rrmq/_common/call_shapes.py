@@ -14,8 +14,8 @@ _RETRIES = "autoretry_for max_retries retries retry_limit"
 _TIME_LIMITS = "expire_in job_timeout soft_time_limit time_limit timeout"
 # A handler that ignores `job_timeout` would run beside its own retries.
 _TIME_ADVICE = (
-    "To end a slow attempt, run the worker with rrmq-worker --hard-timeout. The worker option job_timeout "
-    "also cancels an asyncio handler, but a synchronous handler must check job.cancelled to stop."
+    "To end a slow attempt, pass --hard-timeout to the worker command. Use job_timeout on the worker to "
+    "cancel an asyncio handler. With that option, a synchronous handler must check job.cancelled to stop."
 )
 
 # The names of other queues, an option that the method must have, and the advice. The first match applies.
