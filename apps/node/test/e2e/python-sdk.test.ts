@@ -22,7 +22,18 @@ if (isEnabled && OLDEST === undefined)
   process.stderr.write('The oldest supported Python is not tested without RRMQ_PYTHON_OLDEST.\n');
 
 /** The test files that depend most on the versions of Python and Django. The whole suite would take too long. */
-const VERSION_SENSITIVE = ['async_steps', 'django', 'guest', 'schemas', 'testing', 'worker'];
+const VERSION_SENSITIVE = [
+  'async_steps',
+  'connections',
+  'context',
+  'django',
+  'guest',
+  'publishing',
+  'schemas',
+  'testing',
+  'threaded_steps',
+  'worker',
+];
 
 /** Runs a module, and returns its output if it fails. */
 function run(python: string, line: string): string {
@@ -45,12 +56,15 @@ function run(python: string, line: string): string {
 
   it('passes all of its tests', () => expect(run(NEWEST, 'pytest --quiet')).toBe(''), TEST_MS_MAX);
 
-  (OLDEST === undefined ? it.skip : it)(
-    'passes a selection of its tests on the oldest supported Python and Django',
+  (OLDEST === undefined ? describe.skip : describe)(
+    'on the oldest supported Python and Django',
     () => {
       const files = VERSION_SENSITIVE.map((name) => `tests/test_${name}.py`).join(' ');
-      expect(run(OLDEST ?? '', `pytest --quiet ${files}`)).toBe('');
+      it(
+        'passes a selection of its tests',
+        () => expect(run(OLDEST ?? '', `pytest --quiet ${files}`)).toBe(''),
+        TEST_MS_MAX,
+      );
     },
-    TEST_MS_MAX,
   );
 });
