@@ -13,6 +13,7 @@ const SECTIONS = {
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
   steps: 'steps --rounds 5 --warm-up-seconds 20',
   output: 'output',
+  python: 'python --work publish trickle --rounds 7',
   bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',
   keys: 'traffic --variants plain,keys,unique-keys --modes backlog --keys 7000 --count 50000',
   failover:
