@@ -204,6 +204,9 @@ export const TYPED_ATTRIBUTES_BYTES_MAX = 1_114_112;
 /** Maximum number of durable steps per job. A job reads all of its steps whenever it resumes. */
 export const JOB_STEPS_MAX = 2000;
 
+/** The default rank of a step's result is its order times this number, which leaves room for results that move. */
+export const RANKS_PER_ORDER = 10_000;
+
 /** Maximum number of durable steps that one request can record. A step that publishes a child takes about 50 µs. */
 export const RECORDED_STEPS_MAX = 250;
 

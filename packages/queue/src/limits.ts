@@ -189,9 +189,9 @@ export const SPARE_SIGNALS_MAX = 4;
 /** Maximum number of names under which a job can queue signals. The queues share one row. */
 export const SIGNAL_QUEUES_MAX = 32;
 
-/** With `jobUsage`, the steps that an appended signal must leave free, for its answer and for the end of the handler. */
+/** The most steps that an appended signal must leave free, for the handler's response and for its remaining work. */
 export const SIGNAL_RESERVE_STEPS = 100;
-/** The output that must be free for the answer to an appended signal. The largest value has this size. */
+/** The output that must be free for the response to an appended signal. The largest value has this size. */
 export const SIGNAL_RESERVE_OUTPUT_BYTES = 1_048_576;
 
 /** Maximum size of the output of a job. One entry deletes all of its pages. */

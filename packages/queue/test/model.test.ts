@@ -188,6 +188,7 @@ describe('the machine', () => {
     const histories = fc.oneof(
       someMovedJobs.map((steps) => [RAISE, ...steps]),
       withoutAtFirst('portableSteps', someMovedJobs),
+      withoutAtFirst('stepRanks', someMovedJobs),
     );
     const events = fc.array(someEvent, { minLength: 100, maxLength: 100 });
     await fc.assert(

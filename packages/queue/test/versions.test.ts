@@ -21,6 +21,7 @@ import {
   goldenVersion15Commands,
   goldenVersion16Commands,
   goldenVersion18Commands,
+  goldenVersion19Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -83,6 +84,7 @@ describe('the cluster version', () => {
     [15, goldenVersion15Commands],
     [16, goldenVersion16Commands],
     [18, goldenVersion18Commands],
+    [19, goldenVersion19Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

@@ -179,6 +179,11 @@ export const FEATURES = {
   stepGenerations: 18,
   /** A finished step records how close its job was to its limits, and a job near them refuses appended signals. */
   jobUsage: 18,
+
+  /** A step can record the position at which the handler made its call and received its result. */
+  stepRanks: 19,
+  /** A job near its limits refuses appended signals only if it may need room to answer them. */
+  answerReserves: 19,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -80,7 +80,7 @@ export interface RecordSteps<Message = NewMessage> {
   readonly optional?: readonly StepKey[];
   /** At most `RECORDED_STEPS_MAX` steps to mark with a difference. Unknown steps and kept signals are ignored. */
   readonly differences?: readonly DifferentStep[];
-  /** At most `RECORDED_STEPS_MAX` optional steps that lose that mark and get a new `after`. Other steps are ignored. */
+  /** Optional steps that lose that mark and get a new `after`. Only the logs of cluster version 18 have this field. */
   readonly required?: readonly RequiredStep[];
 }
 
@@ -122,6 +122,7 @@ export const RECORD_STEPS: CommandDefinition<RecordSteps, Decoded> = {
 
 function stepsFeature(command: Decoded): Feature {
   const { steps, ordered, resetFailures, optional: skipped, differences, required } = command;
+  if (steps.some(({ rank }) => rank !== undefined)) return 'stepRanks';
   if ((differences ?? required) !== undefined || steps.some(({ behind }) => behind))
     return 'stepDifferences';
   if (steps.some(({ queue }) => queue !== undefined)) return 'repeatedSignals';
@@ -195,6 +196,7 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   const owner = { topic, sequence, flow, recordedIn, attempt: held.history.failures + 1 };
   if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);
   const ids = applyUpdates(state, owner, planned);
+  for (const [at, id] of ids.entries()) rankStep(state, id, planned[at]);
   for (const each of command.required ?? []) requireStep(state, owner, each);
   for (const key of command.optional ?? []) markStep(state, owner, key, { optional: true });
   for (const { difference, ...key } of command.differences ?? [])
@@ -382,6 +384,18 @@ function markStep(
   if (isSame || durable.phase === 'kept') return;
   const after: StepRow = { ...known.step, durable: marked };
   changeStep(state, known.id, { before: known.step, after });
+}
+
+function rankStep(state: QueueState, id: StepId, update: Planned | undefined): void {
+  const before = update?.rank && state.flows.step(id);
+  if (update?.rank === undefined || before?.durable === undefined) return;
+  const { optional: wasOptional, behind: wasBehind, ...durable } = before.durable;
+  const { behind } = update;
+  const rank = durable.order > 0 ? update.rank : { call: update.rank.call };
+  const isSame = rank.call === durable.rank?.call && rank.result === durable.rank.result;
+  if (isSame && !wasOptional && behind === wasBehind) return;
+  const after = { ...before, durable: { ...durable, rank, ...(behind && { behind }) } };
+  changeStep(state, id, { before, after });
 }
 
 function requireStep(state: QueueState, owner: Owner, required: RequiredStep): void {

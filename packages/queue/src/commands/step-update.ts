@@ -22,8 +22,13 @@ import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts'
 import { type NewMessage, PLAIN } from '../message/message.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { LARGE_RESULT } from '../state/jobs/attempts.ts';
-import { STEP_ERROR } from '../state/jobs/durable-rows.ts';
-import { STEP_DIFFERENCES, type StepDifference, type StepKind } from '../views/job-view.ts';
+import { STEP_ERROR, STEP_RANK } from '../state/jobs/durable-rows.ts';
+import {
+  STEP_DIFFERENCES,
+  type StepDifference,
+  type StepKind,
+  type StepRank,
+} from '../views/job-view.ts';
 import type { FollowUp } from './settlement.ts';
 
 export interface StepKey {
@@ -47,6 +52,8 @@ interface UpdateDetails {
   readonly within?: string;
   /** See `DurableStep.behind`. A step gets it only together with its `after`. It needs `stepDifferences`. */
   readonly behind?: true;
+  /** Replaces the step's `rank` and `behind`, and removes `optional`. It needs `stepRanks`. */
+  readonly rank?: StepRank;
   /** Reports that a `run` has started, and has no outcome yet. An existing step keeps its phase. */
   readonly started?: true;
   /** Accompanies the `failure` of a `run`. */
@@ -78,8 +85,9 @@ export const hasDetails = ({
   invalid,
   queue,
   behind,
+  rank,
 }: UpdateDetails): boolean =>
-  (after ?? within ?? started ?? retry ?? invalid ?? queue ?? behind) !== undefined;
+  (after ?? within ?? started ?? retry ?? invalid ?? queue ?? behind ?? rank) !== undefined;
 
 const MESSAGE: Layout<IncomingMessage> = {
   write: (to, message) => writeNewMessage(to, decodedOf(message)),
@@ -114,6 +122,7 @@ const DETAILS = flagged<UpdateDetails>({
   invalid: optional(16, struct<InvalidSignal>({ order: U64, reason: REASON })),
   queue: optional(32, STEP_NAME),
   behind: optional(64, oneOf([true])),
+  rank: optional(128, STEP_RANK),
 });
 
 /** The details share one flag, because an update has only eight. */

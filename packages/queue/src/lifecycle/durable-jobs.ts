@@ -53,10 +53,12 @@ export function followDurableStep(
   const deadChildren =
     flow.job.deadChildren + Number(isDeadChild(after)) - Number(isDeadChild(before));
   const row: JobFlow = Object.assign({}, flow, { job: patch(flow.job, { deadChildren }) });
+  const { rank } = durable;
+  // The usage and the rank of a result belong to the step's previous order.
   const withFields = (fields: Partial<DurableRow>, usagePercent?: number): StepRow =>
     patch(after, {
       durable: patch(
-        durable,
+        rank?.result === undefined ? durable : { ...durable, rank: { call: rank.call } },
         usagePercent === durable.usagePercent ? fields : { ...fields, usagePercent },
       ),
     });

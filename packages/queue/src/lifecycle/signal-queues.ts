@@ -108,14 +108,22 @@ function checkUnread(
   return fits ? undefined : refused('too-many-steps');
 }
 
-/** Refuses a signal that the handler could read, but not answer. */
+/**
+ * Refuses a signal that the handler could read, but might not be able to respond to. With `answerReserves`, a job needs no
+ * room for output until it has read a signal, and it needs no more steps than it has used for other work so far.
+ */
 function checkReserves(state: QueueState, flow: number, inbox: Inbox): Refused | undefined {
   if (!has(state, 'jobUsage')) return undefined;
   const row = state.flows.find(flow);
-  if (measureOutput(state, flow, row) + SIGNAL_RESERVE_OUTPUT_BYTES > OUTPUT_BYTES_MAX)
-    return refused('signal-too-late');
-  const reserved = countUnread(inbox) + 1 + SIGNAL_RESERVE_STEPS;
-  return countJobSteps(row) + reserved > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
+  const [steps, unread] = [countJobSteps(row), countUnread(inbox)];
+  const [isMeasured, read] = [has(state, 'answerReserves'), inbox.appended - unread];
+  const lacksOutput =
+    measureOutput(state, flow, row) + SIGNAL_RESERVE_OUTPUT_BYTES > OUTPUT_BYTES_MAX;
+  if (lacksOutput && (read > 0 || !isMeasured)) return refused('signal-too-late');
+  // Each signal that was read has used one step, and so has the wait for the next signal.
+  const reserved = Math.min(isMeasured ? steps - read - 1 : Infinity, SIGNAL_RESERVE_STEPS);
+  const lacksSteps = reserved > 0 && steps + unread + 1 + reserved > JOB_STEPS_MAX;
+  return lacksSteps ? refused('too-many-steps') : undefined;
 }
 
 /** An update that starts a wait on a queue. With `position`, it reopens that wait because its signal is invalid. */

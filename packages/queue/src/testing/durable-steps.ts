@@ -103,6 +103,14 @@ export function recordSteps(
   for (const { durable } of command.ordered ? [] : (flow.job?.calls ?? []))
     if (durable.phase === 'kept') [durable.phase, durable.optional] = ['completed', true];
   for (const update of sorted) applyUpdate(state, job, update);
+  for (const { rank, behind, ...key } of steps) {
+    const { durable } = findStep(job, key) ?? {};
+    if (rank === undefined || durable === undefined) continue;
+    durable.rank = durable.order === 0 ? { call: rank.call } : rank;
+    delete durable.optional;
+    if (behind) durable.behind = true;
+    else delete durable.behind;
+  }
   for (const { after, ...key } of command.required ?? []) {
     const { durable } = findStep(job, key) ?? {};
     if (durable?.kind !== key.kind || !durable.optional) continue;

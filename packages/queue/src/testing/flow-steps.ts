@@ -232,6 +232,7 @@ export function giveOutcome(state: ReferenceState, step: DurableModelStep, phase
   const percent = has(state, 'jobUsage') ? Math.floor(Math.max(...listPercentages(step.flow))) : 0;
   if (percent > 0) step.durable.usagePercent = Math.min(percent, 100);
   else delete step.durable.usagePercent;
+  if (step.durable.rank) step.durable.rank = { call: step.durable.rank.call };
   wakeFor(state, step);
 }
 
@@ -239,6 +240,7 @@ export function giveOutcome(state: ReferenceState, step: DurableModelStep, phase
 export function clearOutcome({ durable }: DurableModelStep, phase: StepPhase): void {
   Object.assign(durable, { phase, order: 0, finishedAt: undefined });
   delete durable.usagePercent;
+  if (durable.rank) durable.rank = { call: durable.rank.call };
 }
 
 function listPercentages({ job, output }: ModelFlow): number[] {

@@ -178,6 +178,8 @@ function hashFlows(hash: RunningHash, machine: QueueMachine): void {
       hashText(hash, `${failedIn?.attempt} ${failedIn?.failures} ${attempts.length}`);
       const { behind, difference, generation, usagePercent } = step.durable;
       if (hasUsage) hashText(hash, `${behind} ${difference} ${generation} ${usagePercent}`);
+      const { rank } = step.durable;
+      if (rank !== undefined) hashText(hash, `${rank.call} ${rank.result}`);
     }
   }
 }

@@ -43,9 +43,15 @@ export function appendSignal(
   if (refusal !== undefined) return refusal;
   if (has(state, 'jobUsage')) {
     const { isFull = false, bytes = 0 } = flow.output ?? {};
-    if (isFull || bytes > 7 * 2 ** 20) return refused('signal-too-late');
-    if ((flow.job?.calls.length ?? 0) + countUnread(flow) >= 1900) return refused('too-many-steps');
+    const { calls = [], appended = 0 } = flow.job ?? {};
+    const read = appended - countUnread(flow);
+    const isExempt = has(state, 'answerReserves') && read === 0;
+    if ((isFull || bytes > 7 * 2 ** 20) && !isExempt) return refused('signal-too-late');
+    const otherSteps = has(state, 'answerReserves') ? calls.length - (read + 1) : 100;
+    const free = JOB_STEPS_MAX - calls.length - countUnread(flow);
+    if (otherSteps > 0 && free <= otherSteps && free <= 100) return refused('too-many-steps');
   }
+  if (flow.job) flow.job.appended = (flow.job.appended ?? 0) + 1;
   if (dedupId !== undefined) flow.job?.signalIds.push({ name, dedupId });
   openQueue(flow, name).unread.push(payload);
   if (wait) readQueue(state, wait);

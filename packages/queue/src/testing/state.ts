@@ -139,6 +139,8 @@ interface ModelJob {
   /** The steps in the order in which they were first recorded. A claim counts as the first record of a signal. */
   calls: DurableModelStep[];
   readonly queues: ModelQueue[];
+  /** Number of signals ever appended. */
+  appended?: number;
   /** The dedup IDs of the appended signals, oldest first. */
   readonly signalIds: { readonly name: string; readonly dedupId: string }[];
   /** The steps that a redrive with `fromStep` has yet to forget. */

@@ -126,6 +126,13 @@ export interface StepAttempt {
   readonly reason: string;
 }
 
+/** A place among the calls and results of a handler. Only workers interpret these numbers. */
+export interface StepRank {
+  readonly call: number;
+  /** It lasts only as long as the step's `order`. */
+  readonly result?: number;
+}
+
 /** The fields that only the steps of a durable job have. Times are log times. */
 export interface DurableStep {
   readonly kind: StepKind;
@@ -146,6 +153,8 @@ export interface DurableStep {
   readonly within?: string;
   /** Set if the handler first made this call while it had yet to repeat calls of an earlier run. */
   readonly behind?: true;
+  /** The latest place that a worker has given the step. */
+  readonly rank?: StepRank;
   /** The latest difference that a worker has reported. */
   readonly difference?: StepDifference;
   /** The `Flow.generation` at which the step was first recorded. */

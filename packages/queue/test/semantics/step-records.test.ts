@@ -115,6 +115,29 @@ describeRules('a step', (start) => {
     expect(t.outputs.read(1, { page: 0, index: 0 })?.events).toMatchObject([{ attempt }]);
   });
 
+  it('gets the rank and the `behind` of its latest record with a rank, and stops being optional', async () => {
+    const t = await leased();
+    const a = { kind: 'run', name: 'a' } as const;
+    const rank = { call: 10_001, result: 10_002 };
+    t.record('job', [{ ...step('a'), after: 0, behind: true }], { optional: [a] });
+    t.record('job', [
+      { ...a, started: true, rank },
+      { ...WAIT, behind: true, rank },
+    ]);
+    const [first, second] = [durableOf(t, 1), durableOf(t, 2)];
+    expect(first).toMatchObject({ phase: 'completed', order: 1, after: 0, rank });
+    expect([first?.optional, first?.behind]).toEqual([undefined, undefined]);
+    expect([second?.rank, second?.behind]).toEqual([{ call: 10_001 }, true]);
+  });
+
+  it('loses the rank of its result when it gets another outcome', async () => {
+    const t = await leased();
+    t.record('job', [{ ...failed('run', 'a', false), rank: { call: 1, result: 2 } }]);
+    expect(durableOf(t, 1)?.rank).toEqual({ call: 1, result: 2 });
+    t.record('job', [step('a')]);
+    expect(durableOf(t, 1)?.rank).toEqual({ call: 1 });
+  });
+
   it('has the number of redrives from a step that preceded its first record', async () => {
     const t = await leased();
     t.record('job', [failed('run', 'a', false), step('b')]);
@@ -170,6 +193,7 @@ describeRules('an appended signal', (start) => {
     [FEATURES.jobUsage, mebibytes(7), accepted],
     [FEATURES.jobUsage, [...mebibytes(7), 33], { code: 'signal-too-late' }],
     [FEATURES.jobUsage - 1, mebibytes(9), accepted],
+    [FEATURES.answerReserves, [...mebibytes(7), 33], { code: 'signal-too-late' }],
   ])('needs 1 MiB of free output (version %i, case %#)', async (version, sizes, result) => {
     const t = await leased({}, version);
     append(t, 'first');
@@ -178,6 +202,25 @@ describeRules('an appended signal', (start) => {
     emit(t, ...sizes);
     expect(append(t)).toMatchObject(result);
     expect([append(t, 'first'), signal(t)]).toMatchObject([{ ok: true, created: false }, accepted]);
+  });
+
+  it.each([
+    [FEATURES.answerReserves, accepted],
+    [FEATURES.answerReserves - 1, { code: 'signal-too-late' }],
+  ])('needs no free output if the job has never read one (version %i)', async (version, result) => {
+    const t = await leased({}, version);
+    t.record('job', [WAIT]);
+    emit(t, ...mebibytes(9));
+    expect(append(t)).toMatchObject(result);
+  });
+
+  it('needs no more free steps than the job has used for other work', async () => {
+    const t = await leased();
+    t.record('job', [step('a'), step('b'), WAIT]);
+    let sent = 0;
+    while (append(t).ok) sent++;
+    // The first signal ends the wait. The others need a step each, and leave room for the other work.
+    expect(sent).toBe(1 + 2000 - 3 - 1);
   });
 
   it('is accepted only if its wait leaves the job 100 steps', async () => {

@@ -18,6 +18,7 @@ import {
   goldenVersion15Commands,
   goldenVersion16Commands,
   goldenVersion18Commands,
+  goldenVersion19Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -556,6 +557,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion15Commands,
   ...goldenVersion16Commands,
   ...goldenVersion18Commands,
+  ...goldenVersion19Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

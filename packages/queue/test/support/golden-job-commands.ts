@@ -511,3 +511,16 @@ export const goldenVersion18Commands: Row[] = [
     },
   ],
 ];
+
+/** The fields of cluster version 19. Add rows but never change one. */
+export const goldenVersion19Commands: Row[] = [
+  [
+    'record-steps with a rank',
+    `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 00 80 01 0200000000000000 0300000000000000`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'run', rank: { call: 2, result: 3 } }],
+    },
+  ],
+];

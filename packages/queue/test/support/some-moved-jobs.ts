@@ -16,6 +16,10 @@ const someDifferences = fc
   .tuple(someKeys, someDifference)
   .map(([keys, difference]) => keys.map((key) => ({ ...key, difference })));
 
+const someRank = fc.record({
+  rank: fc.record({ call: fc.nat(2), result: fc.nat(2) }, { requiredKeys: ['call'] }),
+});
+
 const someRequired = someKeys.map((keys) => keys.map((key) => ({ ...key, after: 1 })));
 
 /** These recordings have no children, so that the job is the only message. */
@@ -25,9 +29,11 @@ const someRecording = joined(
     delivery: fc.constant(0),
     ordered: YES,
     steps: fc
-      .tuple(someUpdates, onceIn(3, fc.record({ behind: YES })))
-      .map(([updates, behind]) =>
-        updates.filter(({ kind }) => kind !== 'call').map((update) => ({ ...update, ...behind })),
+      .tuple(someUpdates, onceIn(3, fc.record({ behind: YES })), onceIn(3, someRank))
+      .map(([updates, behind, rank]) =>
+        updates
+          .filter(({ kind }) => kind !== 'call')
+          .map((update) => ({ ...update, ...behind, ...rank })),
       ),
   }),
   onceIn(

@@ -34,6 +34,7 @@ import {
   type StepAttempt,
   type StepFailure,
   type StepPhase,
+  type StepRank,
 } from '../../views/job-view.ts';
 import { RESULT } from './attempts.ts';
 
@@ -49,6 +50,7 @@ export interface DurableRow extends Omit<DurableStep, 'phase'> {
 }
 
 export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
+export const STEP_RANK = flagged<StepRank>({ call: U64, result: optional(1, U64) });
 export const SPARES = listOf(u32Within(1, SPARE_SIGNALS_MAX), RESULT);
 
 export interface SignalQueue {
@@ -101,10 +103,15 @@ const ATTEMPT = struct<StepAttempt>({
   reason: textWithin(0, ATTEMPT_REASON_BYTES_MAX),
 });
 
-type Extras = Pick<DurableRow, 'behind' | 'difference' | 'generation' | 'usagePercent'>;
+type Extras = Pick<DurableRow, 'behind' | 'difference' | 'generation' | 'usagePercent' | 'rank'>;
 
-export const hasExtras = ({ behind, difference, generation, usagePercent }: Extras): boolean =>
-  (behind ?? difference ?? generation ?? usagePercent) !== undefined;
+export const hasExtras = ({
+  behind,
+  difference,
+  generation,
+  usagePercent,
+  rank,
+}: Extras): boolean => (behind ?? difference ?? generation ?? usagePercent ?? rank) !== undefined;
 
 /** The fields whose flags do not fit in those of `DETAILS`. */
 const EXTRAS = where(
@@ -113,6 +120,7 @@ const EXTRAS = where(
     difference: optional(2, oneOf(STEP_DIFFERENCES)),
     generation: optional(4, u64From(1)),
     usagePercent: optional(8, u32Within(1, 100)),
+    rank: optional(16, STEP_RANK),
   }),
   hasExtras,
 );
