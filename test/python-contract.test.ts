@@ -31,6 +31,7 @@ const LIMITS = [
   'OUTPUT_VALUE_BYTES_MAX',
   'PRIORITY_MAX',
   'PROGRESS_BYTES_MAX',
+  'RANKS_PER_ORDER',
   'REASON_BYTES_MAX',
   'RECORDED_STEPS_MAX',
   'RESULT_BYTES_MAX',
@@ -48,7 +49,7 @@ const USED_FEATURES: readonly Feature[] = [
   'largeResults',
   'repeatedSignals',
   'droppedResults',
-  'stepDifferences',
+  'stepRanks',
 ];
 
 const limits = { ...contract };

@@ -26,6 +26,16 @@ describe('a step', () => {
     });
   });
 
+  it('shows its rank, which needs a newer cluster', async () => {
+    const rank = { call: 1, result: 2 };
+    await using t = await JobCalls.start();
+    await t.record(await leaseNew(t), [{ ...RUN, rank }]);
+    expect(await listSteps(t)).toMatchObject({ steps: [{ rank }] });
+    await using older = await JobCalls.start({}, {}, FEATURES.stepRanks - 1);
+    const refusal = await older.record(await leaseNew(older), [{ ...RUN, rank }]);
+    expect(refusal).toMatchObject({ code: 'member-outdated' });
+  });
+
   it('cannot have `behind` or a difference in an older cluster', async () => {
     await using t = await JobCalls.start({}, {}, FEATURES.stepDifferences - 1);
     const token = await leaseNew(t);
@@ -113,6 +123,7 @@ it('a job whose output is nearly full refuses a new appended signal, and says wh
   await using t = await JobCalls.start();
   const token = await leaseNew(t);
   await append(t, 'first');
+  await t.record(token, [{ name: 'm#1', kind: 'signal', queue: 'm' }]);
   await t.emit(
     token,
     Array.from({ length: 8 }, () => 'x'.repeat(950_000)),

@@ -8,6 +8,7 @@
  * - A *wait* is a call that only the cluster can finish: a child, a signal, a sleep or the backoff before a retry.
  * - The *journal* is the worker's copy of the job's steps. A run is *replaying* while it repeats the calls of earlier runs.
  * - A step's *order* is its position among the job's results, in the sequence in which the cluster recorded them.
+ * - A *rank* is a position in the sequence in which the handler receives results. It follows the order unless a run departs from it.
  */
 import { JOB_STEPS_MAX } from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
@@ -422,7 +423,7 @@ export class Execution {
     // If a full or paused topic has refused children, only another child in that topic can wake a suspended job to send them.
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
     if (unsent.size > 0) return this.#handBack(BLOCKED_DELAY_MS);
-    this.#calls.differences.recordSkipped(journal);
+    this.#calls.differences.recordSequence(journal);
     const reported = this.#host.flushProgress();
     if (reported !== undefined) this.#request(() => reported);
     else if (this.#recorder.hasWork) this.#send(journal);
@@ -508,7 +509,7 @@ export class Execution {
     const survey = calls.survey(journal, !hasReturned);
     const offered = hasReturned ? { ...survey, next: undefined, stalled: [] } : survey;
     const hasWork = ending.kind !== 'lost' && this.#serve(journal, offered);
-    if (ending.kind === 'handed-back') calls.differences.recordSkipped(journal);
+    if (ending.kind === 'handed-back') calls.differences.recordSequence(journal);
     this.#send(journal);
     if (this.#isSending) return undefined;
     if (isBehind) return void this.#endStall(journal, []);

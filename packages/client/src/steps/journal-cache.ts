@@ -34,16 +34,14 @@ export class JournalCache {
    * @throws {RrmqError} `member-outdated` if the cluster cannot record steps.
    */
   async open(job: LeasedJob, hasSteps: boolean): Promise<StepJournal> {
-    const version = await fetchVersion(this.#parts.api, 'stepDifferences').catch(
-      assumeOldestVersion,
-    );
+    const version = await fetchVersion(this.#parts.api, 'stepRanks').catch(assumeOldestVersion);
     this.version = version;
     if (!has(version, 'durableSteps')) throw describeOutdated(DURABLE_STEPS, version);
     const kept =
       this.#oversized?.id === job.id ? this.#oversized : this.#entries.get(job.id)?.journal;
     const Journal = has(version, 'stepProtocol') ? StepJournal : LegacyJournal;
     const journal = kept?.isLegacy === false ? kept : new Journal(this.#parts, job.id);
-    journal.keepsDifferences = has(version, 'stepDifferences');
+    journal.keepsDifferences = has(version, 'stepRanks');
     journal.idleMsMin = kept?.idleMsMin ?? 0;
     // A job's first delivery needs no read. It can only have signals, which the response to its first update includes.
     if (hasSteps || job.deliveries > 1 || job.originalId !== job.id) await journal.load();

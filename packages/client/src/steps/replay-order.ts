@@ -1,3 +1,4 @@
+import { RANKS_PER_ORDER } from '@rrmq/contract';
 import { performance } from '../platform/timers.ts';
 import type { RecordedStep } from './step-journal.ts';
 
@@ -16,6 +17,8 @@ const DOUBLINGS_MAX = 7;
 /** What the order needs to know about a call. */
 export interface OrderedCall {
   readonly key: string;
+  /** The rank of the last result that the scope had received when it made the call. */
+  readonly after: number;
   /** Whether the call is among the first ones or directly followed a result, and not work outside a step, such as a timer. */
   readonly isPrompt: boolean;
   /** Whether the step was recorded before the call was made. */
@@ -37,30 +40,33 @@ interface Doubt {
   readonly lacksReaction: boolean;
 }
 
-/** Returns the highest order that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
-const afterOf = ({ after, order = Infinity }: RecordedStep): number => after ?? order - 1;
+/** A new place for a recorded step. */
+interface Move {
+  readonly step: RecordedStep;
+  readonly rank: { readonly call: number; readonly result: number | undefined };
+  readonly isBehind: boolean;
+}
+
+/** Returns the rank of the result that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
+const afterOf = ({ rank, after, order = Infinity }: RecordedStep): number =>
+  rank?.call ?? (after ?? order - 1) * RANKS_PER_ORDER;
+
+/** Returns the rank of a step's result, or `Infinity` if it has none. */
+export const rankOf = ({ rank, order = Infinity }: RecordedStep): number =>
+  rank?.result ?? order * RANKS_PER_ORDER;
 
 /** Returns whether a step is a signal that arrived before its wait. An older cluster shows that only as a duration of zero. */
 const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): boolean =>
   phase === 'kept' || (kind === 'signal' && after === undefined && startedAt === finishedAt);
 
-/** Returns when a result is received. That of a step which was required again can follow results with higher orders. */
-export const rankOf = ({ order = 0, after = 0 }: RecordedStep): number =>
-  Math.max(order, after + 0.5);
-
-const byOrder = (a: RecordedStep, b: RecordedStep): number => (a.order ?? 0) - (b.order ?? 0);
+const byRank = (a: RecordedStep, b: RecordedStep): number => rankOf(a) - rankOf(b);
 
 /** Returns whether `other` finished while `step` was pending, so that receiving `step` first could change a race. */
-const overtakes = (step: RecordedStep, { order = Infinity }: RecordedStep): boolean =>
-  afterOf(step) < order && order < (step.order ?? 0);
-
-const isAdded = ({ behind, optional }: RecordedStep): boolean =>
-  behind === true && optional === true;
+const overtakes = (step: RecordedStep, other: RecordedStep): boolean =>
+  step.order !== undefined && afterOf(step) < rankOf(other) && rankOf(other) < rankOf(step);
 
 const isExpected = (step: RecordedStep): boolean =>
-  (step.optional !== true || (step.behind === true && step.difference !== 'removed')) &&
-  !isKept(step) &&
-  afterOf(step) < Infinity;
+  step.optional !== true && !isKept(step) && afterOf(step) < Infinity;
 
 /**
  * Makes a handler, or one attempt of a step function, receive its results in the same sequence as the earlier run. A
@@ -70,10 +76,12 @@ const isExpected = (step: RecordedStep): boolean =>
  * A call that has not been repeated yet is *missing*, and the run is then *behind*. The handler may be slow, or a deploy
  * may have changed its steps. The SDK cannot tell which, so `findWayOut` chooses how to go on after a timeout. If that lets
  * one of two competing results overtake the other, the run is *in doubt*, and may start nothing new while it is behind.
+ *
+ * Such a choice is made only once. Before the run has an effect, `takeMoves` turns its own sequence into the recorded one.
  */
 export class ReplayOrder {
-  /** The highest order that was received. Each new call records it as `after`. */
-  latest = 0;
+  /** The rank of the last result that was received. Each new call records it. */
+  position = 0;
   /** The steps of the missing calls that were skipped, until they are called or recorded as removed. */
   readonly #skipped = new Map<string, RecordedStep>();
   doubt: Doubt | undefined;
@@ -81,25 +89,17 @@ export class ReplayOrder {
   hasPassed = false;
   /** Whether the overtaken call has been made after all, following work outside a step. */
   wasSlow = false;
-  /** Whether an added step's result has overtaken an earlier one. Later runs repeat that only if the same calls are missing. */
-  needsMissing = false;
   readonly #called: ReadonlyMap<string, unknown>;
   #steps: ReadonlyMap<string, RecordedStep> = new Map();
   /** The recorded steps that this run is expected to call, with the earliest one last. */
   #expected: RecordedStep[] = [];
-  /** Those of them that a deploy has added. Only these hold back the result of an added step. */
-  #added: RecordedStep[] = [];
-  /** When a run last made a call without being behind. It had not needed the unmarked steps from before that time. */
-  #caughtUpAt = '';
-  /** The order up to which added steps are known to lead back to the recorded ones. */
-  #rejoinedOrder = 0;
-  /** The order up to which results were received in sequence. */
-  #position = 0;
-  /** When the result at `#position` finished, on the cluster's clock. */
+  /** The calls whose recorded place is wrong, with the rank at which each has received its result, if it has. */
+  readonly #moved = new Map<OrderedCall, number | undefined>();
+  /** The calls whose place is not `ordered`, until they have their results. */
+  readonly #unplaced = new Set<OrderedCall>();
+  /** When the last result that was received in its recorded place finished, on the cluster's clock. */
   #finishedAt: string | undefined;
   #differences = 0;
-  /** The order of the latest result of an added step. */
-  #addedOrder = 0;
   /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
   #stalledSinceMs: number | undefined;
 
@@ -119,56 +119,96 @@ export class ReplayOrder {
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
       .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
-    this.#added = this.#expected.filter(isAdded);
-    // The start of a step function changes when it runs again, so only waits count.
-    for (const { behind, startedAt, kind } of this.#expected)
-      if (!behind && kind !== 'run' && startedAt > this.#caughtUpAt) this.#caughtUpAt = startedAt;
-    if (this.#added.length === 0) return;
-    const hasRemoved = [...steps.values()].some(({ difference }) => difference === 'removed');
-    const last = this.#expected.find(({ behind }) => behind !== true);
-    this.#rejoinedOrder = last === undefined || hasRemoved ? 0 : afterOf(last);
-  }
-
-  /** Returns the place of a call whose step is recorded. Any added step but a proven one waits for the missing calls again. */
-  placeOf(step: RecordedStep): OrderedCall['place'] {
-    if (step.behind !== true || (!isAdded(step) && step.startedAt <= this.#caughtUpAt))
-      return 'ordered';
-    return isAdded(step) && (step.order ?? Infinity) <= this.#rejoinedOrder ? 'added' : 'unknown';
   }
 
   /** The earliest missing call. */
   get missing(): RecordedStep | undefined {
-    return this.#findMissing(this.#expected);
+    for (let step = this.#expected.at(-1); step !== undefined; step = this.#expected.at(-1)) {
+      if (!this.#called.has(step.key)) return this.#steps.get(step.key) ?? step;
+      this.#expected.pop();
+      this.#stalledSinceMs = undefined;
+    }
+    return undefined;
   }
 
   /** Whether a call is missing although this run has received all the results that preceded it. */
   get isOverdue(): boolean {
-    const { missing } = this;
-    return missing !== undefined && afterOf(missing) <= this.#position;
+    return this.#isEarly(this.position + 1);
   }
 
-  /** Returns whether a step is optional, but fits into the order. One that a deploy has added does not. */
-  mayRequire({ optional, behind, order = 0 }: RecordedStep): boolean {
-    return optional === true && behind !== true && !this.#isEarly(order, this.#expected);
+  /** Whether `takeMoves` or `takeSkipped` may have anything to record. */
+  get hasChanges(): boolean {
+    return this.#moved.size + this.#skipped.size > 0 || (this.#unplaced.size > 0 && !this.missing);
+  }
+
+  /** Gives a new call its place. */
+  place(call: OrderedCall): void {
+    if (this.missing === undefined) return;
+    call.place = 'unknown';
+    this.#unplaced.add(call);
+  }
+
+  /** Gives a call whose step is recorded its place. */
+  repeat(call: OrderedCall, step: RecordedStep): void {
+    if (step.behind === true) {
+      call.place = 'unknown';
+      this.#unplaced.add(call);
+    }
+    if (step.optional === true || afterOf(step) < call.after) this.#moved.set(call, undefined);
   }
 
   /** Returns whether a call's result must be held back. */
   holds({ place }: OrderedCall, step: RecordedStep): boolean {
-    const [order, { optional }] = [Math.floor(rankOf(step)), step];
-    if (place === 'added') return this.#isEarly(order, this.#added);
-    return (place === 'unknown' || optional !== true) && this.#isEarly(order, this.#expected);
+    const isFree = place === 'added' || (place === 'ordered' && step.optional === true);
+    return !isFree && this.#isEarly(rankOf(step));
   }
 
   /** Notes that the application has received a result. */
-  receive({ place }: OrderedCall, step: RecordedStep): void {
-    const { order = 0, finishedAt } = step;
-    [this.latest, this.#stalledSinceMs] = [Math.max(this.latest, order), undefined];
-    this.needsMissing ||= place !== 'added' && order < this.#addedOrder;
-    if (place === 'added') [this.#differences, this.#addedOrder] = [this.#differences + 1, order];
+  receive(call: OrderedCall, step: RecordedStep): void {
+    this.#stalledSinceMs = undefined;
+    if (call.place === 'added') this.#differences++;
     else if (this.#skipped.size > 0 && this.doubt?.wasActedOn !== true)
       this.doubt = this.#findDoubt(step, [...this.#skipped.values()]) ?? this.doubt;
-    if (order <= this.#position || this.#isEarly(order, this.#expected)) return;
-    [this.#position, this.#finishedAt] = [order, finishedAt];
+    const rank = rankOf(step);
+    const isInPlace = rank > this.position && !this.#isEarly(rank);
+    this.position = isInPlace ? rank : this.position + 1;
+    if (isInPlace) this.#finishedAt = step.finishedAt;
+    if (this.#unplaced.delete(call) || !isInPlace || this.#moved.has(call))
+      this.#moved.set(call, this.position);
+  }
+
+  /**
+   * Returns the changes that make the recorded sequence start with that of this run. The `pending` and the missing calls
+   * follow it in their previous sequence.
+   */
+  takeMoves(pending: readonly OrderedCall[]): Move[] {
+    const moves = new Map<string, Move>();
+    const move = (step: RecordedStep, call: number, result = step.rank?.result): void =>
+      void moves.set(step.key, { step, rank: { call, result }, isBehind: step.behind === true });
+    for (const call of this.missing === undefined ? this.#unplaced : []) {
+      call.place = 'ordered';
+      this.#unplaced.delete(call);
+      this.#moved.set(call, undefined);
+    }
+    for (const [call, result] of this.#moved) {
+      const step = this.#steps.get(call.key);
+      if (step === undefined || isKept(step)) continue;
+      const rank = { call: call.after, result: result ?? step.rank?.result };
+      moves.set(call.key, { step, rank, isBehind: this.#unplaced.has(call) });
+    }
+    this.#moved.clear();
+    const passed: number[] = [];
+    for (const { call, step } of this.#sortResults(pending)) {
+      if (rankOf(step) > this.position + passed.length) break;
+      passed.push(rankOf(step));
+      move(step, call.after, this.position + passed.length);
+    }
+    // A missing result keeps its rank, which shows the steps that it has competed with.
+    for (const step of this.#listMissing([...this.#skipped.values(), ...this.#expected])) {
+      const call = this.position + passed.filter((rank) => rank <= afterOf(step)).length;
+      if (afterOf(step) < call) move(step, call);
+    }
+    return [...moves.values()];
   }
 
   /** Returns a time until which the `stalled` calls must wait for the missing ones. Ask again at that time. */
@@ -179,7 +219,7 @@ export class ReplayOrder {
       sinceMs + Math.max(PATIENCE_MS / 2 ** this.#differences, PATIENCE_MS_MIN) * factor;
     // Most stalls end before this time, and a wide fan-out has many of them.
     if (performance.now() < earliestMs) return earliestMs;
-    const due = this.#listMissing().filter((step) => afterOf(step) <= this.#position);
+    const due = this.#listMissing().filter((step) => afterOf(step) <= this.position);
     const calledAt = Math.max(...due.map(({ startedAt }) => Date.parse(startedAt)));
     const starts = stalled.flatMap(({ key, isOld }) => (isOld ? (this.#steps.get(key) ?? []) : []));
     const times = [this.#finishedAt ?? [], starts.map(({ startedAt }) => startedAt)].flat();
@@ -199,20 +239,14 @@ export class ReplayOrder {
     open: readonly OrderedCall[],
   ): Call | undefined {
     this.#stalledSinceMs = undefined;
-    const results = held
-      .filter(({ place }) => place !== 'unknown')
-      .flatMap((call) => [this.#steps.get(call.key) ?? []].flat().map((step) => ({ call, step })));
-    const [first] = results.toSorted((a, b) => byOrder(a.step, b.step));
-    if (first === undefined) return undefined;
+    const [first] = this.#sortResults(held);
+    if (first === undefined || first.call.place === 'unknown') return undefined;
     const { call, step } = first;
     const hasUnplaced = open.some(({ place }) => place === 'unknown');
-    const hasPassed = open.some(
-      ({ key, place, isOld, isPrompt }) =>
-        place === 'ordered' &&
-        isOld &&
-        isPrompt &&
-        (this.#steps.get(key)?.after ?? 0) > this.latest,
-    );
+    const hasPassed = open.some(({ key, place, isOld, isPrompt }) => {
+      const own = place === 'ordered' && isOld && isPrompt ? this.#steps.get(key) : undefined;
+      return own?.after !== undefined && afterOf(own) > this.position;
+    });
     if (
       hasUnplaced &&
       (!hasPassed || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
@@ -220,26 +254,20 @@ export class ReplayOrder {
       return undefined;
     // After a skip, such a call can also be the code that follows both branches of a race.
     this.hasPassed ||= hasPassed && this.#skipped.size === 0 && this.doubt === undefined;
-    const wasAdded = call.place === 'added';
-    const candidates = this.#listMissing().filter((each) => !wasAdded || isAdded(each));
-    const after = Math.max(afterOf(step), wasAdded ? this.latest : this.#position);
-    for (const each of candidates) if (afterOf(each) <= after) this.#skipped.set(each.key, each);
-    if (!wasAdded) this.#position = after;
+    this.position = Math.max(afterOf(step), this.position);
+    for (const each of this.#listMissing())
+      if (afterOf(each) <= this.position) this.#skipped.set(each.key, each);
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
-    this.#added = this.#added.filter(({ key }) => !this.#skipped.has(key));
     this.#differences++;
     return call;
   }
 
-  /** Returns the earliest `held` call whose result precedes both an added step's `order` and every missing result. */
-  findEarlier<Call extends OrderedCall>(held: readonly Call[], order: number): Call | undefined {
-    let first = Math.min(order, ...this.#listMissing().map((step) => step.order ?? Infinity));
-    let found: Call | undefined;
-    for (const call of held) {
-      const own = this.#steps.get(call.key)?.order ?? Infinity;
-      if (own < first) [found, first] = [call, own];
-    }
-    return found;
+  /** Returns the earliest `held` call whose result precedes both an added step's `rank` and every later missing result. */
+  findEarlier<Call extends OrderedCall>(held: readonly Call[], rank: number): Call | undefined {
+    const ranks = this.#listMissing().map(rankOf);
+    const limit = Math.min(rank, ...ranks.filter((each) => each > this.position));
+    const [first] = this.#sortResults(held);
+    return first !== undefined && rankOf(first.step) < limit ? first.call : undefined;
   }
 
   /** Notes that the handler has repeated a call. Returns whether it had been skipped, and seems to have moved in the code. */
@@ -251,7 +279,7 @@ export class ReplayOrder {
 
   /** Returns and forgets the skipped steps that the handler has not called. */
   takeSkipped(): RecordedStep[] {
-    const steps = [...this.#skipped.values()].filter(({ key }) => !this.#called.has(key));
+    const steps = this.#listMissing([...this.#skipped.values()]);
     this.#skipped.clear();
     return steps;
   }
@@ -259,39 +287,41 @@ export class ReplayOrder {
   /** Stops expecting calls, because the handler has returned. If one is overdue, they all count as skipped. */
   finish(): void {
     for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
-    [this.#expected, this.#added] = [[], []];
+    this.#expected = [];
   }
 
   /** Returns the doubt that receiving `by` raises while the calls of `others` are missing. */
   #findDoubt(by: RecordedStep, others: readonly RecordedStep[]): Doubt | undefined {
     const current = this.#listMissing(others);
-    const [overtaken] = current.filter((each) => overtakes(by, each)).toSorted(byOrder);
+    const [overtaken] = current.filter((each) => overtakes(by, each)).toSorted(byRank);
     if (overtaken === undefined) return undefined;
     const isBetween = (step: RecordedStep): boolean =>
-      afterOf(step) >= (overtaken.order ?? 0) && afterOf(step) < (by.order ?? 0);
+      afterOf(step) >= rankOf(overtaken) && afterOf(step) < rankOf(by);
     const calls = [...this.#steps.values()].filter(({ within }) => within === by.within);
     const reactions = calls.filter(isBetween);
     const lacksReaction = this.#listMissing(reactions).length > 0;
     return { overtaken, by, wasActedOn: reactions.length > 0, lacksReaction };
   }
 
-  /** Returns whether the earlier run made one of these missing calls before it received the result with this order. */
-  #isEarly(order: number, expected: RecordedStep[]): boolean {
-    const missing = this.#findMissing(expected);
-    return missing !== undefined && afterOf(missing) < order;
+  /** Returns whether the earlier run made a missing call before it received the result with this rank. */
+  #isEarly(rank: number): boolean {
+    const { missing } = this;
+    return missing !== undefined && afterOf(missing) < rank;
+  }
+
+  /** Returns the calls that have a result, each with its step, in the sequence of those results. */
+  #sortResults<Call extends OrderedCall>(
+    calls: readonly Call[],
+  ): { call: Call; step: RecordedStep }[] {
+    const results = calls.flatMap((call) => {
+      const step = this.#steps.get(call.key);
+      return step?.order === undefined ? [] : { call, step };
+    });
+    return results.toSorted((a, b) => byRank(a.step, b.step));
   }
 
   /** Returns the current records of the missing calls, whose waits can end during the run. */
   #listMissing(steps: readonly RecordedStep[] = this.#expected): RecordedStep[] {
     return steps.flatMap(({ key }) => (this.#called.has(key) ? [] : (this.#steps.get(key) ?? [])));
-  }
-
-  #findMissing(expected: RecordedStep[]): RecordedStep | undefined {
-    for (let step = expected.at(-1); step !== undefined; step = expected.at(-1)) {
-      if (!this.#called.has(step.key)) return step;
-      expected.pop();
-      this.#stalledSinceMs = undefined;
-    }
-    return undefined;
   }
 }

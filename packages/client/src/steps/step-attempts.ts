@@ -3,7 +3,7 @@ import { createAsyncContext } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { RunOperation } from './operations.ts';
-import { type Scope, type StepCall, advanceOf, createScope } from './step-call.ts';
+import { type Scope, type StepCall, advanceOf, createScope, encodeContext } from './step-call.ts';
 import { recordError } from './step-errors.ts';
 import type { StepFailures } from './step-failures.ts';
 import { runFunction } from './step-function.ts';
@@ -88,7 +88,12 @@ export class StepAttempts {
         const { json } = outcome;
         const members = json === undefined ? timing : `${timing},"result":${json}`;
         this.#failures.markCaught(scope);
-        return { members, extras: call.context, outcome: { json }, advance: advanceOf(call) };
+        return {
+          members,
+          extras: encodeContext(call, journal),
+          outcome: { json },
+          advance: advanceOf(call),
+        };
       }
       case 'failed': {
         const error = recordError(outcome.thrown);
@@ -98,7 +103,7 @@ export class StepAttempts {
         this.#failures.release(scope, outcome.thrown);
         return {
           members,
-          extras: `${call.context},"attempt":${attempt}${retry}`,
+          extras: `${encodeContext(call, journal)},"attempt":${attempt}${retry}`,
           outcome: { error },
         };
       }

@@ -1,8 +1,9 @@
+import { RANKS_PER_ORDER } from '@rrmq/contract';
 import { excuseRejection } from '../platform/runtime.ts';
 import type { Operation } from './operations.ts';
 import type { OrderedCall, ReplayOrder } from './replay-order.ts';
 import type { FunctionOutcome } from './step-function.ts';
-import type { StepName } from './step-journal.ts';
+import type { StepJournal, StepName } from './step-journal.ts';
 
 /**
  * The states of a call. A call whose step is already recorded usually goes straight from `called` to `recorded`.
@@ -56,8 +57,6 @@ export interface StepCall extends StepName, OrderedCall {
   readonly operation: Operation;
   readonly scope: Scope;
   readonly order: ReplayOrder;
-  /** The highest order that the scope had received when it made the call. */
-  readonly after: number;
   /** Whether the call follows a step failure in the job's current attempt. Such a step does not reset the failure count. */
   readonly isCleanup: boolean;
   /**
@@ -70,8 +69,6 @@ export interface StepCall extends StepName, OrderedCall {
   /** Runs the step function or encodes the update, in the async context of the caller. */
   start: () => void;
   state: CallState;
-  /** The JSON members that tell a later run when the call was made, and in which step function. */
-  context: string;
   /** Whether the start of the step function is recorded, or such an update has been queued. */
   isAnnounced: boolean;
   /** The scope of the step function's latest attempt. */
@@ -80,6 +77,18 @@ export interface StepCall extends StepName, OrderedCall {
   outcome: FunctionOutcome | undefined;
   /** The end of the backoff after that attempt, if it failed and will be retried. */
   retryMs: number | undefined;
+}
+
+/** Returns the JSON members that tell a later run when a call was made, and in which step function. */
+export function encodeContext(
+  { after, scope: { owner }, place }: StepCall,
+  { keepsDifferences }: StepJournal,
+): string {
+  let members = `,"after":${Math.floor(after / RANKS_PER_ORDER)}`;
+  if (owner !== undefined) members += `,"within":${JSON.stringify(owner.name)}`;
+  if (!keepsDifferences) return members;
+  if (place !== 'ordered') members += ',"behind":true';
+  return after % RANKS_PER_ORDER === 0 ? members : `${members},"rank":{"call":${after}}`;
 }
 
 /** Returns a rejected promise for a call that can have no effect. The rejection does not end the process if it is unhandled. */

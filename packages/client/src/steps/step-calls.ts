@@ -13,6 +13,7 @@ import {
   type StepCall,
   advanceOf,
   createScope,
+  encodeContext,
   hasPolicy,
   isNested,
   refuse,
@@ -174,8 +175,7 @@ export class StepCalls {
       misuse = error;
     }
     const order = (scope.order ??= this.#expectWithin(scope));
-    const [hasRivals, { owner }] = [scope.openCount > 0, scope];
-    const within = owner === undefined ? '' : `,"within":${JSON.stringify(owner.name)}`;
+    const hasRivals = scope.openCount > 0;
     const promise = new Promise((resolve, reject) => {
       const call: StepCall = {
         name,
@@ -184,9 +184,9 @@ export class StepCalls {
         operation,
         scope,
         order,
-        after: order.latest,
+        after: order.position,
         isCleanup: this.#run.failures.isCleaningUp,
-        isPrompt: cause !== undefined || (!hasRivals && order.latest === 0),
+        isPrompt: cause !== undefined || (!hasRivals && order.position === 0),
         mayDecideRace: hasRivals && cause?.kind !== 'run' && cause?.kind !== 'call',
         resolve,
         reject: key === '' ? () => void refuse(misuse).catch(reject) : reject,
@@ -194,7 +194,6 @@ export class StepCalls {
         state: this.#state === 'open' || scope !== this.root ? 'called' : 'stopped',
         isOld: false,
         place: 'ordered',
-        context: `,"after":${order.latest}${within}`,
         isAnnounced: false,
         inner: undefined,
         outcome: undefined,
@@ -242,13 +241,13 @@ export class StepCalls {
       next: undefined,
       isBusy: false,
     };
-    let orderMin = Infinity;
+    let rankMin = Infinity;
     for (const call of this.#open) {
       if (call.state === 'running') survey.running.push(call);
       survey.isBusy ||= call.state === 'encoding' || call.state === 'validating';
       if (isNestedOnly && !isNested(call)) continue;
       const step = call.state === 'recorded' ? journal.steps.get(call.key) : undefined;
-      if (step?.phase === 'due' && !this.differences.block(call)) call.state = 'startable';
+      if (step?.phase === 'due' && !this.differences.block(journal, call)) call.state = 'startable';
       if (call.state === 'blocked') survey.stalled.push(call);
       if (call.state === 'startable') survey.startable.push(call);
       if (call.state !== 'recorded') continue;
@@ -257,12 +256,12 @@ export class StepCalls {
         // The next run must know whether a deploy has added this wait.
         if (call.place === 'unknown' && call.order.missing) survey.stalled.push(call);
       } else if (call.order.holds(call, step)) survey.stalled.push(call);
-      else if (rankOf(step) < orderMin) [survey.next, orderMin] = [call, rankOf(step)];
+      else if (rankOf(step) < rankMin) [survey.next, rankMin] = [call, rankOf(step)];
     }
     const { next, stalled } = survey;
     if (next?.place !== 'added') return survey;
     const held = stalled.filter(({ order, state }) => order === next.order && state === 'recorded');
-    survey.next = next.order.findEarlier(held, orderMin) ?? next;
+    survey.next = next.order.findEarlier(held, rankMin) ?? next;
     return survey;
   }
 
@@ -412,11 +411,11 @@ export class StepCalls {
     const wasRedriven = step?.phase === 'exhausted' && step.failedIn?.id !== host.job.id;
     const mustRun = call.kind === 'run' && (wasRedriven || RUNNABLE.has(step?.phase));
     if (call.state === 'called' && isOld) {
-      [call.isOld, call.place] = [true, order.placeOf(step)];
+      call.isOld = true;
       this.differences.noteRepeated(journal, call, step);
       this.#run.onReplay();
     }
-    if ((mustRun || !isOld) && this.differences.block(call)) return;
+    if ((mustRun || !isOld) && this.differences.block(journal, call)) return;
     // A redrive from a step forgets all later steps, which must include its nested steps. The enclosing step is therefore
     // recorded first. Nested step functions wait for that, because their first output would record them earlier.
     if (scope.owner !== undefined) this.#recordStart(journal, scope.owner);
@@ -424,8 +423,7 @@ export class StepCalls {
     failures.markCaught(scope);
     if (!isOld) this.differences.noteNew(journal, call);
     // The first output of a step function can record its step without a place.
-    if (!isOld || (step.phase === 'running' && step.after === undefined))
-      this.differences.place(journal, call);
+    if (!isOld || (step.phase === 'running' && step.after === undefined)) order.place(call);
     call.state = mustRun ? 'startable' : isOld ? 'recorded' : 'encoding';
     if (call.state === 'encoding') call.start();
     // A later run must also know the functions that this call may have competed with.
@@ -442,7 +440,7 @@ export class StepCalls {
     if (call.isAnnounced) return;
     call.isAnnounced = true;
     if (journal.isLegacy || !needsPlace) return;
-    const extras = `,"started":true${call.context}`;
+    const extras = `,"started":true${encodeContext(call, journal)}`;
     this.#run.recorder.add({
       name: call.name,
       kind: call.kind,
@@ -457,7 +455,8 @@ export class StepCalls {
     try {
       const members = await operation.encode();
       const { mayDecideRace: isBarrier } = call;
-      const update = { members, extras: call.context, isBarrier, advance: advanceOf(call) };
+      const extras = encodeContext(call, this.#journal as StepJournal);
+      const update = { members, extras, isBarrier, advance: advanceOf(call) };
       this.#record(call, { ...update, childTopic: operation.child?.topic });
     } catch (error) {
       this.#close(call);
@@ -530,6 +529,7 @@ export class StepCalls {
   #receive(call: StepCall, step: RecordedStep): void {
     this.#close(call);
     call.order.receive(call, step);
+    this.differences.noteChanges(call);
     if (step.child !== undefined) this.#run.recorder.unblock(step.child.topic);
     if (call.scope !== this.root) return;
     this.#run.failures.isLatestFatal = false;

@@ -2,7 +2,7 @@ import { type RrmqError, invalidCall } from '../common/error.ts';
 import { performance } from '../platform/timers.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { ReplayOrder } from './replay-order.ts';
-import type { StepCall } from './step-call.ts';
+import type { Scope, StepCall } from './step-call.ts';
 import { type Difference, type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
 
@@ -10,6 +10,14 @@ const TEXTS: Readonly<Record<Difference, string>> = {
   added: 'is new, and the handler called it before it had repeated the recorded steps',
   removed: 'is recorded, but the handler no longer calls it',
   moved: 'is recorded, but the handler called it later than before',
+};
+
+/** The members with which an update refers to a recorded step without changing its outcome. */
+const LISTINGS: Readonly<Record<RecordedStep['kind'], string>> = {
+  run: ',"started":true',
+  sleep: ',"sleepMs":0',
+  call: '',
+  signal: '',
 };
 
 interface Run {
@@ -27,6 +35,8 @@ export class StepDifferences {
   /** The order of the handler itself. */
   readonly #root: ReplayOrder;
   readonly #blocked: StepCall[] = [];
+  /** The scopes whose sequence of calls and results differs from the recorded one. */
+  readonly #unsaved = new Set<Scope>();
   /**
    * The added calls since the handler last repeated a recorded one. Only the first is reported at once, because the others
    * are simply the job's next steps if a deploy has removed the rest of its recorded ones.
@@ -45,13 +55,16 @@ export class StepDifferences {
 
   /** Notes a call that an earlier run has recorded. */
   noteRepeated(journal: StepJournal, call: StepCall, step: RecordedStep): void {
-    // A failed attempt has made the step optional, but this attempt needs its place in the order again.
-    if (journal.keepsDifferences && call.order.mayRequire(step))
-      this.#run.recorder.mark(call, { after: call.after });
-    if (call.place === 'added') this.#detour.push(call);
+    call.order.repeat(call, step);
+    this.noteChanges(call);
     if (call.place !== 'ordered') return;
     for (const each of this.#detour.splice(0)) this.#report(journal, each, 'added');
     if (call.order.unskip(call)) this.#report(journal, call, 'moved');
+  }
+
+  /** Notes that a call or its result may have changed the sequence of its scope. */
+  noteChanges({ order, scope }: StepCall): void {
+    if (order.hasChanges) this.#unsaved.add(scope);
   }
 
   /** Warns if the handler of a dead-letter topic repeats the work of the job's own handler. */
@@ -61,20 +74,18 @@ export class StepDifferences {
     this.#run.host.warn(`The ${key}`, text, 'RRMQ_STEP_REPEATED');
   }
 
-  /** Gives a new call its place among the recorded ones. */
-  place(journal: StepJournal, call: StepCall): void {
-    if (call.order.missing === undefined) return this.#markRemoved(journal, call.order);
-    call.place = 'unknown';
-    if (journal.keepsDifferences) call.context += ',"behind":true';
-    return undefined;
-  }
-
-  /** Postpones a call that would have an effect if its scope is guarded, and returns whether it did. */
-  block(call: StepCall): boolean {
-    if (!this.#isGuarded(call.order)) return false;
-    call.state = 'blocked';
-    this.#blocked.push(call);
-    return true;
+  /**
+   * Postpones a call that would have an effect if its scope is guarded, and returns whether it did. Otherwise, this records
+   * the sequence that has led to the effect, so that every later run repeats that sequence instead of guessing again.
+   */
+  block(journal: StepJournal, call: StepCall): boolean {
+    if (this.#isGuarded(call.order)) {
+      call.state = 'blocked';
+      this.#blocked.push(call);
+      return true;
+    }
+    this.#save(journal);
+    return false;
   }
 
   /** Returns the blocked calls once any of them may proceed. */
@@ -119,10 +130,10 @@ export class StepDifferences {
     return next;
   }
 
-  /** Records the skipped steps as removed, unless a rollback or a retry may still need their order. */
-  recordSkipped(journal: StepJournal): void {
+  /** Records the run's sequence before a pause, unless a rollback or a retry may still need the earlier one. */
+  recordSequence(journal: StepJournal): void {
     const root = this.#root;
-    if ((root.doubt ?? root.missing) === undefined) this.#markRemoved(journal, root);
+    if ((root.doubt ?? root.missing) === undefined) this.#save(journal);
   }
 
   /** Returns whether a handler that has returned may complete its job, and then records the steps that it left out. */
@@ -132,6 +143,7 @@ export class StepDifferences {
     if (this.#isGuarded(root) && (root.doubt !== undefined || root.isOverdue)) return false;
     root.finish();
     this.#markRemoved(journal, root);
+    this.#save(journal);
     return true;
   }
 
@@ -150,17 +162,40 @@ export class StepDifferences {
     return missing !== undefined && (doubt !== undefined || host.options.isStrict);
   }
 
-  /** Lets a call's result precede those of the missing calls, in this run and in later ones. */
+  /** Lets a call's result precede those of the missing calls. On a cluster without ranks, an optional step does so too. */
   #markAdded(journal: StepJournal, call: StepCall): void {
     call.place = 'added';
-    this.#run.recorder.mark(call, { isOptional: true });
+    if (!journal.keepsDifferences) this.#run.recorder.mark(call, { isOptional: true });
     if (this.#detour.push(call) === 1) this.#report(journal, call, 'added');
+  }
+
+  /** Records the new ranks of steps. No step function starts until the cluster has them. */
+  #save(journal: StepJournal): void {
+    for (const scope of this.#unsaved) {
+      const { order, calls, state } = scope;
+      if (order === undefined || this.#isGuarded(order)) continue;
+      this.#unsaved.delete(scope);
+      if (order.missing === undefined) this.#markRemoved(journal, order);
+      const moves = order.takeMoves(calls.filter((call) => call.state === 'recorded'));
+      for (const { step, rank, isBehind } of journal.keepsDifferences && state === 'live'
+        ? moves
+        : []) {
+        const extras = `${LISTINGS[step.kind]},"rank":${JSON.stringify(rank)}${isBehind ? ',"behind":true' : ''}`;
+        this.#run.recorder.add({
+          name: step.name,
+          kind: step.kind,
+          members: '',
+          extras,
+          isBarrier: true,
+        });
+      }
+    }
   }
 
   /** Records the skipped steps, so that later runs do not wait for them. */
   #markRemoved(journal: StepJournal, order: ReplayOrder): void {
     for (const step of order.takeSkipped()) {
-      if (!order.needsMissing) this.#run.recorder.mark(step, { isOptional: true });
+      this.#run.recorder.mark(step, { isOptional: true });
       this.#report(journal, step, 'removed');
     }
   }

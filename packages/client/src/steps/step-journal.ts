@@ -16,8 +16,6 @@ export type Difference = NonNullable<JobStep['difference']>;
 /** A note about a recorded step. `isOptional` means that later runs do not wait for the handler to call it. */
 export interface StepMark extends StepName {
   readonly isOptional?: true;
-  /** Makes an optional step expected again, at this place. */
-  readonly after?: number;
   readonly difference?: Difference;
 }
 
@@ -69,7 +67,7 @@ export class StepJournal {
   idleMsMin = 0;
   /** Whether the cluster lacks the `stepProtocol` feature. */
   readonly isLegacy: boolean = false;
-  /** Whether the cluster has the `stepDifferences` feature. */
+  /** Whether the cluster stores the differences and the ranks of steps. */
   keepsDifferences = false;
   /** The keys of the steps that the handlers of other topics have completed. */
   readonly completedElsewhere = new Set<string>();
@@ -128,10 +126,7 @@ export class StepJournal {
     const differences = marks.flatMap(({ name, kind, difference }) =>
       difference && this.keepsDifferences ? { name, kind, difference } : [],
     );
-    const required = marks.flatMap(({ name, kind, after }) =>
-      after !== undefined && this.keepsDifferences ? { name, kind, after } : [],
-    );
-    const members = `,"ordered":true,"afterRevision":${this.revision},"resetFailures":${resetsFailures}${encodeList('optional', optional)}${encodeList('differences', differences)}${encodeList('required', required)}`;
+    const members = `,"ordered":true,"afterRevision":${this.revision},"resetFailures":${resetsFailures}${encodeList('optional', optional)}${encodeList('differences', differences)}`;
     const { suspended, changes } = await this.send(request, members);
     // A failed read must not hide the suspension, and the next run reads the rest.
     if (!suspended || changes?.steps !== undefined) await this.#update(changes, updates);

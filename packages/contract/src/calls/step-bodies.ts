@@ -14,6 +14,7 @@ import {
 import {
   DELAY_MS_MAX,
   LARGE_RESULT_BYTES_MAX,
+  RANKS_PER_ORDER,
   SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
@@ -59,8 +60,12 @@ const WITHIN = 'Name of the step whose function made this call.';
 
 const BEHIND = 'the handler made this call while it had yet to repeat calls of an earlier run.';
 
+const CALL_RANK = `The rank of the last result that the handler had received at this call. Without \`rank\`, it is \`after\` times ${RANKS_PER_ORDER}.`;
+const RESULT_RANK = `The position at which the handler receives the result. By default, it is \`order\` times ${RANKS_PER_ORDER}.`;
+const rankValue = wholeNumber(0, COUNT_MAX * RANKS_PER_ORDER);
+
 /** The optional fields that every kind of step accepts. */
-const SHARED_FIELDS = ['after', 'within', 'behind'];
+const SHARED_FIELDS = ['after', 'within', 'behind', 'rank'];
 
 /** The other optional fields that each kind of step accepts. */
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
@@ -77,14 +82,6 @@ const referenceFields = {
 
 /** Identifies a step of a job. */
 export const stepReferenceSchema = strictObject(referenceFields);
-
-export const requiredStepSchema = strictObject({
-  ...referenceFields,
-  after: [
-    wholeNumber(0, COUNT_MAX),
-    'The highest `order` that the handler had received at this call.',
-  ],
-});
 
 export const stepDifferenceSchema = strictObject({
   ...referenceFields,
@@ -105,6 +102,16 @@ export const stepUpdateSchema = strictObject({
   behind: [
     onlyTrue,
     `Says that ${BEHIND} A step keeps it from the record that gives it its \`after\`.`,
+  ],
+  rank: [
+    strictObject({
+      call: [rankValue, CALL_RANK],
+      result: [
+        rankValue.exactOptional(),
+        `${RESULT_RANK} It is ignored if the step has no \`order\`.`,
+      ],
+    }).exactOptional(),
+    'Gives the step a new place among the calls and results of the handler. The step loses `optional`, and has `behind` only if this record has it.',
   ],
   started: [
     onlyTrue,
@@ -185,6 +192,13 @@ export const jobStepSchema = object({
   after: [integer.exactOptional(), AFTER],
   within: [anyString.exactOptional(), WITHIN],
   behind: [onlyTrue, `Present if ${BEHIND}`],
+  rank: [
+    object({
+      call: [integer, CALL_RANK],
+      result: [integer.exactOptional(), RESULT_RANK],
+    }).exactOptional(),
+    'Present if a worker has given the step a new place among the calls and results of the handler.',
+  ],
   difference: [
     z.enum(differences).exactOptional(),
     'The latest difference from an earlier run that a worker has reported for this step.',

@@ -33,7 +33,6 @@ import {
   lastOrder,
   onlyTrue,
   queueName,
-  requiredStepSchema,
   stepChangesSchema,
   stepDifferenceSchema,
   stepReferenceSchema,
@@ -81,13 +80,6 @@ const recordStepsBodySchema = strictObject({
       .max(RECORDED_STEPS_MAX, `must have at most ${RECORDED_STEPS_MAX} steps`)
       .exactOptional(),
     'Recorded steps to mark as `optional`. Unknown steps are ignored.',
-  ],
-  required: [
-    z
-      .array(requiredStepSchema, 'must be an array')
-      .max(RECORDED_STEPS_MAX, `must have at most ${RECORDED_STEPS_MAX} steps`)
-      .exactOptional(),
-    'Steps that the handler has called again. Those that are `optional` lose that mark and get the new `after`, before `optional` is applied. Other steps are ignored.',
   ],
   differences: [
     z

@@ -51,6 +51,7 @@ export function describeJobStep(
     ...(after !== undefined && { after }),
     ...(within !== undefined && { within }),
     ...(behind && { behind }),
+    ...(durable.rank && { rank: durable.rank }),
     ...(difference !== undefined && { difference }),
     ...(generation !== undefined && { generation }),
     ...(usagePercent !== undefined && { usage: usagePercent / 100 }),

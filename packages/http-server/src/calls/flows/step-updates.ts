@@ -33,7 +33,7 @@ export function parseJobRequest(
     steps.push(step);
   }
   const { suspend, lastOrder, afterRevision, ordered, resetFailures, optional = [] } = body;
-  const { differences = [], required = [] } = body;
+  const { differences = [] } = body;
   const { token, part } = parseLeaseToken(body.token);
   const command: JobRequest['command'] = {
     kind: 'record-steps',
@@ -47,7 +47,6 @@ export function parseJobRequest(
     ...(resetFailures !== undefined && { resetFailures }),
     ...(optional.length > 0 && { optional }),
     ...(differences.length > 0 && { differences }),
-    ...(required.length > 0 && { required }),
   };
   const feature = newerFeature(
     commandFeature(command),
@@ -66,6 +65,7 @@ function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdat
     ...(after !== undefined && { after }),
     ...(within !== undefined && { within }),
     ...(given.behind && { behind: given.behind }),
+    ...(given.rank && { rank: given.rank }),
     ...(started && { started }),
     ...(given.queue !== undefined && { queue: given.queue }),
     ...(invalid && {

@@ -73,7 +73,7 @@ class AsyncPolicySteps:
 class AsyncJob(BaseJob[Body]):
     """A message, as a handler sees it."""
 
-    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+    def __init__(self, host: StepHost[Consumer], delivery: Delivery) -> None:
         super().__init__(host, delivery)
         self._loop = asyncio.get_running_loop()
 
@@ -163,7 +163,7 @@ class AsyncJob(BaseJob[Body]):
 
 
 async def handle(
-    host: StepHost,
+    host: StepHost[Consumer],
     handler: Handler,
     delivery: Delivery,
     middleware: Sequence[Middleware],

@@ -112,7 +112,7 @@ class StepContext:
 class BaseJob(Generic[Body]):
     _body: Body
 
-    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+    def __init__(self, host: StepHost[Consumer], delivery: Delivery) -> None:
         self._host = host
         self._consumer = host.consumer
         self._delivery = delivery

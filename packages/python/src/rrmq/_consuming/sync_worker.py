@@ -74,7 +74,7 @@ class PolicySteps:
 class Job(BaseJob[Body]):
     """A message, as a handler sees it."""
 
-    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+    def __init__(self, host: StepHost[Consumer], delivery: Delivery) -> None:
         super().__init__(host, delivery)
         self._thread = threading.get_ident()
 
@@ -157,7 +157,9 @@ class Job(BaseJob[Body]):
         return cast(ThreadCaller, self._open())
 
 
-def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Sequence[Middleware]) -> None:
+def handle(
+    host: StepHost[Consumer], handler: Handler, delivery: Delivery, middleware: Sequence[Middleware]
+) -> None:
     """Runs one job in the calling thread, and decides its outcome."""
     host.note_delivery(delivery)
     if host.consumer.needs_announcement(delivery):

@@ -52,8 +52,7 @@ class StepApi:
         if not journal.is_legacy:
             fields.update(afterRevision=journal.revision, ordered=True, resetFailures=resets)
         for note in batch.notes:
-            name = "differences" if "difference" in note else "required" if "after" in note else "optional"
-            fields.setdefault(name, []).append(note)
+            fields.setdefault("differences" if "difference" in note else "optional", []).append(note)
         body = with_field(encode(fields), b"steps", to_array(each.encoded for each in batch.updates))
         reply = await self._post(body, "steps")
         if reply["suspended"]:

@@ -27,12 +27,12 @@ class Scope:
     """The code that makes durable calls: the handler, or one attempt of the function of `owner`."""
 
     owner: "Call | None"
-    order: ReplayOrder
+    order: "ReplayOrder[Call]"
     calls: list["Call"] = field(default_factory=list)
     # The number of calls that are not closed, and of those that are new.
     open_count: int = 0
     new_count: int = 0
-    # The highest order that the code has seen, which lags behind `order` while a result is on its way.
+    # The rank of the last result that the code has seen. It lags behind while a result is on its way.
     position: int = 0
 
     @property

@@ -2,24 +2,28 @@
 
 from collections.abc import Callable
 
+from .._common.json import Json
 from .._errors import RrmqError
-from .calls import Call
+from .._messages.codec import encode
+from .calls import Call, Scope
 from .journal import Journal, Key
-from .order import ReplayOrder
-from .outbox import Outbox
+from .order import Move, ReplayOrder
+from .outbox import Outbox, Update
 
 _TEXTS = {
     "added": "is new, and the handler called it before it had repeated the recorded steps",
     "removed": "is recorded, but the handler no longer calls it",
     "moved": "is recorded, but the handler called it later than before",
 }
+# The fields with which an update refers to a recorded step without changing its outcome.
+_LISTINGS: dict[str, Json] = {"run": {"started": True}, "sleep": {"sleepMs": 0}, "call": {}, "signal": {}}
 
 
 def _describe(key: Key) -> str:
     return f'{"signal" if key[0] else "step"} "{key[1]}"'
 
 
-def describe_mismatch(order: ReplayOrder, call: Call | str) -> RrmqError:
+def describe_mismatch(order: ReplayOrder[Call], call: Call | str) -> RrmqError:
     """Returns the error for a run that is behind, and whose handler has made `call` or has ended."""
     action = call if isinstance(call, str) else f"called {_describe(call.key)}"
     if order.doubt:
@@ -33,6 +37,15 @@ def describe_mismatch(order: ReplayOrder, call: Call | str) -> RrmqError:
     return RrmqError(f"{text} back and redrive the job, or redrive the job with fromStep.", "step-conflict")
 
 
+def _to_update(move: Move, scope: Scope) -> Update:
+    name, kind = move.step.name, move.step.kind
+    rank = {"call": move.call} if move.result is None else {"call": move.call, "result": move.result}
+    fields = {"name": name, "kind": kind, "rank": rank, **_LISTINGS[kind]}
+    # The handler may not have made the call, and nothing waits for the update.
+    call = Call(name, kind, lambda _: None, scope, 0)
+    return Update(call, "mark", encode({**fields, "behind": True} if move.is_behind else fields))
+
+
 class Differences:
     def __init__(self, outbox: Outbox, warn: Callable[[str], None]) -> None:
         self._outbox = outbox
@@ -40,6 +53,8 @@ class Differences:
         # The added calls since the handler last repeated a recorded one. Only the first is reported at once,
         # because the others are simply the job's next steps if a deploy has removed the remaining ones.
         self._detour: list[Call] = []
+        # The scopes whose sequence of calls and results differs from the recorded one.
+        self._unsaved: dict[Scope, None] = {}
 
     @property
     def has_left(self) -> bool:
@@ -47,11 +62,8 @@ class Differences:
         return len(self._detour) > 1
 
     def note_repeated(self, journal: Journal, call: Call) -> None:
-        if journal.keeps_differences and call.scope.order.may_require(journal.steps[call.key]):
-            # A failed attempt has made the step optional, but this attempt needs its place again.
-            self._outbox.add_note(call.name, call.kind, after=call.after)
-        if call.place == "added":
-            self._detour.append(call)
+        call.scope.order.repeat(call, journal.steps[call.key])
+        self.note_changes(call.scope)
         if call.place != "ordered":
             return
         detour, self._detour = self._detour, []
@@ -59,6 +71,21 @@ class Differences:
             self._report(journal, each.key, each.kind, "added")
         if call.scope.order.unskip(call):
             self._report(journal, call.key, call.kind, "moved")
+
+    def note_changes(self, scope: Scope) -> None:
+        if scope.order.has_changes:
+            self._unsaved[scope] = None
+
+    def save(self, journal: Journal) -> None:
+        """Records the sequence that has led to an effect, so that later runs repeat it without guessing."""
+        for scope in [each for each in self._unsaved if not each.order.is_guarded]:
+            del self._unsaved[scope]
+            if not scope.order.missing:
+                self.mark_removed(journal, scope.order)
+            moves = scope.order.take_moves()
+            is_live = scope.owner is None or scope.is_in_function
+            for move in moves if journal.keeps_differences and is_live else ():
+                self._outbox.add(_to_update(move, scope))
 
     def note_new(self, journal: Journal, call: Call) -> None:
         if journal.has_own_names and call.key in journal.completed_elsewhere:
@@ -68,18 +95,19 @@ class Differences:
             )
 
     def mark_added(self, journal: Journal, call: Call) -> None:
-        """Lets a call's result precede those of the missing calls, in this run and in later ones."""
+        """Lets a call's result precede those of the missing calls."""
         call.place = "added"
-        self._mark_optional(journal, call.name, call.kind)
+        if not journal.keeps_differences:
+            # On a cluster without ranks, the result of an optional step is never held back.
+            self._mark_optional(journal, call.name, call.kind)
         self._detour.append(call)
         if len(self._detour) == 1:
             self._report(journal, call.key, call.kind, "added")
 
-    def mark_removed(self, journal: Journal, order: ReplayOrder) -> None:
+    def mark_removed(self, journal: Journal, order: ReplayOrder[Call]) -> None:
         """Records the skipped steps that the handler has never called, so that later runs do not wait."""
         for step in order.take_skipped():
-            if not order.needs_missing:
-                self._mark_optional(journal, step.name, step.kind)
+            self._mark_optional(journal, step.name, step.kind)
             self._report(journal, step.key, step.kind, "removed")
 
     def _mark_optional(self, journal: Journal, name: str, kind: str) -> None:

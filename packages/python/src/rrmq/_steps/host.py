@@ -2,25 +2,29 @@
 
 import asyncio
 import threading
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
 from time import monotonic
-from typing import Protocol
+from typing import Any, Generic, Protocol
+
+from typing_extensions import TypeVar
 
 from .._common.contract import JOBS_PER_BATCH_MAX
 from .._common.durations import to_ms
 from .._common.log import log
-from .._consuming.consumer import Consumer
-from .._consuming.options import WorkerOptions
 from .._errors import RrmqError
 from .._messages.delivery import Delivery
 from .._platform.loop import io_loop
 from .._transport.transport import SILENCE_SECONDS, is_outage
 from .api import StepApi
+from .consumer import StepConsumer
 from .journal import Journal
 from .policy import StepPolicy, check_policy
 from .watcher import Watcher
+
+C = TypeVar("C", bound=StepConsumer, default=StepConsumer, covariant=True)
 
 IDLE_SECONDS = 1
 DRAIN_SECONDS = 10
@@ -45,7 +49,7 @@ class StepSettings:
     is_strict: bool
 
 
-def parse_settings(options: WorkerOptions) -> StepSettings:
+def parse_settings(options: Mapping[str, Any]) -> StepSettings:
     policy, idle, drain = options.get("step_policy"), options.get("idle"), options.get("drain")
     return StepSettings(
         None if policy is None else check_policy(policy),
@@ -76,10 +80,10 @@ class Memory:
         return self.journal.size_bytes if self.journal else 0
 
 
-class StepHost:
+class StepHost(Generic[C]):
     """Any thread may call `note_delivery`. Everything else runs on the background loop."""
 
-    def __init__(self, consumer: Consumer, settings: StepSettings) -> None:
+    def __init__(self, consumer: C, settings: StepSettings) -> None:
         self.consumer = consumer
         self.settings = settings
         self.loop = io_loop()

@@ -5,6 +5,7 @@ import math
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from .._common.contract import RANKS_PER_ORDER
 from .._common.durations import parse_timestamp
 from .._common.json import Json, Unparsed, parse_value
 
@@ -41,15 +42,16 @@ class Step:
 
     @property
     def after(self) -> float:
-        """The position at which the step was called. Before version 14, only its order is known."""
+        """The rank of the result that preceded the call. Before version 14, only the order is known."""
         after: float = self.fields.get("after", self.order - 1 if self.order else math.inf)
-        return after
+        rank: float = self.fields.get("rank", {}).get("call", after * RANKS_PER_ORDER)
+        return rank
 
     @property
-    def place(self) -> Place:
-        if "behind" not in self.fields:
-            return "ordered"
-        return "added" if "optional" in self.fields else "unknown"
+    def rank(self) -> float:
+        """The position at which the handler receives the result, or infinity if there is none."""
+        rank: float = self.fields.get("rank", {}).get("result", self.order * RANKS_PER_ORDER or math.inf)
+        return rank
 
     @property
     def is_expected(self) -> bool:
@@ -57,8 +59,7 @@ class Step:
         # Before version 14, a signal that arrived before its wait differs only in having no duration.
         has_no_duration = self.fields["startedAt"] == self.fields.get("finishedAt")
         is_early = self.kind == "signal" and "after" not in self.fields and has_no_duration
-        is_added = self.place == "added" and self.fields.get("difference") != "removed"
-        is_optional = "optional" in self.fields and not is_added
+        is_optional = "optional" in self.fields
         return not (is_early or self.phase == "kept" or is_optional or self.after == math.inf)
 
     @property
@@ -107,7 +108,7 @@ class Journal:
         # Whether the handler is that of a dead-letter topic, which has its own step names.
         self.has_own_names = False
         self.completed_elsewhere: set[Key] = set()
-        # Whether the cluster stores `behind` and `difference`.
+        # Whether the cluster stores the differences and the ranks of steps.
         self.keeps_differences = False
         self.history: str | None = None
         self.size_bytes = 0

@@ -7,9 +7,10 @@ from itertools import chain
 
 from .._common.contract import (
     JOB_STEPS_MAX,
+    RANKS_PER_ORDER,
     REPEATED_SIGNALS_VERSION,
-    STEP_DIFFERENCES_VERSION,
     STEP_PROTOCOL_VERSION,
+    STEP_RANKS_VERSION,
 )
 from .._common.json import Json
 from .._errors import Reject, RrmqError, Snooze
@@ -79,7 +80,9 @@ class Ledger:
         order = self.root.order
         if order.missing:
             return not self._differences.has_left
-        has_old_result = any(turn.order <= self._old_order for turn in order.list_first())
+        has_old_result = any(
+            not turn.is_rerun and turn.step.order <= self._old_order for turn in order.list_first()
+        )
         return has_old_result or (self._old_order > 0 and self.has(CallState.NEW))
 
     def list_in(self, *states: CallState) -> list[Call]:
@@ -91,7 +94,7 @@ class Ledger:
     def begin(self, journal: Journal) -> None:
         self.journal, self._old_order = journal, journal.last_order
         journal.changed.clear()
-        journal.keeps_differences = self._version.known >= STEP_DIFFERENCES_VERSION
+        journal.keeps_differences = self._version.known >= STEP_RANKS_VERSION
         steps = journal.list_within(None)
         self.root.order.expect(journal.steps, steps)
         self.interrupted = {each.key for each in steps if each.phase == "running"} - self._by_key.keys()
@@ -119,11 +122,13 @@ class Ledger:
         self._move(call, CallState.STOPPED)
         self._check(call, step)
         if step and step.phase != "kept" and is_new:
-            call.is_old, call.place = True, call.scope.order.find_place(step)
+            call.is_old = True
             self._differences.note_repeated(self.journal, call)
-        if call.scope.order.is_guarded and (step is None or not call.is_old or self._must_run(call, step)):
-            self._move(call, CallState.BLOCKED)
-            return step
+        if step is None or not call.is_old or self._must_run(call, step):
+            if call.scope.order.is_guarded:
+                self._move(call, CallState.BLOCKED)
+                return step
+            self._differences.save(self.journal)
         call.follows_work &= has_rivals or call.after > 0
         self._place(call, step)
         # The branch that an `except` block takes must be final before that branch has any effect.
@@ -146,11 +151,11 @@ class Ledger:
             self._move(call, CallState.STARTABLE)
         return step
 
-    def find_turn(self, *, is_nested_only: bool) -> Turn | None:
+    def find_turn(self, *, is_nested_only: bool) -> Turn[Call] | None:
         """Returns the earliest turn that is not held back."""
         scopes = (each for each in self._queued_by_scope if each.is_in_function or not is_nested_only)
         turns = (turn for each in scopes for turn in each.order.list_first() if not each.order.holds(turn))
-        turn = min(turns, key=lambda turn: turn.order, default=None)
+        turn = min(turns, key=lambda turn: turn.rank, default=None)
         return turn.call.scope.order.find_earlier(turn) if turn and turn.call.place == "added" else turn
 
     def find_stalled(self, *, is_nested_only: bool = False) -> Scope | None:
@@ -167,7 +172,7 @@ class Ledger:
         """Gives up waiting for a missing call. This frees a turn, marks calls as added, or ends the run."""
         order, stalled = scope.order, self.list_stalled(scope)
         blocked = [each for each in stalled if each.state is CallState.BLOCKED]
-        unplaced = [each for each in self._unplaced if each.scope is scope]
+        unplaced = [each for each in self._unplaced if each.scope is scope and each.place == "unknown"]
         if blocked or self._is_strict or has_returned or order.is_rerun_blocked:
             for call in stalled:
                 self.stop(call)
@@ -180,7 +185,7 @@ class Ledger:
             elif call.state is CallState.QUEUED:
                 self._follow(call, self.journal.steps[call.key])
 
-    def take(self, turn: Turn) -> Finished | None:
+    def take(self, turn: Turn[Call]) -> Finished | None:
         """Passes a result to the handler, or lets a function run again."""
         call, step, order = turn.call, turn.step, turn.call.scope.order
         if step.fields.get("resultDropped"):
@@ -196,15 +201,17 @@ class Ledger:
             raise Snooze(0)
         self._move(call, CallState.STARTABLE if turn.is_rerun else CallState.CLOSED)
         if turn.is_rerun:
+            self._differences.save(self.journal)
             return None
         order.receive(turn)
-        finished = Finished(call, step, order.latest)
+        self._differences.note_changes(call.scope)
+        finished = Finished(call, step, order.position)
         if step.phase not in ("completed", "timed-out"):
             failure = self.failures.receive(call, step)
             this_attempt = {"id": self._delivery.id, "attempt": self._delivery.current_attempt}
             is_recent = call.outcome is not None or step.fields.get("failedIn") == this_attempt
             self._is_cleaning_up |= is_recent and not failure.is_final and call.scope is self.root
-            finished = Finished(call, step, order.latest, failure.error, failure.is_final)
+            finished = Finished(call, step, order.position, failure.error, failure.is_final)
         call.reply(finished)
         return finished
 
@@ -250,15 +257,16 @@ class Ledger:
         fields = {"name": call.name, "kind": "signal", "invalid": {"order": order, "reason": reason}}
         self._record(Update(call, "invalid", encode(fields)))
 
-    def record_skipped(self) -> None:
-        """Records the skipped steps as removed, unless a rollback or a retry may still need their order."""
+    def record_sequence(self) -> None:
+        """Records the run's sequence before a pause, unless a rollback or a retry may need the old one."""
         if not (self.root.order.doubt or self.root.order.missing):
-            self._differences.mark_removed(self.journal, self.root.order)
+            self._differences.save(self.journal)
 
     def may_complete(self) -> bool:
         """Returns whether a handler that has returned may complete, and then records what it left out."""
         if may_complete := self.root.order.finish():
             self._differences.mark_removed(self.journal, self.root.order)
+            self._differences.save(self.journal)
         return may_complete
 
     def is_progress(self, batch: Batch) -> bool:
@@ -334,7 +342,6 @@ class Ledger:
 
     def _place(self, call: Call, step: Step | None) -> None:
         """Gives a call its place among the recorded ones."""
-        order = call.scope.order
         if not call.is_old:
             self._differences.note_new(self.journal, call)
             # A later run must also know the functions that this call may have competed with.
@@ -343,10 +350,7 @@ class Ledger:
                     self._record_start(each)
         # The first output of a function records its step without a place.
         if step is None or not call.is_old or (step.phase == "running" and "after" not in step.fields):
-            if order.missing:
-                call.place = "unknown"
-            else:
-                self._differences.mark_removed(self.journal, order)
+            call.scope.order.place(call)
 
     def _must_run(self, call: Call, step: Step) -> bool:
         """Returns whether a function has failed in an earlier attempt of the job, and gets another chance."""
@@ -422,7 +426,9 @@ class Ledger:
 
     def _encode(self, call: Call, **fields: object) -> bytes:
         if not self.journal.is_legacy:
-            fields["after"] = call.after
+            fields["after"], offset = divmod(call.after, RANKS_PER_ORDER)
+            if offset and self.journal.keeps_differences:
+                fields["rank"] = {"call": call.after}
             if call.place != "ordered" and self.journal.keeps_differences:
                 fields["behind"] = True
             if call.scope.owner:

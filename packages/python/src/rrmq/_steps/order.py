@@ -5,13 +5,10 @@ import itertools
 import math
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from .._messages.delivery import Delivery
 from .journal import Key, Place, Step
-
-if TYPE_CHECKING:
-    from .calls import Call
 
 # How long a run waits for a missing call. Each difference halves this, so that many changes cost little.
 PATIENCE_SECONDS = 3.0
@@ -22,20 +19,40 @@ GAP_SECONDS_MAX = 60.0
 DOUBLINGS_MAX = 7
 
 
+class OrderedCall(Protocol):
+    after: int
+    place: Place
+    is_old: bool
+    follows_work: bool
+
+    @property
+    def key(self) -> Key: ...
+
+
+C = TypeVar("C", bound=OrderedCall)
+
+
 @dataclass(frozen=True, eq=False)
-class Turn:
+class Turn(Generic[C]):
     """A result that the code has yet to receive, or a function that must run again."""
 
-    call: "Call"
+    call: C
     step: Step
     # A function that was interrupted comes after every recorded result, because one of those may cancel it.
     is_rerun: bool
 
     @property
-    def order(self) -> float:
-        # The result of a step that was required again can follow results with higher orders.
-        after: int = self.step.fields.get("after", 0)
-        return math.inf if self.is_rerun else max(self.step.order, after + 0.5)
+    def rank(self) -> float:
+        return math.inf if self.is_rerun else self.step.rank
+
+
+class Move(NamedTuple):
+    """A new place for a recorded step. Without `result`, the step's order decides when it is received."""
+
+    step: Step
+    call: float
+    result: float | None
+    is_behind: bool
 
 
 class Doubt(NamedTuple):
@@ -49,17 +66,20 @@ class Doubt(NamedTuple):
     lacks_reaction: bool
 
 
-class ReplayOrder:
+class ReplayOrder(Generic[C]):
     """Holds each result back until the code has made every call that preceded it in the earlier run.
 
     A call that the code has yet to repeat is *missing*, and the run is then *behind*. The code may be slow,
     or a deploy may have changed it, so `find_way_out` chooses how to go on after a timeout. If that lets one
     of two competing results overtake the other, the run is *in doubt*, and starts nothing while it is behind.
+
+    Such a choice is made only once. Before the run has an effect, `take_moves` turns its own sequence into
+    the recorded one.
     """
 
     def __init__(self, delivery: Delivery, called: Container[Key], *, is_strict: bool) -> None:
-        # The highest order that was received. Each new call records it as `after`.
-        self.latest = 0
+        # The rank of the last result that was received. Each new call records it.
+        self.position = 0
         # The missing calls that were given up, until they are made or recorded as removed.
         self.skipped: dict[Key, Step] = {}
         self.doubt: Doubt | None = None
@@ -67,36 +87,38 @@ class ReplayOrder:
         self._has_passed = False
         # Whether the overtaken call has been made after all, following work outside a step.
         self._was_slow = False
-        # Whether an added step's result has overtaken an earlier one. Later runs repeat that only if the
-        # same calls are missing.
-        self.needs_missing = False
-        self._added_order = 0
-        # The order up to which added steps are known to lead back to the recorded ones.
-        self._rejoined_order = 0.0
-        # When a run last made a call without being behind. It had not needed the earlier unmarked steps.
-        self._caught_up_at = ""
+        # The calls whose recorded place is wrong, with the rank at which each has received its result.
+        self._moved: dict[C, int | None] = {}
+        # The calls whose place is not "ordered", until they have their results.
+        self._unplaced: dict[C, None] = {}
         self._delivery = delivery
         self._called = called
         self._is_strict = is_strict
         self._steps: Mapping[Key, Step] = {}
-        # The steps that the code should call, with the earliest one last, and those that a deploy has added.
+        # The steps that the code should call, with the earliest one last.
         self._expected: list[Step] = []
-        self._added: list[Step] = []
-        # The latest result that was received in the recorded order, and the order up to which that holds.
+        # The latest result that was received in its recorded place.
         self._in_sequence: Step | None = None
-        self._position = 0.0
-        self._turns: dict[Call, Turn] = {}
-        # The turns by what can hold them back. Removed turns stay in the heaps.
-        self._heaps: dict[str, list[tuple[float, int, Turn]]] = {"expected": [], "added": [], "nothing": []}
+        self._turns: dict[C, Turn[C]] = {}
+        # The turns by whether a missing call can hold them back. Removed turns stay in the heaps.
+        self._heaps: dict[bool, list[tuple[float, int, Turn[C]]]] = {True: [], False: []}
         self._ties = itertools.count()
-        self._released: Turn | None = None
+        self._released: Turn[C] | None = None
         self._patience = PATIENCE_SECONDS
         self._stalled_since: float | None = None
 
     @property
     def missing(self) -> Step | None:
         """The earliest missing call."""
-        return self._find_missing(self._expected)
+        while self._expected and self._expected[-1].key in self._called:
+            self._expected.pop()
+            self._stalled_since = None
+        return self._steps[self._expected[-1].key] if self._expected else None
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether `take_moves` or `take_skipped` may have anything to record."""
+        return bool(self._moved or self.skipped or (self._unplaced and not self.missing))
 
     @property
     def is_guarded(self) -> bool:
@@ -116,71 +138,98 @@ class ReplayOrder:
     def expect(self, steps: Mapping[Key, Step], own: Iterable[Step]) -> None:
         self._steps = steps
         self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
-        self._added = [each for each in self._expected if each.place == "added"]
-        # The start of a function changes when it runs again, so only waits count.
-        waits = (each for each in self._expected if each.place == "ordered" and each.kind != "run")
-        self._caught_up_at = max((each.fields["startedAt"] for each in waits), default="")
-        if self._added and all(each.fields.get("difference") != "removed" for each in steps.values()):
-            self._rejoined_order = next((each.after for each in self._expected if each.place == "ordered"), 0)
 
-    def find_place(self, step: Step) -> Place:
-        """Returns the place of a recorded call. An unproven added step waits for the missing calls again."""
-        if step.place == "unknown" and step.fields["startedAt"] <= self._caught_up_at:
-            return "ordered"
-        is_proven = 0 < step.order <= self._rejoined_order
-        return "unknown" if step.place == "added" and not is_proven else step.place
+    def place(self, call: C) -> None:
+        """Gives a new call its place."""
+        if self.missing:
+            call.place, self._unplaced[call] = "unknown", None
 
-    def may_require(self, step: Step) -> bool:
-        """Returns whether a step is optional, but fits into the order. An added one does not."""
-        is_optional = "optional" in step.fields and "behind" not in step.fields
-        return is_optional and not self._is_early(step.order, self._expected)
+    def repeat(self, call: C, step: Step) -> None:
+        """Gives a call whose step is recorded its place."""
+        if "behind" in step.fields:
+            call.place, self._unplaced[call] = "unknown", None
+        if "optional" in step.fields or step.after < call.after:
+            self._moved[call] = None
 
-    def add(self, turn: Turn) -> None:
+    def add(self, turn: Turn[C]) -> None:
         self._turns[turn.call] = turn
-        heapq.heappush(self._heaps[_name_holder(turn)], (turn.order, next(self._ties), turn))
+        heapq.heappush(self._heaps[_may_be_held(turn)], (turn.rank, next(self._ties), turn))
 
-    def remove(self, call: "Call") -> None:
+    def remove(self, call: C) -> None:
         if self._turns.pop(call) is self._released:
             self._released = None
 
-    def holds(self, turn: Turn) -> bool:
-        holder = _name_holder(turn)
-        if turn is self._released or holder == "nothing":
+    def holds(self, turn: Turn[C]) -> bool:
+        if turn is self._released or not _may_be_held(turn):
             return False
-        order = turn.order if turn.is_rerun else math.floor(turn.order)
-        is_early = self._is_early(order, self._added if holder == "added" else self._expected)
-        return is_early or (turn.is_rerun and self.is_guarded)
+        return self._is_early(turn.rank) or (turn.is_rerun and self.is_guarded)
 
-    def list_first(self) -> list[Turn]:
+    def list_first(self) -> list[Turn[C]]:
         """Returns the turns among which the next one is, if any is not held back."""
         for heap in self._heaps.values():
             while heap and self._turns.get(heap[0][2].call) is not heap[0][2]:
                 heapq.heappop(heap)
         return [*(heap[0][2] for heap in self._heaps.values() if heap), *filter(None, [self._released])]
 
-    def find_earlier(self, added: Turn) -> Turn:
-        """Returns the first turn that precedes both that of an added step and every missing result."""
-        limit = min((each.order for each in self._list_missing() if each.order), default=math.inf)
-        earlier = (each for each in self.list_first() if each.order < limit)
-        return min((added, *earlier), key=lambda turn: turn.order)
+    def find_earlier(self, added: Turn[C]) -> Turn[C]:
+        """Returns the first turn that precedes both that of an added step and every later missing one."""
+        limit = min(
+            (each.rank for each in self._list_missing() if each.rank > self.position), default=math.inf
+        )
+        earlier = (each for each in self.list_first() if each.rank < limit)
+        return min((added, *earlier), key=lambda turn: turn.rank)
 
     def list_due(self) -> list[Step]:
         """Returns the calls that are missing although the code has all the results that preceded them."""
-        return [each for each in self._list_missing() if each.after <= self._position]
+        return [each for each in self._list_missing() if each.after <= self.position]
 
-    def receive(self, turn: Turn) -> None:
-        step = turn.step
-        self.latest, self._stalled_since = max(self.latest, step.order), None
-        if turn.call.place == "added":
-            self._patience, self._added_order = self._patience / 2, step.order
+    def receive(self, turn: Turn[C]) -> None:
+        call, step, self._stalled_since = turn.call, turn.step, None
+        if call.place == "added":
+            self._patience /= 2
+        elif self.skipped and not (self.doubt and self.doubt.was_acted_on):
+            self.doubt = self._find_doubt(step, self.skipped.values()) or self.doubt
+        is_in_place = self.position < step.rank < math.inf and not self._is_early(step.rank)
+        if is_in_place:
+            self.position, self._in_sequence = int(step.rank), step
         else:
-            self.needs_missing |= step.order < self._added_order
-            if self.skipped and not (self.doubt and self.doubt.was_acted_on):
-                self.doubt = self._find_doubt(step, self.skipped.values()) or self.doubt
-        if step.order > self._position and not self._is_early(step.order, self._expected):
-            self._position, self._in_sequence = step.order, step
+            self.position += 1
+        if not is_in_place or call in self._moved or call in self._unplaced:
+            self._moved[call] = self.position
+            self._unplaced.pop(call, None)
 
-    def find_deadline(self, now: float, list_stalled: Callable[[], list["Call"]]) -> float:
+    def take_moves(self) -> list[Move]:
+        """Returns the changes that make the recorded sequence start with that of this run.
+
+        The waiting turns and the missing calls follow it in their previous sequence.
+        """
+        if not self.missing:
+            for call in self._unplaced:
+                call.place, self._moved[call] = "ordered", None
+            self._unplaced.clear()
+        moves: dict[Key, Move] = {}
+        for call, received in self._moved.items():
+            if (step := self._steps.get(call.key)) and step.phase != "kept":
+                result = received or step.fields.get("rank", {}).get("result")
+                moves[call.key] = Move(step, call.after, result, call in self._unplaced)
+        self._moved.clear()
+        passed: list[float] = []
+        for turn in sorted(self._turns.values(), key=lambda turn: turn.rank):
+            if turn.rank <= self.position + len(passed):
+                passed.append(turn.rank)
+                is_behind = "behind" in turn.step.fields
+                moves[turn.step.key] = Move(
+                    turn.step, turn.call.after, self.position + len(passed), is_behind
+                )
+        # A missing result keeps its rank, which shows the steps that it has competed with.
+        skipped = (self._steps[key] for key in self.skipped if key not in self._called)
+        for step in (*skipped, *self._list_missing()):
+            if step.after < (after := self.position + sum(rank <= step.after for rank in passed)):
+                result = step.fields.get("rank", {}).get("result")
+                moves[step.key] = Move(step, after, result, "behind" in step.fields)
+        return list(moves.values())
+
+    def find_deadline(self, now: float, list_stalled: Callable[[], list[C]]) -> float:
         """Returns when the stalled calls will have waited long enough, as far as that is needed at `now`."""
         since = self._stalled_since = now if self._stalled_since is None else self._stalled_since
         factor: int = 1 if self.doubt else 2 ** min(self._delivery.current_attempt - 1, DOUBLINGS_MAX)
@@ -196,15 +245,15 @@ class ReplayOrder:
         is_risky = not self.doubt and any(_overtakes(step, each) for step in old for each in due)
         return since + (PATIENCE_SECONDS if is_risky else patience) * factor + gap
 
-    def find_way_out(self, calls: Sequence["Call"], unplaced: Sequence["Call"]) -> bool:
+    def find_way_out(self, calls: Sequence[C], unplaced: Sequence[C]) -> bool:
         """Releases a held turn, or returns `False` if a deploy seems to have added the `unplaced` calls."""
         self._stalled_since = None
-        held = [each for each in self._turns.values() if each.call.place != "unknown" and self.holds(each)]
-        first = min(held, key=lambda turn: turn.order, default=None)
-        if first is None or (first.is_rerun and unplaced):
+        held = [each for each in self._turns.values() if self.holds(each)]
+        first = min(held, key=lambda turn: turn.rank, default=None)
+        if first is None or first.call.place == "unknown" or (first.is_rerun and unplaced):
             return False
         has_passed = any(
-            self._steps[each.key].fields.get("after", 0) > self.latest
+            "after" in (step := self._steps[each.key]).fields and step.after > self.position
             for each in calls
             if each.is_old and each.place == "ordered" and not each.follows_work
         )
@@ -220,7 +269,7 @@ class ReplayOrder:
         self._released = first
         return True
 
-    def unskip(self, call: "Call") -> bool:
+    def unskip(self, call: C) -> bool:
         """Notes a repeated call. Returns whether it had been skipped, and seems to have moved in the code."""
         is_winner = bool(self.doubt and self.doubt.was_acted_on and self.doubt.overtaken.key == call.key)
         self._was_slow |= is_winner and call.follows_work
@@ -234,23 +283,18 @@ class ReplayOrder:
     def finish(self) -> bool:
         """Returns whether code that has returned may complete, and then stops expecting its calls."""
         # Calls that are not due may be missing only because the losers of races no longer get their results.
-        is_overdue = self.missing is not None and self.missing.after <= self._position
+        is_overdue = self._is_early(self.position + 1)
         if self.is_guarded and (self.doubt or is_overdue):
             return False
         self.skipped.update((step.key, step) for step in (self._list_missing() if is_overdue else ()))
-        self._expected, self._added = [], []
+        self._expected = []
         return True
 
-    def _skip_for(self, turn: Turn) -> None:
+    def _skip_for(self, turn: Turn[C]) -> None:
         """Gives up on the calls that were made no later than that of `turn`."""
-        is_added = turn.call.place == "added"
-        candidates = [each for each in self._list_missing() if not is_added or each.place == "added"]
-        after = max(turn.step.after, self.latest if is_added else self._position)
-        self.skipped.update((each.key, each) for each in candidates if each.after <= after)
-        if not is_added:
-            self._position = after
+        self.position = int(max(turn.step.after, self.position))
+        self.skipped.update((each.key, each) for each in self.list_due())
         self._expected = [each for each in self._expected if each.key not in self.skipped]
-        self._added = [each for each in self._added if each.key not in self.skipped]
         self._patience /= 2
 
     def _find_doubt(self, by: Step, others: Iterable[Step]) -> Doubt | None:
@@ -258,33 +302,25 @@ class ReplayOrder:
         overtaken = [step for each in others if _overtakes(by, step := self._steps[each.key])]
         if not overtaken:
             return None
-        first, within = min(overtaken, key=lambda step: step.order), by.fields.get("within")
+        first, within = min(overtaken, key=lambda step: step.rank), by.fields.get("within")
         calls = (each for each in self._steps.values() if each.fields.get("within") == within)
-        reactions = [each.key for each in calls if first.order <= each.after < by.order]
+        reactions = [each.key for each in calls if first.rank <= each.after < by.rank]
         return Doubt(first, by, bool(reactions), any(key not in self._called for key in reactions))
 
-    def _is_early(self, order: float, expected: list[Step]) -> bool:
-        missing = self._find_missing(expected)
-        return missing is not None and missing.after < order
+    def _is_early(self, rank: float) -> bool:
+        missing = self.missing
+        return missing is not None and missing.after < rank
 
     def _list_missing(self) -> list[Step]:
         """Returns the current records of the missing calls, whose waits can end during the run."""
         return [self._steps[each.key] for each in self._expected if each.key not in self._called]
 
-    def _find_missing(self, expected: list[Step]) -> Step | None:
-        while expected and expected[-1].key in self._called:
-            expected.pop()
-            self._stalled_since = None
-        return expected[-1] if expected else None
-
 
 def _overtakes(step: Step, other: Step) -> bool:
     """Returns whether `other` finished while `step` was pending, so that their order could decide a race."""
-    return step.after < other.order < step.order
+    return step.after < other.rank < step.rank < math.inf
 
 
-def _name_holder(turn: Turn) -> str:
-    if turn.call.place == "added":
-        return "added"
+def _may_be_held(turn: Turn[C]) -> bool:
     is_optional = turn.call.place == "ordered" and "optional" in turn.step.fields
-    return "nothing" if is_optional and not turn.is_rerun else "expected"
+    return turn.call.place != "added" and (turn.is_rerun or not is_optional)

@@ -34,7 +34,7 @@ class Update:
 @dataclass
 class Batch:
     updates: list[Update]
-    # The steps that become optional or required, and those that get a `difference`.
+    # The steps that become optional, and those that get a `difference`.
     notes: list[Json]
     # The topic of the batch's children, if it has any.
     topic: str | None = None
@@ -64,7 +64,7 @@ class Outbox:
             self.marks += update.purpose == "mark"
 
     def add_note(self, name: str, kind: str, **fields: object) -> None:
-        """Records a step's `difference`, the `after` of a required step, or else that it is optional."""
+        """Records a step's `difference`, or else that it is optional."""
         self._notes.append({"name": name, "kind": kind, **fields})
 
     def peek(self, now: float) -> Batch | None:

@@ -371,7 +371,7 @@ class Run:
         if self._lease_users or not self._turns.has_passed(suspend_at):
             return
         ledger = self._ledger
-        ledger.record_skipped()
+        ledger.record_sequence()
         if any(not ledger.children[topic] for topic in ledger.list_refused()):
             # No child of this job would make room in the topic, so nothing would wake the job.
             return self._interrupt(Snooze(REFUSED_SECONDS))
@@ -456,7 +456,7 @@ class Run:
             self._drain_deadline = monotonic() + self._host.settings.drain
             self._link.stop_watching()
             if isinstance(self._own_error, Snooze):
-                self._ledger.record_skipped()
+                self._ledger.record_sequence()
             elif self._handler_error and self.root.order.doubt and self.root.order.is_guarded:
                 # The handler may have raised only because it is on another branch.
                 self._own_error = self._own_error or describe_mismatch(self.root.order, "raised")

@@ -141,9 +141,7 @@ class _Api(StepApi):
                 self._cluster.add_child(job, update["name"], update["message"])
         for each in batch.notes:
             key = (each["kind"] == "signal", each["name"])
-            if "after" in each:
-                job.steps.require(key, each["after"])
-            elif "difference" not in each:
+            if "difference" not in each:
                 job.steps.mark_optional(key)
             elif each["difference"] == "removed":
                 self.removed.append(key)
@@ -164,7 +162,7 @@ class _Api(StepApi):
         return [{"dependencies": json.loads(json.dumps(steps))}]
 
 
-class _Host(StepHost):
+class _Host(StepHost[Consumer]):
     run: Run | None = None
 
     def add(self, run: Any) -> None:

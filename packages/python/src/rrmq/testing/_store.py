@@ -62,6 +62,11 @@ class StepStore:
         claimed: list[Json] = []
         for update in updates:
             step = self._open(update["name"], update["kind"])
+            if "rank" in update:
+                step.pop("optional", None)
+                self._change(step, rank=update["rank"])
+                if "after" not in update:
+                    continue
             for name in update.keys() & {"after", "within", "queue"}:
                 step.setdefault(name, update[name])
             if "invalid" in update:
@@ -85,10 +90,6 @@ class StepStore:
     def mark_optional(self, key: Key) -> None:
         if key in self.by_key and self.by_key[key]["phase"] != "kept":
             self._change(self.by_key[key], optional=True)
-
-    def require(self, key: Key, after: int) -> None:
-        if self.by_key[key].pop("optional", None):
-            self._change(self.by_key[key], after=after)
 
     def signal(self, name: str, payload: object) -> None:
         is_early = (True, name) not in self.by_key
@@ -118,6 +119,7 @@ class StepStore:
 
     def finish(self, step: Json, phase: Phase, **fields: object) -> None:
         self._last_order += 1
+        step.get("rank", {}).pop("result", None)
         self._change(step, phase=phase, order=self._last_order, finishedAt=format_now(), **fields)
         step["usage"] = self._measure_usage()
         self._on_outcome()
