@@ -17,7 +17,7 @@ import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
  * - `connection-lost`: the connection broke after the request may have been sent.
  * - `timeout`: no response arrived in time.
  * - `aborted`: the caller's `AbortSignal` was aborted.
- * - `suspended`: a durable job continues in another run of its handler. Only `job.signal` has this reason.
+ * - `suspended`: a suspended job has ended, or continues in another run. Only `job.signal` has this reason.
  * - `closed`: the client is closed.
  * - `too-many-pending`: the call would exceed `maxPendingCalls` or `maxPendingBytes`.
  * - `unexpected-reply`: the response was not recognized. The URL may point to another service.

@@ -182,7 +182,7 @@ export class Delivery<Body = unknown, Result = unknown> {
    * - An `RrmqError` with the code `lease-lost`, if the lease expired or could not be extended in time.
    * - An `RrmqError` with the code `cancelled`, if the message was canceled.
    * - An `RrmqError` with the code `aborted`, if the timeout of `consumer.stop()` elapsed, or if a handler with durable steps has thrown.
-   * - An `RrmqError` with the code `suspended`, if a durable job continues in another run of its handler.
+   * - An `RrmqError` with the code `suspended`, if a suspended job has ended, or continues in another run of its handler.
    * - A `DOMException` named `TimeoutError`, if the handler exceeded `jobTimeoutMs`.
    */
   get signal(): AbortSignal {

@@ -36,9 +36,10 @@ interface SuspendedRun {
   checkedMs: number;
 }
 
-/** Aborts the signal of a run whose job another run continues. */
+/** Aborts the signal of a run that has given up its job and cannot get it back. */
 export function abortReplaced(controller: JobController): void {
-  const text = 'The job was suspended or handed back, and continues in another run of its handler.';
+  const text =
+    'This run of the handler is over, because its job was suspended or handed back. Unless the job has ended since, another run continues it.';
   const reason = invalidCall('suspended', text);
   excuseRejection(reason);
   controller.abort(reason);
