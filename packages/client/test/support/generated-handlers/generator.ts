@@ -42,9 +42,10 @@ export function generateProgram(seed: number, features: Features): Program {
   const random = new Random('output', seed);
   // Output delays the recording of steps, so some programs have none.
   const emitChance = random.pick([0, 0, 0, 0, 0.2, 0.5, 1]);
-  // A resumed handler can recognize a changed value only by its position among the recorded steps.
-  const isStamped = !isConcurrent(body) && random.chance(0.7);
+  const mayStamp = !isConcurrent(body) && random.chance(0.7);
   const [holdsResource, listens] = [random.chance(0.15), random.chance(0.1)];
+  // A resumed handler can recognize a changed value only by its position among the steps of a single branch.
+  const isStamped = mayStamp && !listens;
   return { seed, body, emitChance, isStamped, holdsResource, listens };
 }
 

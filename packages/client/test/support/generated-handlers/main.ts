@@ -12,6 +12,7 @@ const USAGE = `Usage: pnpm test:long handlers [options]
   --swept N      The number of further handlers that are interrupted at each point in turn (default: 20)
   --shrunk N     The number of failures that are shrunk and shown in full (default: 5)
   --processes N  The number of processes (default: one for each core)
+  --changed      Skip the seeds that have neither a deploy nor slow work
   --hashes       Print the trace hash of each simulation`;
 
 async function serveTasks(): Promise<void> {
@@ -29,12 +30,16 @@ async function main(): Promise<void> {
       swept: { type: 'string', default: '20' },
       shrunk: { type: 'string', default: '5' },
       processes: { type: 'string', default: String(availableParallelism()) },
+      changed: { type: 'boolean', default: false },
       hashes: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
   if (values.help) return void process.stdout.write(`${USAGE}\n`);
-  const parse = (name: Exclude<keyof typeof values, 'hashes' | 'help'>, min = 0): number => {
+  const parse = (
+    name: Exclude<keyof typeof values, 'changed' | 'hashes' | 'help'>,
+    min = 0,
+  ): number => {
     const text = values[name];
     if (/^\d+$/.test(text) && Number(text) >= min) return Number(text);
     throw new Error(`--${name} must be a whole number of at least ${min}, but it is "${text}".`);
@@ -45,6 +50,7 @@ async function main(): Promise<void> {
     swept: parse('swept'),
     shrunk: parse('shrunk'),
     processes: parse('processes', 1),
+    isChangedOnly: values.changed,
     showsHashes: values.hashes,
   });
   process.exitCode = hasPassed ? 0 : 1;

@@ -105,9 +105,13 @@ class Playthrough implements TrialHost {
 
   async run(): Promise<Report> {
     const { scenario } = this;
+    const { change, strictSteps, isSlow } = scenario;
+    // Each attempt of a job with refused steps waits twice as long, and the idle polls of that time are costly.
+    const mayBeRefused =
+      change === 'renames' || change === 'reorders' || (change !== undefined && strictSteps);
     const settings = {
       leaseMs: LEASE_MS,
-      maxFailures: 8,
+      maxFailures: mayBeRefused && !isSlow ? 5 : 8,
       backoff: { initialMs: 100, maxMs: 100 },
       retention: { maxMessages: 100 },
     };

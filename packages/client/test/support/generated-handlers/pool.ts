@@ -13,6 +13,8 @@ interface Campaign {
   /** How many failures are shrunk and shown in full. */
   readonly shrunk: number;
   readonly processes: number;
+  /** Whether only the scenarios run in which a handler can differ from its recorded steps. */
+  readonly isChangedOnly: boolean;
   readonly showsHashes: boolean;
 }
 
@@ -27,7 +29,9 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 function* listSeeds(campaign: Campaign): Generator<Omit<Task, 'shrinks'> & { handlers: number }> {
   let { seed } = campaign;
   for (let total = 0; total < campaign.handlers; seed++) {
-    const handlers = generateScenario(seed).programs.length;
+    const { programs, change, isSlow } = generateScenario(seed);
+    if (campaign.isChangedOnly && change === undefined && !isSlow) continue;
+    const handlers = programs.length;
     total += handlers;
     yield { seed, isSwept: false, handlers };
   }
