@@ -20,14 +20,14 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar, cast
 
 import rrmq
-import rrmq._consumer
 
 Json = dict[str, Any]
 JobType = TypeVar("JobType", rrmq.Job, rrmq.AsyncJob)
 
 logging.disable()
-# Only a lease check may detect a cancellation.
-rrmq._consumer.EXTEND_SECONDS_MAX = 3600
+# Only a lease check may detect a cancellation. Earlier releases define this limit in another module.
+leases = sys.modules.get("rrmq._consuming.leases") or sys.modules["rrmq._consumer"]
+vars(leases)["EXTEND_SECONDS_MAX"] = 3600
 
 
 def report(**line: object) -> None:

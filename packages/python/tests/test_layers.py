@@ -24,7 +24,6 @@ LAYERS = [
     "_output",
     "_steps",
     "_consuming",
-    "_consumer",
     "_sync",
     "_async",
     "__init__",
@@ -33,11 +32,6 @@ LAYERS = [
     "testing",
     "sentry",
     "django",
-]
-# The step engine names its consumer and the worker's options in annotations.
-EXCEPTIONS = [
-    ("rrmq._steps.host", "rrmq._consuming.consumer"),
-    ("rrmq._steps.host", "rrmq._consuming.options"),
 ]
 
 FILES = {
@@ -72,11 +66,9 @@ def test_each_module_imports_only_from_its_own_layer_and_the_layers_below() -> N
         for other in others
         if LAYERS.index(find_layer(other)) > LAYERS.index(find_layer(module))
     ]
-    assert sorted(upward) == EXCEPTIONS
+    assert upward == []
 
 
 def test_there_are_no_import_cycles() -> None:
-    # Inside the step engine, calls and their order name each other in annotations.
-    imports = IMPORTS | {"rrmq._steps.order": IMPORTS["rrmq._steps.order"] - {"rrmq._steps.calls"}}
     # The sorter raises an error that lists the modules of a cycle.
-    assert set(TopologicalSorter(imports).static_order()) == set(FILES)
+    assert set(TopologicalSorter(IMPORTS).static_order()) == set(FILES)
