@@ -159,7 +159,9 @@ export class ReplayOrder {
 
   /** Returns whether a call's result must be held back. */
   holds({ place }: OrderedCall, step: RecordedStep): boolean {
-    const isFree = place === 'added' || (place === 'ordered' && step.optional === true);
+    // A removed step returns with a rollback, which drops the added steps, or because its branch was only slow.
+    const wasSlow = step.difference === 'removed' && this.missing?.difference !== 'added';
+    const isFree = place === 'added' || (place === 'ordered' && step.optional === true && !wasSlow);
     return !isFree && this.#isEarly(rankOf(step));
   }
 

@@ -162,6 +162,10 @@ class ReplayOrder(Generic[C]):
     def holds(self, turn: Turn[C]) -> bool:
         if turn is self._released or not _may_be_held(turn):
             return False
+        # A removed step returns with a rollback, which drops the added steps, or because its branch was slow.
+        differences = [each.fields.get("difference") for each in (turn.step, self.missing) if each]
+        if differences == ["removed", "added"] and not turn.is_rerun:
+            return False
         return self._is_early(turn.rank) or (turn.is_rerun and self.is_guarded)
 
     def list_first(self) -> list[Turn[C]]:
@@ -323,4 +327,5 @@ def _overtakes(step: Step, other: Step) -> bool:
 
 def _may_be_held(turn: Turn[C]) -> bool:
     is_optional = turn.call.place == "ordered" and "optional" in turn.step.fields
+    is_optional &= turn.step.fields.get("difference") != "removed"
     return turn.call.place != "added" and (turn.is_rerun or not is_optional)
