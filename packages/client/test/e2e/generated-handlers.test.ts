@@ -12,6 +12,9 @@ const SCRIPT = fileURLToPath(new URL('../support/generated-handlers/launch.mjs',
 
 const HANDLERS = 1000;
 
+/** These seeds have shown a run that changed the winner of a race. Their 128 handlers count toward the total. */
+const KNOWN = [20_869, 100_463, 101_009, 200_619].map((seed) => `--also=${seed}`).join(' ');
+
 interface Outcome {
   readonly exitCode: number | null;
   /** The line with the trace hash of each simulation. */
@@ -35,7 +38,7 @@ describe(`${HANDLERS} generated handlers`, () => {
   let outcome: Outcome;
 
   beforeAll(async () => {
-    outcome = await run(`--seed=1 --handlers=${HANDLERS} --swept=1`);
+    outcome = await run(`--seed=1 --handlers=${HANDLERS - 128} --swept=1 ${KNOWN}`);
   });
 
   it('break no rule', () => {

@@ -12,6 +12,7 @@ const USAGE = `Usage: pnpm test:long handlers [options]
   --swept N      The number of further handlers that are interrupted at each point in turn (default: 20)
   --shrunk N     The number of failures that are shrunk and shown in full (default: 5)
   --processes N  The number of processes (default: one for each core)
+  --also N       A further seed to run at the end. Repeat the option for several seeds.
   --changed      Skip the seeds that have neither a deploy nor slow work
   --hashes       Print the trace hash of each simulation`;
 
@@ -30,6 +31,7 @@ async function main(): Promise<void> {
       swept: { type: 'string', default: '20' },
       shrunk: { type: 'string', default: '5' },
       processes: { type: 'string', default: String(availableParallelism()) },
+      also: { type: 'string', multiple: true, default: [] },
       changed: { type: 'boolean', default: false },
       hashes: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
@@ -37,7 +39,7 @@ async function main(): Promise<void> {
   });
   if (values.help) return void process.stdout.write(`${USAGE}\n`);
   const parse = (
-    name: Exclude<keyof typeof values, 'changed' | 'hashes' | 'help'>,
+    name: Exclude<keyof typeof values, 'also' | 'changed' | 'hashes' | 'help'>,
     min = 0,
   ): number => {
     const text = values[name];
@@ -50,6 +52,7 @@ async function main(): Promise<void> {
     swept: parse('swept'),
     shrunk: parse('shrunk'),
     processes: parse('processes', 1),
+    extraSeeds: values.also.map(Number),
     isChangedOnly: values.changed,
     showsHashes: values.hashes,
   });

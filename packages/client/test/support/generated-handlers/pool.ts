@@ -6,6 +6,7 @@ import { generateScenario } from './scenario.ts';
 interface Campaign {
   /** The seed of the first scenario. The others follow it. */
   readonly seed: number;
+  readonly extraSeeds: readonly number[];
   /** How many handlers run in scenarios with random faults. */
   readonly handlers: number;
   /** How many further handlers are interrupted at each of their points in turn. */
@@ -37,6 +38,8 @@ function* listSeeds(campaign: Campaign): Generator<Omit<Task, 'shrinks'> & { han
   }
   for (let count = 0; count < campaign.swept; count++, seed++)
     yield { seed, isSwept: true, handlers: 1 };
+  for (const extra of campaign.extraSeeds)
+    yield { seed: extra, isSwept: false, handlers: generateScenario(extra).programs.length };
 }
 
 /** Returns whether no handler broke a rule. */
