@@ -42,3 +42,6 @@ def enable_logging(level: int) -> None:
         logging.basicConfig(
             level=level, format="%(asctime)s %(levelname)s [%(process)d] %(name)s: %(message)s"
         )
+    # httpx logs the URL of each request that a handler makes, and a URL can contain a secret.
+    if not (http := logging.getLogger("httpx")).level:
+        http.setLevel(logging.WARNING)
