@@ -1,4 +1,4 @@
-import { RANKS_PER_ORDER } from '@rrmq/contract';
+import { RANKS_PER_ORDER } from '@rrmq/contract/internal';
 import { performance } from '../platform/timers.ts';
 import type { RecordedStep } from './step-journal.ts';
 

@@ -1,4 +1,4 @@
-import { RANKS_PER_ORDER } from '@rrmq/contract';
+import { RANKS_PER_ORDER } from '@rrmq/contract/internal';
 import { excuseRejection } from '../platform/runtime.ts';
 import type { Operation } from './operations.ts';
 import type { OrderedCall, ReplayOrder } from './replay-order.ts';

@@ -14,3 +14,4 @@ export type { OutputEventBody, SupersededBody } from '../calls/output.ts';
 export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
 export { inheritBackoffCap } from '../topic-settings.ts';
 export { FAST_ROUTES } from '../fast-routes.ts';
+export { RANKS_PER_ORDER } from '../limits.ts';
