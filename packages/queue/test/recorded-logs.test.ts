@@ -38,7 +38,9 @@ describe('recorded logs', () => {
       const logs = recording.logs.filter(
         ({ name }, at) => !name.startsWith('random ') || (at + version) % RANDOM_LOG_STEP === 0,
       );
-      expect(await differencesFrom({ ...recording, logs })).toEqual([]);
+      // Nodes flush at different times, so no rule may depend on whether a row is in memory.
+      const flushes = version === VERSIONS.at(-1);
+      expect(await differencesFrom({ ...recording, logs }, flushes)).toEqual([]);
     },
     300_000,
   );

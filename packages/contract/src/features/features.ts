@@ -184,6 +184,8 @@ export const FEATURES = {
   stepRanks: 19,
   /** A job near its limits refuses appended signals only if it may need room to answer them. */
   answerReserves: 19,
+  /** A redrive or a move that leaves a job's steps where they are does not change its output. */
+  stableHomes: 19,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -51,7 +51,9 @@ export function moveSteps(state: QueueState, attempt: Attempt | undefined, move:
   const flow = attempt?.ownFlow;
   if (flow === undefined) return;
   const [row, home] = [state.flows.find(flow), planHome(state, flow, move)];
-  if (row === undefined || home === undefined || home === row.home) return;
+  if (row === undefined || home === undefined) return;
+  // Version 18 compares identities, which differ if the row was decoded twice. Its recorded logs depend on that.
+  if (has(state, 'stableHomes') ? home.topic === row.home?.topic : home === row.home) return;
   state.flows.update(flow, row, { ...row, home });
   const writer = row.hasOutput && OutputWriter.open(state, flow);
   writer?.leaveTopics(home.former);

@@ -49,23 +49,31 @@ export function numbersOf(constants: object, prefix = ''): Record<string, number
 }
 
 /** Returns a description of each difference between this release and a recording. The list should be empty. */
-export async function differencesFrom(recording: Recording): Promise<string[]> {
+export async function differencesFrom(recording: Recording, flushes = false): Promise<string[]> {
   const current = numbersOf(limits);
   const found = Object.entries(recording.limits)
     .filter(([name, value]) => current[name] !== value)
     .map(([name, value]) => `${name} is no longer ${value}`);
   for (const { name, entries, stateHash, messagesHash } of recording.logs) {
-    const outcome = await replay(new QueueMachine({ host: new MemoryStoreHost() }), entries);
+    const outcome = await replay(
+      new QueueMachine({ host: new MemoryStoreHost() }),
+      entries,
+      flushes,
+    );
     if (outcome.stateHash === stateHash && outcome.messagesHash === messagesHash) continue;
     found.push(`the log "${name}" has a different outcome`);
   }
   return found.map((text) => `a rule of version ${recording.version} has changed: ${text}`);
 }
 
-/** Applies entries to an unopened machine, which may be of an older release, and closes the machine. */
+/**
+ * Applies entries to an unopened machine, which may be of an older release, and closes the machine. With `flushes`,
+ * each entry reads its rows from the store.
+ */
 export async function replay(
   machine: QueueMachine,
   entries: readonly RecordedEntry[],
+  flushes = false,
 ): Promise<RecordedOutcome> {
   await machine.open(1);
   const hash = new RunningHash();
@@ -74,6 +82,7 @@ export async function replay(
     if (typeof content === 'string') machine.apply(Buffer.from(content, 'base64'), at, index);
     else if (typeof content === 'number') machine.termStart(at, content, index);
     else machine.clocksSet(at, content, index);
+    if (flushes) await machine.flush();
     hash.add(machine.nextDue() ?? 0);
     if ((entries.length - index) % HASH_EVERY === 0) hashMessages(hash, machine);
   }

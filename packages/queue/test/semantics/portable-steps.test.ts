@@ -1,6 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
-import { type Script, type Start, describeRules } from '../support/script.ts';
+import { VERSION_MAX } from '@rrmq/queue';
+import { openMachineTarget } from '../support/machine-target.ts';
+import { Script, type Start, describeRules } from '../support/script.ts';
 import { APPROVAL, SUSPEND, durableOf, namesOf, resultOf, step } from '../support/step-updates.ts';
 
 const toTopic = (topic: string) => ({ deadLetterTo: { topic, restartTtl: false } });
@@ -167,4 +169,31 @@ describeRules('a job in another topic', (start) => {
       expect(locate(t).message.job?.links).toMatchObject({ publishedAt });
     }
   });
+});
+
+it('has the same effect on a job with output, whenever a node flushes its state', async () => {
+  const outcomes = [];
+  for (const flushes of [false, true]) {
+    const target = await openMachineTarget();
+    const t = await withTopics(async () => {
+      const script = new Script(target);
+      script.run({ kind: 'raise-version', version: VERSION_MAX });
+      script.create('t');
+      return script;
+    });
+    for (const action of ['task a', 'task t', 'fail', 'redrive t', 'task b', 'fail', 'task b']) {
+      const { topic, state } = locate(t);
+      if (state === 'ready') {
+        t.receive(1, { topic });
+        const { token } = t.delivery('job');
+        const items = [{ kind: 'value', value: Buffer.from('1') }] as const;
+        t.run({ kind: 'append-output', topic, jobs: [{ token, offset: 0, items }] });
+        t.settle({ action: 'release', token }, topic);
+      }
+      if (flushes) await target.machine.flush();
+      perform(t, action);
+    }
+    outcomes.push([target.machine.stateHash, t.outputs.read(1, { page: 0, index: 0 })]);
+  }
+  expect(outcomes[1]).toEqual(outcomes[0]);
 });
