@@ -95,6 +95,20 @@ const toResponse = (request: Promise<string | undefined>): Promise<string | unde
     error instanceof RrmqError ? error.code : Promise.reject(error),
   );
 
+type BasicAction = Exclude<Action, { deploy: unknown }>;
+
+/**
+ * Replaces each deploy with a stop and a start. A signal that directly follows is sent between the two, because a
+ * stopping worker can wake its job, and the new code may finish that job without waiting for the signal.
+ */
+function splitDeploys([action, ...rest]: readonly Action[]): BasicAction[] {
+  if (action === undefined) return [];
+  if (!('deploy' in action)) return [action, ...splitDeploys(rest)];
+  const signals = rest.slice(0, 1).filter((each) => 'signal' in each);
+  const later = splitDeploys(rest.slice(signals.length));
+  return [{ stop: 'finish' }, ...signals, { start: action.deploy }, ...later];
+}
+
 export class ScenarioRun {
   readonly #client: RrmqClient;
   readonly #scenario: Scenario;
@@ -131,7 +145,12 @@ export class ScenarioRun {
     try {
       await this.#createTopics();
       const start = { start: { handler, handlers, hooks, options, process, release } };
-      for (const action of [{ publish: 'job', key, message }, ...before, start, ...world]) {
+      for (const action of splitDeploys([
+        { publish: 'job', key, message },
+        ...before,
+        start,
+        ...world,
+      ])) {
         current = action;
         await this.#perform(action);
       }
@@ -165,7 +184,7 @@ export class ScenarioRun {
     }
   }
 
-  async #perform(action: Action): Promise<unknown> {
+  async #perform(action: BasicAction): Promise<unknown> {
     const { topics } = this.#client;
     const workers = this.#workers;
     if ('publish' in action) {
@@ -219,8 +238,6 @@ export class ScenarioRun {
     if ('open' in action) return workers.setGate(action.open, 'open');
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);
-    if ('deploy' in action)
-      return workers.perform({ kind: 'finish-stop' }).then(() => workers.start(action.deploy));
     if ('stop' in action) return workers.perform({ kind: `${action.stop}-stop` });
     if ('pauseWorker' in action) return workers.perform({ kind: `${action.pauseWorker}-pause` });
     if ('resumeWorker' in action) return workers.perform({ kind: 'resume' });
