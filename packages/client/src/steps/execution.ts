@@ -514,8 +514,11 @@ export class Execution {
     if (this.#isSending) return undefined;
     if (isBehind) return void this.#endStall(journal, []);
     if (hasReturned && hasWork) return survey.isBusy ? undefined : this.wake();
-    if (hasReturned && this.#recorder.unsentTopics.size > 0)
-      return this.#handBack(BLOCKED_DELAY_MS);
+    if (hasReturned && this.#recorder.unsentTopics.size > 0) {
+      // Another run would repeat the step functions that are still running.
+      const keepsJob = calls.hasRunning && !this.#host.isStopping();
+      return keepsJob ? undefined : this.#handBack(BLOCKED_DELAY_MS);
+    }
     const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
     if (!isWorking) return this.#finish(ending);
     // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has its own timeout.

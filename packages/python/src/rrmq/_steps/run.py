@@ -482,7 +482,9 @@ class Run:
         if is_behind:
             return self._wait_for_missing(self.root)
         if has_returned and ledger.list_refused():
-            return self._interrupt(Snooze(REFUSED_SECONDS))
+            # Another run would repeat the functions that are still running.
+            keeps_job = ledger.has(CallState.RUNNING) and not self._consumer.is_stopping
+            return None if keeps_job else self._interrupt(Snooze(REFUSED_SECONDS))
         # A job that has completed does not wait for its functions.
         if has_returned or is_late or not self._is_working():
             if self._held_progress and has_returned:
