@@ -579,6 +579,7 @@ export class Execution {
 
   #openJournal(): void {
     const { journals, job, hasSteps } = this.#host;
+    this.#calls.postpone();
     this.#request(async () => {
       this.#journal = await journals.open(job, hasSteps);
       this.#calls.begin(this.#journal);

@@ -95,6 +95,8 @@ export class StepCalls {
   #oldOrder = 0;
   /** The keys of the step functions that an earlier run started but did not finish. `ReplayOrder` may not know them. */
   #interrupted: string[] = [];
+  /** Whether calls from before the current turn are waiting for the journal. */
+  #hasPostponed = false;
   /** `sealed` means that the run's outcome is decided, so the handler's further calls have no effect. */
   #state: 'open' | 'sealed' | 'ended' = 'open';
 
@@ -175,7 +177,7 @@ export class StepCalls {
       misuse = error;
     }
     const order = (scope.order ??= this.#expectWithin(scope));
-    const hasRivals = scope.openCount > 0;
+    const hasRivals = scope.openCount > 0 || this.#hasPostponed;
     const promise = new Promise((resolve, reject) => {
       const call: StepCall = {
         name,
@@ -214,8 +216,14 @@ export class StepCalls {
     return promise;
   }
 
+  /** Notes that a turn could not compare the calls with the journal. They compete with later calls all the same. */
+  postpone(): void {
+    this.#hasPostponed = this.hasUnmatched;
+  }
+
   /** Compares the new calls with the journal. With `isNestedOnly`, only the calls of running step functions proceed. */
   match(journal: StepJournal, isNestedOnly: boolean): void {
+    this.#hasPostponed = false;
     for (const call of this.differences.takeUnblocked()) this.#matchOne(journal, call);
     for (const call of this.#called.splice(0)) {
       if (call.state === 'settled') continue;
