@@ -158,11 +158,17 @@ export class Oracle {
     run.pending.add(activity);
   }
 
-  /** Notes that a child has finished, or that a signal has been sent. Its wait must already have been called. */
+  /** Notes that a signal is on its way, although the cluster may refuse it for a while. Its wait must already have been called. */
+  allow(name: string, result: string): void {
+    const { results } = this.#find(name);
+    if (!results.has(result)) results.set(result, performance.now());
+  }
+
+  /** Notes that a child has finished, or that a signal has been accepted. */
   complete(name: string, result: string): void {
     const activity = this.#find(name);
     activity.completedMs = Math.min(activity.completedMs, performance.now());
-    if (!activity.results.has(result)) activity.results.set(result, performance.now());
+    this.allow(name, result);
   }
 
   receive(run: Run, name: string, value: string): void {

@@ -101,6 +101,8 @@ export class Trial {
   readonly #events = new Map<string, true | (() => void)[]>();
   /** The payloads that were sent before their waits were called. */
   readonly #sent = new Map<string, string>();
+  /** The waits whose signals the cluster has accepted. */
+  readonly #accepted = new Set<string>();
   /** The original ID of each child. */
   readonly #children = new Map<string, string>();
   /** The deadline of each ordinary timer, or whether it has won its race. */
@@ -133,7 +135,11 @@ export class Trial {
       onSend: (wait, payload) => {
         this.#log(`gets the signal ${wait}`);
         this.#sent.set(wait, payload);
-        if (this.oracle.activities.has(wait)) this.oracle.complete(wait, payload);
+        if (this.oracle.activities.has(wait)) this.oracle.allow(wait, payload);
+      },
+      onAccepted: (wait) => {
+        this.#accepted.add(wait);
+        if (this.oracle.activities.has(wait)) this.oracle.complete(wait, `${wait}-payload`);
       },
     });
   }
@@ -252,8 +258,9 @@ export class Trial {
   async checkCompleted(result: unknown): Promise<void> {
     const { oracle, job } = this;
     const last = oracle.finish(result);
+    // A queue keeps a late signal for its next wait.
     for (const [name, value] of last?.seen ?? [])
-      if (value === 'undefined' && this.#sender.accepted.has(name))
+      if (value === 'undefined' && this.#accepted.has(name) && !name.startsWith('queue'))
         this.report('gets a wrong result', `${name} timed out, but its signal was accepted.`);
     // A full disk drops output, and other code, another attempt or a slow loser of a race emits other values.
     const { situations } = this.#host;
@@ -476,7 +483,8 @@ export class Trial {
       };
       oracle.call(run, call, kind, durationMs);
       const payload = this.#sent.get(name);
-      if (payload !== undefined) oracle.complete(name, payload);
+      if (payload !== undefined)
+        oracle[this.#accepted.has(name) ? 'complete' : 'allow'](name, payload);
       this.#announce(`called ${name}`);
       if (this.#isLive(run, worker)) this.#note(run, worker, `calls ${name}`);
       const promise = start();
