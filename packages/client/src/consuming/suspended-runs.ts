@@ -1,7 +1,7 @@
 /** Tells the runs of a consumer's suspended jobs when they can no longer continue. */
 import { JOBS_PER_BATCH_MAX } from '@rrmq/contract';
-import { invalidCall } from '../common/error.ts';
-import { excuseRejection } from '../platform/runtime.ts';
+import { RrmqError, invalidCall } from '../common/error.ts';
+import { emitWarning, excuseRejection } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { type StepJournal, resumeJob } from '../steps/step-journal.ts';
 import { sendStepRequest } from '../steps/step-requests.ts';
@@ -99,12 +99,21 @@ export class SuspendedRuns {
     );
     this.#runs.clear();
     this.#wakesUntilMs = Math.min(this.#wakesUntilMs, startedMs + WAKING.ms);
+    let missed = 0;
     const wake = async ({ token }: SuspendedRun): Promise<void> => {
-      const item = await resumeJob(parts, token, extender.leaseMs, WAKING.ms);
-      if (item !== undefined) settler.add({ kind: 'release', item }, UNOBSERVED);
+      try {
+        const item = await resumeJob(parts, token, extender.leaseMs, WAKING.ms);
+        if (item !== undefined) settler.add({ kind: 'release', item }, UNOBSERVED);
+      } catch (error) {
+        // Any other error means that the job or its topic is gone.
+        if (error instanceof RrmqError && error.retryable) missed++;
+      }
     };
-    do await Promise.allSettled(runs.splice(-WAKING.jobs).map(wake));
+    do await Promise.all(runs.splice(-WAKING.jobs).map(wake));
     while (runs.length > 0 && performance.now() < this.#wakesUntilMs);
+    missed += runs.length;
+    const text = `The stopping consumer could not wake ${missed} of its suspended jobs in topic ${JSON.stringify(parts.topic)}. Each continues only when one of its waits ends.`;
+    if (missed > 0) emitWarning(text, 'RRMQ_JOBS_NOT_WOKEN');
   }
 
   /** Limits `close` to the latest jobs, because the timeout of `stop` has elapsed. */

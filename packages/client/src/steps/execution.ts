@@ -633,10 +633,12 @@ export class Execution {
     const repeats = isOutage && !host.isStopping() && (this.isAway || host.checkLease() !== 'lost');
     const state = this.#state;
     if (state.kind === 'ended') return undefined;
-    if (state.kind === 'resuming')
-      return repeats
-        ? void this.#enter({ ...state, kind: 'suspended' })
-        : this.#finish({ kind: 'handed-back', delayMs: 0 });
+    if (state.kind === 'resuming') {
+      if (repeats) return void this.#enter({ ...state, kind: 'suspended' });
+      // The job stays suspended until one of its waits ends.
+      if (isOutage) host.report(error);
+      return this.#finish({ kind: 'handed-back', delayMs: 0 });
+    }
     if (repeats) return undefined;
     if (state.kind === 'suspending') this.#leaveSuspension(state.suspension);
     const isGone = isLeaseCode(code) || code === 'unknown-message';

@@ -1,4 +1,13 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  jest,
+} from '@jest/globals';
 import {
   type HandleOptions,
   type Handler,
@@ -467,5 +476,33 @@ describe('the steps of concurrent jobs', () => {
       'recordStepBatch',
       'recordSteps',
     ]);
+  });
+});
+
+describe('a stopping consumer that cannot wake a suspended job', () => {
+  it.each([
+    ['warns if the cluster is unavailable', 1],
+    ['does not warn if the topic has been deleted', 0],
+  ])('%s', async (_, count) => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const own = await startEmbedded();
+    await using worker = connect(own.url);
+    await worker.topics.create('jobs');
+    const jobs = worker.topic('jobs');
+    const { id } = await jobs.publish('job');
+    const options = { idleMs: 1, onError, onReceiveError: () => undefined };
+    const consumer = jobs.consume((job) => job.waitForSignal('go'), options);
+    void consumer.done.catch(() => undefined);
+    await until(
+      'the job waits',
+      async () => (await jobs.message(id)).state === 'waiting' || undefined,
+    );
+    await (count > 0 ? own.close() : worker.topics.delete('jobs'));
+    // A consumer whose topic is gone may have stopped with that error.
+    await consumer.stop().catch(() => undefined);
+    if (count === 0) await own.close();
+    const warnings = warn.mock.calls.filter((call) => JSON.stringify(call).includes('NOT_WOKEN'));
+    warn.mockRestore();
+    expect(warnings).toHaveLength(count);
   });
 });

@@ -356,6 +356,11 @@ class Playthrough implements TrialHost {
     worker.process.onExit.add(() => {
       disturbance.untilMs = performance.now() + gapMs + LEASE_MS + RECOVERY_MS;
       this.log(`${worker.name} exits`);
+      // A worker that stops during an outage cannot wake its suspended jobs either.
+      const isOutage = (each: Disturbance): boolean =>
+        each.kind === 'overloaded' && each.isFatal && each.untilMs > disturbance.fromMs;
+      if (kind === 'stop' && this.disturbances.some(isOutage))
+        for (const trial of this.#trials) trial.onWorkerLost();
     });
     if (kind === 'stop') this.situations.add('a graceful stop');
     else for (const trial of this.#trials) trial.onWorkerLost();

@@ -190,12 +190,13 @@ class StepHost(Generic[C]):
 
         async def wake_each() -> None:
             while tokens:
+                token = tokens.pop()
                 try:
-                    if renewed := await self.api.resume(tokens.pop(), self.consumer.lease, SILENCE_SECONDS):
+                    if renewed := await self.api.resume(token, self.consumer.lease, SILENCE_SECONDS):
                         await self.api.release(renewed)
                 except RrmqError as error:
                     if is_outage(error):
-                        return
+                        return tokens.append(token)
                 if monotonic() > deadline:
                     return
 
