@@ -34,7 +34,7 @@ export interface OrderedCall {
 interface Doubt {
   readonly overtaken: RecordedStep;
   readonly by: RecordedStep;
-  /** Whether the earlier run made a call between the two results, as it would after a race. */
+  /** Whether the earlier run made a call between the two results, as it would after a race, or a later one that was skipped. */
   readonly wasActedOn: boolean;
   /** Whether such a call is missing too, so that the handler has not simply gone on without the overtaken step. */
   readonly lacksReaction: boolean;
@@ -257,8 +257,13 @@ export class ReplayOrder {
     // After a skip, such a call can also be the code that follows both branches of a race.
     this.hasPassed ||= hasPassed && this.#skipped.size === 0 && this.doubt === undefined;
     this.position = Math.max(afterOf(step), this.position);
-    for (const each of this.#listMissing())
-      if (afterOf(each) <= this.position) this.#skipped.set(each.key, each);
+    for (const each of this.#listMissing()) {
+      if (afterOf(each) > this.position) continue;
+      this.#skipped.set(each.key, each);
+      // A limiter can delay the reaction to a race until the loser has finished too.
+      if (this.doubt && afterOf(each) >= rankOf(this.doubt.overtaken))
+        this.doubt = { ...this.doubt, wasActedOn: true };
+    }
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
     this.#differences++;
     return call;

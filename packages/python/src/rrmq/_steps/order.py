@@ -60,7 +60,8 @@ class Doubt(NamedTuple):
 
     overtaken: Step
     by: Step
-    # Whether the earlier run made a call between the two results, as it would after a race.
+    # Whether the earlier run made a call between the two results, as it would after a race, or a
+    # later one that was skipped.
     was_acted_on: bool
     # Whether such a call is missing too, so that the code has not simply gone on without the overtaken step.
     lacks_reaction: bool
@@ -297,7 +298,11 @@ class ReplayOrder(Generic[C]):
     def _skip_for(self, turn: Turn[C]) -> None:
         """Gives up on the calls that were made no later than that of `turn`."""
         self.position = int(max(turn.step.after, self.position))
-        self.skipped.update((each.key, each) for each in self.list_due())
+        due = self.list_due()
+        self.skipped.update((each.key, each) for each in due)
+        # A limiter can delay the reaction to a race until the loser has finished too.
+        if self.doubt and any(each.after >= self.doubt.overtaken.rank for each in due):
+            self.doubt = self.doubt._replace(was_acted_on=True)
         self._expected = [each for each in self._expected if each.key not in self.skipped]
         self._patience /= 2
 
