@@ -182,7 +182,10 @@ export class Execution {
   holdProgress(report: () => void): boolean {
     const isHeld = this.isAway || (this.#isReplaying && !this.isInStepFunction);
     this.#heldProgress = isHeld ? report : undefined;
-    if (isHeld) this.wake();
+    if (isHeld) {
+      this.#calls.noteSkippedWork();
+      this.wake();
+    }
     return isHeld;
   }
 

@@ -97,6 +97,8 @@ export class StepCalls {
   #interrupted: string[] = [];
   /** Whether calls from before the current turn are waiting for the journal. */
   #hasPostponed = false;
+  /** Whether the handler has skipped work since the last turn, so that its calls may come earlier than they once did. */
+  #hasSkippedWork = false;
   /** `sealed` means that the run's outcome is decided, so the handler's further calls have no effect. */
   #state: 'open' | 'sealed' | 'ended' = 'open';
 
@@ -188,7 +190,8 @@ export class StepCalls {
         order,
         after: order.position,
         isCleanup: this.#run.failures.isCleaningUp,
-        isPrompt: cause !== undefined || (!hasRivals && order.position === 0),
+        isPrompt:
+          !this.#hasSkippedWork && (cause !== undefined || (!hasRivals && order.position === 0)),
         mayDecideRace: hasRivals && cause?.kind !== 'run' && cause?.kind !== 'call',
         resolve,
         reject: key === '' ? () => void refuse(misuse).catch(reject) : reject,
@@ -221,9 +224,14 @@ export class StepCalls {
     this.#hasPostponed = this.hasUnmatched;
   }
 
+  /** Notes a progress report that returns at once, although the earlier run had to wait for it. */
+  noteSkippedWork(): void {
+    this.#hasSkippedWork = true;
+  }
+
   /** Compares the new calls with the journal. With `isNestedOnly`, only the calls of running step functions proceed. */
   match(journal: StepJournal, isNestedOnly: boolean): void {
-    this.#hasPostponed = false;
+    this.#hasPostponed = this.#hasSkippedWork = false;
     for (const call of this.differences.takeUnblocked()) this.#matchOne(journal, call);
     for (const call of this.#called.splice(0)) {
       if (call.state === 'settled') continue;
