@@ -1,9 +1,9 @@
-import type { HistoryBody, NodeStatus, WorkerBody } from '@rrmq/contract';
+import type { HistoryBody, NodeStatus, V1ReplyOf, WorkerBody } from '@rrmq/contract';
 import { BackupClient } from './admin/backup.ts';
 import { ApiCaller } from './transport/api-caller.ts';
 import type { CallScope } from './transport/call-scope.ts';
 import { EventStreams } from './waiting/event-streams.ts';
-import { requestWith } from './transport/feature-support.ts';
+import { describeOlderNode, requestWith } from './transport/feature-support.ts';
 import { LeaderLocator } from './transport/leader-locator.ts';
 import { Waits } from './waiting/waits.ts';
 import { isHttpMocked } from './platform/network.ts';
@@ -15,7 +15,7 @@ import { joinEmbeddedQueue } from './consuming/embedded-link.ts';
 import { type Isolation, isolation as sharedIsolation } from './consuming/isolation.ts';
 import { LeaseThread, type LeaseThreadPort } from './consuming/lease-thread.ts';
 import { bindMethods } from './common/bound-methods.ts';
-import { RrmqError, invalidCall } from './common/error.ts';
+import { RrmqError, hasCode, invalidCall } from './common/error.ts';
 import { isSendingOutput } from './output/output-batcher.ts';
 import { FlowsClient } from './admin/flows.ts';
 import { JobsClient } from './admin/jobs.ts';
@@ -61,6 +61,12 @@ export interface ObserveOptions extends CallOptions {
 
 /** A connected worker, with the messages that it holds and its recent activity. */
 export type WorkerInfo = WorkerBody;
+
+/** What is wrong in a cluster now. */
+export type ProblemList = V1ReplyOf<'listProblems'>;
+
+/** One thing that is wrong, with its cause and the action that helps. */
+export type ClusterProblem = ProblemList['problems'][number];
 
 /** Throughput, backlog and timings over the last hour. */
 export type History = HistoryBody;
@@ -208,6 +214,17 @@ export class RrmqClient {
     return this.#api.pending.run(options, (scope) =>
       Promise.all(this.#urls.map((url) => this.#report(url, scope))),
     );
+  }
+
+  /** Returns what is wrong in the cluster now, worst first. The list is empty while the cluster is healthy. */
+  async problems(options: ObserveOptions = {}): Promise<ProblemList> {
+    checkOptions('problems()', options, OPTIONS.observe);
+    const request = { name: 'listProblems', query: { topic: topicName(options.topic) } } as const;
+    try {
+      return await this.#api.request(request, options);
+    } catch (error) {
+      throw hasCode(error, 'unknown-path') ? describeOlderNode('the list of problems') : error;
+    }
   }
 
   /** Returns up to 1,000 workers that the leader has seen recently. */

@@ -11,6 +11,7 @@ import { RequestPipeline } from './request-pipeline.ts';
 import { releaseCall } from './call.ts';
 import { ClusterEvents } from './calls/cluster/cluster-events.ts';
 import { ClusterWatch } from './calls/cluster/cluster-watch.ts';
+import { Problems } from './calls/diagnosis/problems.ts';
 import { v1Calls } from './calls/handlers.ts';
 import { NodeHistory } from './calls/cluster/node-history.ts';
 import { rootCalls } from './calls/root.ts';
@@ -115,10 +116,11 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     new TopicSums(queue),
   ];
   const watch = new ClusterWatch({ node, history, topics, links });
-  const metrics = new Metrics(node, topics);
+  const problems = new Problems(node);
+  const metrics = new Metrics(node, topics, problems);
   const routes = [
     ...rootRoutes(rootCalls, limits),
-    ...v1Routes(v1Calls({ events, history, watch }), limits),
+    ...v1Routes(v1Calls({ events, history, watch, problems }), limits),
   ];
   const pipeline = new RequestPipeline(node, forwarder);
   const router = new Router({
@@ -160,7 +162,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       const { streams, receives, openCalls } = node;
       for (const part of [streams, events, watch, receives, openCalls, metrics, forwarder])
         part.stop();
-      for (const part of [node.history, node.outcomeWaits]) part.stop();
+      for (const part of [node.history, node.outcomeWaits, problems]) part.stop();
       await Promise.all([external.stop(), internal.stop()]);
     },
   };

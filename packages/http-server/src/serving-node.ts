@@ -16,7 +16,9 @@ import { KeepAlives } from './event-stream.ts';
 import { LeaderChanges } from './leader-changes.ts';
 import type { HttpLimits } from './limits.ts';
 import { CallCounts } from './metrics/call-counts.ts';
+import { AttemptRates } from './observations/attempt-rates.ts';
 import { History } from './observations/history.ts';
+import { ScheduledJobs } from './observations/scheduled-jobs.ts';
 import { Timings } from './observations/timings.ts';
 import { Workers } from './observations/workers.ts';
 import { OutcomeWaits } from './outcome-waits.ts';
@@ -77,12 +79,15 @@ export function newServingNode(parts: NodeParts) {
   const bodyBudget: BodyBudget = { bytes: 0, bytesMax: limits.arrivingBytesMax };
   const defaultTimeouts = [limits.commitTimeoutMs, V1_TIMEOUT_MS];
   const [history, timings] = [new History({ group, queue }), new Timings()];
+  const attempts = new AttemptRates();
   return {
     ...parts,
     timers,
     history,
     timings,
-    workers: new Workers({ group, queue, history, timings }),
+    attempts,
+    workers: new Workers({ group, queue, history, timings, attempts }),
+    scheduledJobs: new ScheduledJobs(queue),
     receives,
     responses,
     bodyBudget,

@@ -45,7 +45,7 @@ describe('a diagnosis', () => {
       complete,
       `${SET} --for-key a --key-rate 2/1m`,
     ],
-    ['retry-backoff', {}, ['a'], nack, 'rrmq peek orders --state delayed'],
+    ['retry-backoff', {}, ['a'], nack, 'rrmq peek orders --state retrying'],
   ])('reports %s for a topic and its last job, without writing to the log', async (...row) => {
     const [cause, settings, keys, stage, command] = row;
     await using t = await JobCalls.start(settings);

@@ -3,6 +3,7 @@ import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { type WorkerBody, historySchema, workerListSchema } from '@rrmq/contract';
+import { AttemptRates } from '../src/observations/attempt-rates.ts';
 import { History } from '../src/observations/history.ts';
 import { Timings } from '../src/observations/timings.ts';
 import { ACTIVITIES_MAX, Workers } from '../src/observations/workers.ts';
@@ -121,7 +122,12 @@ describe('GET /v1/workers', () => {
     const { group } = calls.node;
     const parts = { group, queue: group.machine };
     const history = new History(parts);
-    const workers = new Workers({ ...parts, history, timings: new Timings() });
+    const workers = new Workers({
+      ...parts,
+      history,
+      timings: new Timings(),
+      attempts: new AttemptRates(),
+    });
     const request = new IncomingMessage(new Socket());
     const open = (name: string, onDone: (close: () => void) => void) => {
       request.headers['rrmq-worker'] = name;

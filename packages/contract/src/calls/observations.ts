@@ -90,10 +90,86 @@ export const deadReasonsSchema = object({
 
 export type DeadReasons = z.infer<typeof deadReasonsSchema>;
 
+/** The kinds of problems. Within one severity, a list has them in this order. */
+export const PROBLEM_KINDS = [
+  'disk-full',
+  'node-down',
+  'topic-full',
+  'workers-crashing',
+  'jobs-failing',
+  'dead-hook-failing',
+  'schedule-failing',
+  'no-worker',
+  'job-stuck',
+  'key-blocked',
+  'topic-paused',
+  'disk-low',
+  'backlog-growing',
+] as const;
+
+const clusterProblemSchema = object({
+  id: [anyString, 'Opaque ID that stays the same while the problem lasts.'],
+  kind: [
+    z.enum(PROBLEM_KINDS),
+    'See [Problems](../operate/monitoring.md#problems). Later releases can add kinds.',
+  ],
+  severity: z.enum(['critical', 'warning']),
+  summary: [anyString, 'One sentence that says what is failing.'],
+  since: [timeSchema, 'Earliest time at which the problem is known to have existed.'],
+  error: [anyString.exactOptional(), 'Root cause of the failures, on one line.'],
+  advice: [anyString, 'What would help.'],
+  command: [
+    anyString.exactOptional(),
+    'CLI command for that advice, quoted for a POSIX shell. Words in angle brackets are placeholders.',
+  ],
+  action: [
+    z.enum(['run-now', 'redrive', 'resume-receiving', 'resume-publishing']).exactOptional(),
+    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`.',
+  ],
+  jobs: [
+    object({
+      topic: anyString,
+      state: z.enum(['ready', 'leased', 'retrying', 'dead', 'all']),
+      attribute: anyString.exactOptional(),
+      key: anyString.exactOptional(),
+    }).exactOptional(),
+    'Filter that selects the affected jobs.',
+  ],
+  topic: anyString.exactOptional(),
+  name: [anyString.exactOptional(), 'The `name` attribute of the jobs, if only that name fails.'],
+  key: [anyString.exactOptional(), 'Key that is blocked.'],
+  messageId: [anyString.exactOptional(), 'ID of an affected job in `topic`.'],
+  worker: [anyString.exactOptional(), 'Worker that holds that job.'],
+  schedule: anyString.exactOptional(),
+  node: [integer.exactOptional(), 'ID of the affected node.'],
+});
+
+export type ClusterProblem = z.infer<typeof clusterProblemSchema>;
+
+/** `GET /v1/problems` */
+const problemListSchema = object({
+  problems: [z.array(clusterProblemSchema), 'Up to 1,000 problems, worst first.'],
+  total: [integer, 'Number of problems, including those that do not fit in the list.'],
+});
+
 const at = '2026-12-18T04:57:11.402Z';
 
 /** Endpoints that report what the workers and topics are doing. */
 export const observationEndpoints = {
+  listProblems: {
+    method: 'GET',
+    path: '/v1/problems',
+    summary: 'Lists what is wrong now, worst first.',
+    notes:
+      'A problem appears within about a minute, and disappears when its cause is fixed. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of nodes and of its own topics. Errors, job names, keys and job IDs need the `receive` scope. With `topic`, the list has only the problems of that topic and its schedules.',
+    access: 'any-token',
+    answeredBy: 'leader',
+    parameters: ['ofTopic', 'timeoutMs'],
+    body: undefined,
+    replies: { 200: problemListSchema },
+    errors: ['unknown-topic', 'forbidden', 'not-committed-in-time'],
+    examples: [{ query: 'topic=orders', answer: { problems: [], total: 0 } }],
+  },
   listWorkers: {
     method: 'GET',
     path: '/v1/workers',

@@ -93,6 +93,27 @@ export const putScheduleBodySchema = strictObject({
 
 export type PutScheduleBody = z.infer<typeof putScheduleBodySchema>;
 
+const runJobSchema = object({
+  state: [
+    z.enum([
+      'ready',
+      'delayed',
+      'retrying',
+      'leased',
+      'waiting',
+      'completed',
+      'dead',
+      'removed',
+      'unknown',
+    ]),
+    '`dead` includes a job that expired, was evicted or was moved to a dead-letter topic. `removed` means that the job was cancelled or purged. `unknown` means that the job is gone, and that the node does not know how it ended.',
+  ],
+  error: [
+    anyString.exactOptional(),
+    'Root cause of the last failure of a job that has not completed, on one line. It needs the `receive` scope.',
+  ],
+});
+
 const runSchema = object({
   scheduledAt: [timeSchema.nullable(), 'Time the run was due, or `null` for a manual run.'],
   at: [timeSchema, 'Time the run happened.'],
@@ -103,6 +124,10 @@ const runSchema = object({
   messageId: [
     anyString.nullable(),
     'ID of the published message, or of the unfinished message for a skipped run.',
+  ],
+  job: [
+    runJobSchema.exactOptional(),
+    'What became of the published message. Omitted for other outcomes, and by nodes on older releases.',
   ],
 });
 
@@ -137,6 +162,10 @@ const summaryFields = {
       skipped: integer.exactOptional(),
     }),
     'Number of runs by outcome. All the runs that are missed during one outage count as a single run. `skipped` is omitted if it is 0.',
+  ],
+  failing: [
+    anyBoolean.exactOptional(),
+    'Present and `true` if the schedule is not paused, and its last run was rejected or its latest finished job is dead.',
   ],
   runs: [
     z.array(runSchema),

@@ -1,11 +1,12 @@
 import type { FlowsView, SchedulesView } from '@rrmq/queue';
 import type { GroupGauges, GroupStatus, PeerGauges } from '@rrmq/raft';
 import type { Registry } from 'prom-client';
+import type { Problem, Problems } from '../calls/diagnosis/problems.ts';
 import { versionView } from '../cluster-version.ts';
 import type { ServingNode } from '../serving-node.ts';
 import { EventLoopWatch } from './event-loop-watch.ts';
 import { type Sample, counter, gauge } from './exposition.ts';
-import { type TopicSums, topicMetrics } from './topic-sums.ts';
+import { LABELS_MAX, OTHERS, type TopicSums, canBeLabel, topicMetrics } from './topic-sums.ts';
 
 /**
  * A sampling interval so long that it effectively disables the event loop monitor in prom-client, which has no off
@@ -19,15 +20,17 @@ export class Metrics {
   readonly #node: ServingNode;
   readonly #eventLoop = new EventLoopWatch();
   readonly #topics: TopicSums;
+  readonly #problems: Problems;
   #process: Registry | undefined;
   #leader = 0;
   #leaderChanges = 0;
   /** The scrape in progress. Concurrent requests share its result. */
   #reading: Promise<string> | undefined;
 
-  constructor(node: ServingNode, topics: TopicSums) {
+  constructor(node: ServingNode, topics: TopicSums, problems: Problems) {
     this.#node = node;
     this.#topics = topics;
+    this.#problems = problems;
     node.admin.watch((event) => {
       if (event.kind !== 'role-changed' || event.leader === 0 || event.leader === this.#leader)
         return;
@@ -63,6 +66,7 @@ export class Metrics {
     const { group, admin, queue, counts, receives, info, workers, timings } = this.#node;
     const now = Math.max(queue.time, Date.now() + queue.aheadMs);
     const topics = await this.#topics.read(now);
+    const problems = await this.#problems.list().catch(() => []);
     const { tokens } = queue;
     const [status, gauges] = [group.status(), admin.gauges()];
     const labels = { version: info.version, node: status.id };
@@ -70,6 +74,7 @@ export class Metrics {
       gauge('rrmq_info', 'Always 1. The labels give the version and the node ID.', [
         { labels, value: 1 },
       ]),
+      problemMetric(problems),
       ...raftMetrics(status, gauges, this.#leaderChanges),
       ...peerMetrics(status, gauges),
       ...diskMetrics(gauges, queue.reusableBytes),
@@ -105,6 +110,22 @@ export class Metrics {
       await this.#process.metrics(),
     ].join('\n');
   }
+}
+
+/** Counts the problems. The topics with the worst problems get their own label. */
+function problemMetric(problems: readonly Problem[]): string {
+  const topics = new Set<string>();
+  const samples = new Map<string, Sample>();
+  for (const { kind, severity, topic: name } of problems.map(({ fields }) => fields)) {
+    if (name !== undefined && topics.size < LABELS_MAX && canBeLabel(name)) topics.add(name);
+    const topic = name !== undefined && { topic: topics.has(name) ? name : OTHERS };
+    const labels = { kind, severity, ...topic };
+    const key = JSON.stringify(labels);
+    samples.set(key, { labels, value: (samples.get(key)?.value ?? 0) + 1 });
+  }
+  return gauge('rrmq_problems', 'Current problems, by kind. Reported by the leader only.', [
+    ...samples.values(),
+  ]);
 }
 
 function versionMetrics({ versions }: GroupGauges): string[] {

@@ -1,5 +1,5 @@
 import type { V1ParameterValue } from '@rrmq/contract';
-import type { QueueView, Schedule } from '@rrmq/queue';
+import type { QueueView } from '@rrmq/queue';
 
 /** Returns whether a topic passes the `filter` of the topic list. `now` is the log time. */
 export function passesFilter(
@@ -15,10 +15,3 @@ export function passesFilter(
   const { available, rates } = activity;
   return available > 0 && rates.deliveredPerSecond === 0 && rates.ackedPerSecond === 0;
 }
-
-/** The outcomes that need no attention. A missed run is caused by an outage, not by the schedule. */
-const HARMLESS: ReadonlySet<string> = new Set(['published', 'skipped', 'missed']);
-
-/** Returns whether a schedule is active and its last message was rejected. */
-export const isFailing = ({ paused, runs }: Schedule): boolean =>
-  !paused && !HARMLESS.has(runs.at(-1)?.outcome ?? 'published');

@@ -4,6 +4,8 @@ import type { WorkerBody } from '@rrmq/contract';
 import {
   type Delivery,
   type DeliveryRun,
+  MESSAGES_PER_COMMAND_MAX,
+  type Message,
   type QueueView,
   type Settled,
   type Settlement,
@@ -14,6 +16,7 @@ import {
 import type { Group } from '@rrmq/raft';
 import { clientAddressOf } from '../forwarding/hop-headers.ts';
 import { timeText } from '../json/message-text.ts';
+import type { AttemptRates } from './attempt-rates.ts';
 import type { History } from './history.ts';
 import type { Timings } from './timings.ts';
 import { workerOf } from './worker-name.ts';
@@ -61,7 +64,18 @@ interface Holding extends TokenRange {
   readonly activity: Activity | undefined;
   /** Log time of the delivery, or `undefined` if an earlier leader made the delivery. */
   readonly deliveredAt: number | undefined;
+  /** The `name` attribute, which is empty if the job has none, or `undefined` if this leader has not read it. */
+  readonly name?: string;
+  /** Log time of the delivery, or of the latest progress, step or output. An extension is no sign of progress. */
+  activeAt: number;
   unsettled: number;
+}
+
+/** A leased message that has shown no progress since `activeAt`. */
+export interface QuietLease {
+  readonly sequence: number;
+  readonly activeAt: number;
+  readonly worker: string | undefined;
 }
 
 interface TopicWork {
@@ -80,6 +94,7 @@ interface WorkersOptions {
   readonly queue: QueueView;
   readonly history: History;
   readonly timings: Timings;
+  readonly attempts: AttemptRates;
 }
 
 /**
@@ -123,7 +138,16 @@ export class Workers {
       const { sequence, publishedAt } = isRun ? each : each.message;
       const count = isRun ? each.bodies.length : 1;
       const delivery = isRun ? 1 : each.deliveries;
-      this.#hold(work, { sequence, count, delivery, activity, deliveredAt, unsettled: count });
+      this.#hold(work, {
+        sequence,
+        count,
+        delivery,
+        activity,
+        deliveredAt,
+        name: isRun ? '' : nameOf(each.message),
+        activeAt: deliveredAt,
+        unsettled: count,
+      });
       if (delivery > 1) continue;
       const waitMs = Math.max(
         deliveredAt - (isRun ? publishedAt : (each.readyAt ?? publishedAt)),
@@ -152,7 +176,7 @@ export class Workers {
   ): void {
     const work = settlements.length === 0 ? undefined : this.#workOf(topic);
     if (work === undefined) return;
-    const { queue, history, timings } = this.#options;
+    const { queue, history, timings, attempts } = this.#options;
     const activity = this.#seen(call, work, queue.time);
     const { run } = timings.of(topic);
     let [next, totalMs, timed] = [0, 0, 0];
@@ -162,11 +186,14 @@ export class Workers {
       const count = countApplied(results, next, size);
       next += size;
       if (count === 0) continue;
-      const deliveredAt = this.#track(work, activity, settlement, count);
+      const holding = this.#track(work, activity, settlement, count);
       if (!endsRun(action)) continue;
+      const deliveredAt = holding?.deliveredAt;
       if (activity !== undefined) activity[action === 'ack' ? 'acked' : 'failed'] += count;
       const reportedMs = settlement.action === 'ack' ? settlement.runMs : undefined;
       const runMs = reportedMs ?? (deliveredAt && queue.time - deliveredAt);
+      const isAck = action === 'ack';
+      attempts.add(work.number, { at: queue.time, isAck, count, name: holding?.name, runMs });
       if (runMs === undefined) continue;
       run.add(runMs / 1000, count);
       totalMs += runMs * count;
@@ -175,12 +202,12 @@ export class Workers {
     if (timed > 0) history.addTime(work.number, 'run', totalMs, timed);
   }
 
-  /** Records a request with durable steps. Like a release, a suspension is neither a success nor a failure. */
-  recordedSteps(
+  /** Records a request with durable steps or output. Like a release, a suspension is neither a success nor a failure. */
+  progressed(
     call: WorkerCall,
     topic: string,
     token: Settlement['token'],
-    isSuspended: boolean,
+    isSuspended = false,
   ): void {
     const work = this.#workOf(topic);
     if (work === undefined) return;
@@ -198,12 +225,60 @@ export class Workers {
     const activity = this.#seen(call, work, deliveredAt);
     const range = rangeOfToken(token);
     if (work.holdings.get(keyOf(range))?.delivery !== range.delivery)
-      this.#hold(work, { ...range, activity, deliveredAt, unsettled: 1 });
+      this.#hold(work, { ...range, activity, deliveredAt, activeAt: deliveredAt, unsettled: 1 });
   }
 
   /** Returns whether a worker has recently asked for the messages of a topic. */
   hasWorker(topic: string): boolean {
     return (this.#workOf(topic)?.activities.size ?? 0) > 0;
+  }
+
+  /** Returns the name of the worker that holds a delivery, if this node has seen it. */
+  holderOf(topic: string, sequence: number, delivery: number): string | undefined {
+    const work = this.#topics.get(topic);
+    if (work === undefined || work.number !== this.#options.queue.topic(topic)?.number)
+      return undefined;
+    const own = work.holdings.get(sequence);
+    if (own?.delivery === delivery) return own.activity?.name;
+    // Only first deliveries are leased in batches.
+    if (delivery > 1) return undefined;
+    const lowest = Math.max(sequence - MESSAGES_PER_COMMAND_MAX + 1, 1);
+    for (let first = sequence; first >= lowest; first -= 1) {
+      const batch = work.holdings.get(-first);
+      if (batch !== undefined && first + batch.count > sequence) return batch.activity?.name;
+    }
+    return undefined;
+  }
+
+  /** Returns when a worker last used a topic, or `undefined` if none has recently. */
+  lastSeenAt(topic: string): number | undefined {
+    let latest: number | undefined;
+    for (const { waiting, lastSeenAt } of this.#workOf(topic)?.activities.values() ?? []) {
+      if (waiting > 0) return this.#now();
+      latest = Math.max(latest ?? 0, lastSeenAt);
+    }
+    return latest;
+  }
+
+  /** Returns up to `limit` leases that have shown no progress since `since`, in the order of delivery. */
+  findQuiet(topic: string, since: number, limit: number): QuietLease[] {
+    const work = this.#workOf(topic);
+    const found: QuietLease[] = [];
+    if (work === undefined) return found;
+    for (const holding of work.holdings.values()) {
+      const { activity, count, deliveredAt } = holding;
+      if (holding.activeAt > since) continue;
+      let { sequence } = holding;
+      while (sequence < holding.sequence + count && !this.#isLeased(work, sequence, holding))
+        sequence += 1;
+      if (sequence === holding.sequence + count) continue;
+      const startedAt = this.#options.queue.attemptStart({ topicNumber: work.number, sequence });
+      const isPrefetched = startedAt === undefined && deliveredAt !== undefined;
+      const activeAt = Math.max(holding.activeAt, startedAt ?? 0);
+      if (isPrefetched || activeAt > since) continue;
+      if (found.push({ sequence, activeAt, worker: activity?.name }) === limit) break;
+    }
+    return found;
   }
 
   /** Returns the number of workers. */
@@ -257,26 +332,34 @@ export class Workers {
     return leases;
   }
 
-  /** Updates the holding after `count` of its deliveries were settled. Returns the time of delivery, if it is known. */
+  /** Updates the holding after `count` of its deliveries were settled. Returns the holding, if it was known. */
   #track(
     work: TopicWork,
     activity: Activity | undefined,
     { action, token }: Pick<Settlement, 'action' | 'token'>,
     count: number,
-  ): number | undefined {
+  ): Holding | undefined {
+    const { queue } = this.#options;
     const range = rangeOfToken(token);
     const key = keyOf(range);
     const found = work.holdings.get(key);
     const holding = found?.delivery === range.delivery ? found : undefined;
     if (action !== 'release' && !endsRun(action)) {
       // After a failover, an extension or a progress report reveals who holds the lease.
-      if (holding === undefined)
-        this.#hold(work, { ...range, activity, deliveredAt: undefined, unsettled: range.count });
+      if (holding === undefined) {
+        const startedAt =
+          action === 'extend'
+            ? queue.attemptStart({ ...range, topicNumber: work.number })
+            : undefined;
+        const [activeAt, unsettled] = [startedAt ?? queue.time, range.count];
+        this.#hold(work, { ...range, activity, deliveredAt: undefined, activeAt, unsettled });
+      } else if (action === 'progress') holding.activeAt = queue.time;
     } else if (holding !== undefined) {
+      holding.activeAt = queue.time;
       holding.unsettled -= count;
       if (holding.unsettled <= 0 && work.holdings.delete(key)) this.#holdings -= 1;
     }
-    return holding?.deliveredAt;
+    return holding;
   }
 
   #hold({ holdings }: TopicWork, holding: Holding): void {
@@ -367,6 +450,12 @@ export class Workers {
     const { group, queue } = this.#options;
     return group.logTime() ?? queue.time;
   }
+}
+
+/** Returns the `name` attribute of a job, or an empty string. */
+export function nameOf({ attributes }: Pick<Message, 'attributes'>): string {
+  for (const [attribute, value] of attributes) if (attribute === 'name') return value;
+  return '';
 }
 
 /** Returns whether an action reports the outcome of a handler. */

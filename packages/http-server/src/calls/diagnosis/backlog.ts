@@ -26,7 +26,7 @@ const setCommand = ({ topic }: Subject, options: string): string =>
 const doubled = (concurrency: number): number => Math.min(concurrency * 2, IN_FLIGHT_MAX);
 
 export function explainPause(
-  { topic }: Subject,
+  { topic }: Pick<Subject, 'topic'>,
   what: 'receiving' | 'publishing',
 ): Diagnosis | undefined {
   if (!topic.paused[what]) return undefined;
@@ -117,7 +117,7 @@ export function pointAt(
   };
 }
 
-export const runNowCommand = ({ topic }: Subject, id = '<id>'): string =>
+export const runNowCommand = ({ topic }: Pick<Subject, 'topic'>, id = '<id>'): string =>
   `rrmq change ${shellWord(topic.name)} ${id} --delay 0s`;
 
 /** Explains a key that is at a limit. `heldBack` is the number of messages to explain, which can include other keys. */

@@ -85,11 +85,12 @@ function explainRetries(subject: Subject): Diagnosis | undefined {
   const { call, topic, stats } = subject;
   const sequence = call.node.queue.obstacles.retrying(topic.name);
   if (sequence === undefined) return undefined;
+  const count = call.node.queue.countRetrying(topic.name) ?? stats.delayed;
   return {
     cause: 'retry-backoff',
-    summary: `Failed messages are waiting for their next attempt (${formatCount(stats.delayed, 'delayed message')} in total).`,
-    advice: 'Fix the cause of the failures, or shorten the backoff for future retries.',
-    command: `rrmq peek ${shellWord(topic.name)} --state delayed`,
+    summary: `The topic has ${formatCount(count, 'failed message')} waiting for the next attempt.`,
+    advice: 'Fix the cause of the failures. Then run the retrying jobs now, or let them wait.',
+    command: `rrmq peek ${shellWord(topic.name)} --state retrying`,
     setting: 'backoff.maxMs',
     ...pointAt(subject, sequence),
   };

@@ -88,7 +88,7 @@ function handleResult(
     throw new TypeError(`Unexpected result "${result.kind}" for durable steps.`);
   const { flows } = call.node.queue;
   const { positions, suspended } = result;
-  call.node.workers.recordedSteps(call, topic, token, suspended);
+  call.node.workers.progressed(call, topic, token, suspended);
   const flow = flows.find(result.flow);
   // A later entry may already have removed the job.
   if (flow === undefined && !suspended) return queueError('lease-lost', { topic });

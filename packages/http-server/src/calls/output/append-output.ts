@@ -89,6 +89,8 @@ function handleOutcome(call: Call, progress: Progress, outcome: Outcome<QueueRes
   if (!result.ok) return queueError(result.code, { topic });
   if (result.kind !== 'output-appended')
     throw new TypeError(`Unexpected result "${result.kind}" for output.`);
+  for (const { token } of jobs.filter((_, at) => result.statuses[at] === 'stored'))
+    call.node.workers.progressed(call, topic, token);
   const done = (progress.done ?? []).concat(
     result.statuses.map((status) => ({
       status: isDiskFull && status === 'stored' ? 'disk-full' : status,

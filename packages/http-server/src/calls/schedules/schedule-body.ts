@@ -4,12 +4,14 @@ import {
   type NewMessage,
   PRIORITY_DEFAULT,
   type Schedule,
+  type ScheduleRun,
   type ScheduleTiming,
   bufferOf,
   findCronProblem,
   messageId,
   nextTime,
 } from '@rrmq/queue';
+import type { Call } from '../../call.ts';
 import { checkFeature } from '../../cluster-version.ts';
 import { JSON_TYPE, OCTETS_TYPE } from '../../json/content.ts';
 import { type ErrorReply, invalidBody } from '../../reply.ts';
@@ -26,8 +28,19 @@ const textOf = (time: number): string => new Date(time).toISOString();
 const nextRunOf = ({ paused, nextAt }: Schedule): number | undefined =>
   paused ? undefined : nextAt;
 
+/** Describes the job that a run published, if there is one. */
+function describeJob({ node, grant }: Call, schedule: Schedule, run: ScheduleRun) {
+  const { state, failure } = node.scheduledJobs.jobOf(schedule, run) ?? {};
+  const mayRead = failure !== undefined && grant.may('receive', failure.topic);
+  return state && { job: { state, ...(mayRead && { error: failure.error }) } };
+}
+
+export const isFailing = ({ node }: Call, schedule: Schedule): boolean =>
+  node.scheduledJobs.findFailures(schedule).length > 0;
+
 /** Converts a schedule to its JSON form, with at most `runsMax` of its latest runs. */
 export function summaryOf(
+  call: Call,
   schedule: Schedule,
   runsMax: number,
   etag: string | undefined,
@@ -47,11 +60,13 @@ export function summaryOf(
     createdAt: textOf(createdAt),
     nextAt: nextAt === undefined ? null : textOf(nextAt),
     counts,
-    runs: runs.map(({ scheduledAt, at, outcome, topicNumber, sequence }) => ({
-      scheduledAt: scheduledAt === undefined ? null : textOf(scheduledAt),
-      at: textOf(at),
-      outcome,
-      messageId: sequence === 0 ? null : messageId(topicNumber, sequence),
+    ...(isFailing(call, schedule) && { failing: true }),
+    runs: runs.map((run) => ({
+      scheduledAt: run.scheduledAt === undefined ? null : textOf(run.scheduledAt),
+      at: textOf(run.at),
+      outcome: run.outcome,
+      messageId: run.sequence === 0 ? null : messageId(run.topicNumber, run.sequence),
+      ...describeJob(call, schedule, run),
     })),
   };
 }
@@ -77,6 +92,7 @@ const HIDDEN_MESSAGE = {
  * the JSON marks the message as hidden.
  */
 export function scheduleJson(
+  call: Call,
   schedule: Schedule,
   message: ShownMessage | undefined,
   etag: string | undefined,
@@ -86,7 +102,7 @@ export function scheduleJson(
     next.push(textOf(time));
     time = nextTime(schedule.timing, time);
   }
-  const shown = { ...summaryOf(schedule, Infinity, etag), next };
+  const shown = { ...summaryOf(call, schedule, Infinity, etag), next };
   if (message === undefined) return JSON.stringify({ ...shown, message: HIDDEN_MESSAGE });
   const { contentType, key, priority = PRIORITY_DEFAULT, delayMs, ttlMs } = message;
   const attributes = Object.fromEntries(message.attributes ?? []);

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
+import { PAGE_LIMIT_DEFAULT, type SchedulePage, scheduleNameSchema } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import {
   type Published,
@@ -18,7 +18,7 @@ import { forbidden } from '../../access/guard.ts';
 import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';
-import { isFailing } from '../../observations/filters.ts';
+import { schedulesAfter } from '../../observations/scheduled-jobs.ts';
 import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
 import { keepsNewerSettings } from '../../released-clients.ts';
@@ -31,11 +31,12 @@ import {
   jsonTextReply,
 } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
+import { type Scan, serveScan } from '../messages/scanning.ts';
 import { newMessage } from '../publishing/new-messages.ts';
 import { serveRead } from '../shared/reads.ts';
 import { findRepeated } from '../shared/repeats.ts';
 import { checkProposal } from '../topics/dry-runs.ts';
-import { scheduleJson, summaryOf, timingOf } from './schedule-body.ts';
+import { isFailing, scheduleJson, summaryOf, timingOf } from './schedule-body.ts';
 import { commitOrRetry, confirm, propose, withIdempotencyKey } from '../shared/proposals.ts';
 import { logTimeOf } from '../topics/topic-body.ts';
 
@@ -49,7 +50,7 @@ export const scheduleCalls = {
     serveRead(call, input, () =>
       withSchedule(call, ({ name, topic }) => checkRead(call, topic) ?? show(call, 200, name)),
     ),
-  listSchedules: (call, input) => serveRead(call, input, () => listSchedules(call, input)),
+  listSchedules: (call, input) => serveScan(call, input, () => listSchedules(call, input)),
   pauseSchedule: (call) => setPaused(call, true),
   resumeSchedule: (call) => setPaused(call, false),
   runSchedule: (call) =>
@@ -102,7 +103,7 @@ function show(call: Call, status: number, name: string): Reply {
   const { schedules } = call.node.queue;
   const etag = shownEtag(call, schedules.etagOf(name));
   const message = checkRead(call, found.topic) ? undefined : schedules.messageOf(name);
-  return jsonTextReply(status, scheduleJson(found, message, etag), etagHead(etag));
+  return jsonTextReply(status, scheduleJson(call, found, message, etag), etagHead(etag));
 }
 
 /** Checks the request's precondition, and returns the command fields that enforce it. */
@@ -236,7 +237,10 @@ function preview(call: Call, command: PutSchedule, known: Schedule | undefined):
     nextAt: kept ?? command.nextAt,
   };
   const etag = shownEtag(call, scheduleEtag(command, message));
-  return jsonTextReply(known === undefined ? 201 : 200, scheduleJson(schedule, message, etag));
+  return jsonTextReply(
+    known === undefined ? 201 : 200,
+    scheduleJson(call, schedule, message, etag),
+  );
 }
 
 /**
@@ -268,19 +272,20 @@ function setPaused(call: Call, paused: boolean): MaybeReply {
   );
 }
 
-function listSchedules(call: Call, { query }: Input<'listSchedules'>): Reply {
+/** Lists schedules with a scan, because each of them can need a few jobs to be looked up. */
+function* listSchedules(call: Call, { query }: Input<'listSchedules'>): Scan<Reply> {
   const { queue } = call.node;
   const { nameCursor = '', ofTopic, limit = PAGE_LIMIT_DEFAULT } = query;
-  const found: Schedule[] = [];
-  for (const schedule of queue.restoring() === undefined ? queue.schedules.after(nameCursor) : []) {
-    const { topic } = schedule;
-    if (query.scheduleFilter !== undefined && !isFailing(schedule)) continue;
-    if (topic === (ofTopic ?? topic) && call.grant.may('any-token', topic)) found.push(schedule);
-    if (found.length > limit) break;
+  const schedules: SchedulePage['schedules'] = [];
+  for (const schedule of schedulesAfter(queue, nameCursor)) {
+    const { name, topic } = schedule;
+    const isListed = topic === (ofTopic ?? topic) && call.grant.may('any-token', topic);
+    if (isListed && (query.scheduleFilter === undefined || isFailing(call, schedule))) {
+      if (schedules.length === limit)
+        return jsonReply(200, { schedules, nextCursor: schedules.at(-1)?.name });
+      schedules.push(summaryOf(call, schedule, 1, shownEtag(call, queue.schedules.etagOf(name))));
+    }
+    yield;
   }
-  const schedules = found
-    .slice(0, limit)
-    .map((each) => summaryOf(each, 1, shownEtag(call, queue.schedules.etagOf(each.name))));
-  const nextCursor = found.length > limit ? schedules.at(-1)?.name : null;
-  return jsonReply(200, { schedules, nextCursor });
+  return jsonReply(200, { schedules, nextCursor: null });
 }

@@ -38,7 +38,10 @@ async function getHistory(call: Call, { query }: Input<'getHistory'>): Promise<R
  * Confirms that this node is the leader, and looks up the topic in the query, if there is one. If the confirmation
  * fails, `confirm` responds and the promise stays pending.
  */
-async function selectTopic(call: Call, name?: string): Promise<TopicView | ErrorReply | undefined> {
+export async function selectTopic(
+  call: Call,
+  name?: string,
+): Promise<TopicView | ErrorReply | undefined> {
   if (name !== undefined && !call.grant.may('any-token', name)) return forbidden('any-token', name);
   await new Promise<void>((resolve) =>
     confirm(call, (): undefined => {

@@ -1,0 +1,32 @@
+import type { ClusterProblem } from '@rrmq/contract/internal';
+import type { TopicStats, TopicView } from '@rrmq/queue';
+import type { ServingNode } from '../../serving-node.ts';
+
+type Fields = Omit<ClusterProblem, 'id' | 'since'>;
+
+/** Something that is wrong at this moment. It becomes a problem once it has lasted for `graceMs`. */
+export interface Finding {
+  /** What any token with access to `fields.topic` may see. */
+  readonly fields: Fields;
+  /** Replaces or adds fields for a token that may receive from all of `topics`. */
+  readonly details?: { readonly topics: readonly string[]; readonly fields: Partial<Fields> };
+  /** Tells apart the findings of one kind in one topic. */
+  readonly variant?: string | number | undefined;
+  /** The log time at which it began. The default is the time at which the leader first found it. */
+  readonly since?: number | undefined;
+  readonly graceMs: number;
+}
+
+/** A topic at one moment. `now` is the log time. */
+export interface Examined {
+  readonly node: ServingNode;
+  readonly topic: TopicView;
+  readonly stats: TopicStats;
+  readonly now: number;
+}
+
+/** Outlasts a burst of failures, a failover and the restart of a node. */
+export const BRIEF_MS = 10_000;
+
+/** Outlasts a deploy of the workers, or a pause during one. */
+export const DEPLOY_MS = 30_000;

@@ -1,0 +1,33 @@
+import type { V1ReplyOf } from '@rrmq/contract';
+import type { Call } from '../../call.ts';
+import { timeText } from '../../json/message-text.ts';
+import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
+import type { Input } from '../../v1-api.ts';
+import { selectTopic } from '../topics/observations.ts';
+import type { Problems } from './problems.ts';
+
+/** Maximum number of problems in a response. */
+const LISTED_MAX = 1000;
+
+export async function listProblems(
+  call: Call,
+  { query }: Input<'listProblems'>,
+  source: Problems,
+): Promise<Reply> {
+  const selected = await selectTopic(call, query.ofTopic);
+  if (selected instanceof ErrorReply) return selected;
+  const all = await source.list();
+  const { grant, node } = call;
+  const visible = all.filter(({ fields: { topic } }) =>
+    selected === undefined
+      ? topic === undefined || grant.may('any-token', topic)
+      : topic === selected.name,
+  );
+  const problems = visible.slice(0, LISTED_MAX).map(({ id, since, fields, details }) => ({
+    id,
+    ...fields,
+    since: timeText(since, node.queue),
+    ...(details?.topics.every((topic) => grant.may('receive', topic)) && details.fields),
+  }));
+  return jsonReply(200, { problems, total: visible.length } satisfies V1ReplyOf<'listProblems'>);
+}

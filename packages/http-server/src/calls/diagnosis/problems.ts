@@ -1,0 +1,196 @@
+import { randomUUID } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { PROBLEM_KINDS } from '@rrmq/contract/internal';
+import { NotInLog } from '@rrmq/raft';
+import { schedulesAfter } from '../../observations/scheduled-jobs.ts';
+import type { ServingNode } from '../../serving-node.ts';
+import { type Scan, topicsFrom } from '../messages/scanning.ts';
+import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
+import { findFailingJobs } from './failing-jobs.ts';
+import { type FailedJob, sampleFailures } from './failure-sample.ts';
+import type { Finding } from './finding.ts';
+import { findStalls } from './stalled-topics.ts';
+
+/** Interval between checks while no client asks. The checks date the problems that the state has no time for. */
+const CHECK_MS = 10_000;
+
+/** A list is reused for at least this long, and longer if it took many reads. That keeps checks below about 5% of a core. */
+const REUSE_MS_MIN = 1000;
+const REUSE_MS_MAX = 30_000;
+const REUSE_MS_PER_SAMPLE = 20;
+const REUSE_MS_PER_LOOKUP = 0.2;
+
+/** How long a check runs before requests get their turn. */
+const SLICE_MS = 2;
+
+/** A finding with its identity, and the log time at which it began. */
+export interface Problem extends Finding {
+  readonly id: string;
+  readonly since: number;
+}
+
+/** What the latest check has left of a topic. */
+interface Watched {
+  readonly name: string;
+  hasChanged: boolean;
+  /** The sum of the failure counters at the time of the sample. */
+  failures: number;
+  sample: readonly FailedJob[];
+}
+
+/**
+ * Decides what is wrong in the cluster. A check reads only the topics that have changed, and those in which something can
+ * go wrong without a change. See `docs/decisions/0043-monitoring.md`.
+ */
+export class Problems {
+  readonly #node: ServingNode;
+  readonly #timer: NodeJS.Timeout;
+  readonly #topics = new Map<number, Watched>();
+  /** The numbers of the topics that the next check must read. */
+  readonly #due = new Set<number>();
+  /** The findings of the latest check, including those that are within their grace period. */
+  #found = new Map<string, Problem>();
+  #listed: readonly Problem[] = [];
+  #reuse = { term: -1, from: 0, until: 0 };
+  #samples = 0;
+  #checking: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(node: ServingNode) {
+    this.#node = node;
+    this.#timer = setInterval(() => {
+      this.list().catch((error: unknown) => {
+        // A follower cannot read messages while it installs a snapshot.
+        if (!(error instanceof NotInLog))
+          node.log.warn({ err: error }, 'failed to check for problems');
+      });
+    }, CHECK_MS).unref();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearInterval(this.#timer);
+  }
+
+  /** Returns the problems, worst first. Only the leader finds any. */
+  async list(): Promise<readonly Problem[]> {
+    await this.#checking;
+    const { group, queue } = this.#node;
+    const { role, ready, term } = group.status();
+    const now = group.logTime() ?? Math.max(queue.time, Date.now() + queue.aheadMs);
+    const leaderTerm = role === 'leader' && ready ? term : 0;
+    const { from, until } = this.#reuse;
+    if (leaderTerm !== this.#reuse.term || now < from || now >= until) {
+      this.#checking ??= this.#check(leaderTerm, now).finally(() => (this.#checking = undefined));
+      await this.#checking;
+    }
+    return this.#listed;
+  }
+
+  /** `term` is 0 on a node that is not the leader. */
+  async #check(term: number, now: number): Promise<void> {
+    const { scheduledJobs, attempts } = this.#node;
+    const isNewTerm = term !== this.#reuse.term;
+    if (isNewTerm) this.#found.clear();
+    if (term === 0) attempts.clear();
+    const [samples, lookups] = [this.#samples, scheduledJobs.lookups];
+    const findings: Finding[] = [];
+    const scan = this.#scan(term > 0, now, findings);
+    for (let endsMs = performance.now() + SLICE_MS; scan.next().done !== true;) {
+      if (performance.now() < endsMs) continue;
+      await setImmediate();
+      if (this.#isStopped) return;
+      endsMs = performance.now() + SLICE_MS;
+    }
+    this.#record(findings, now, isNewTerm);
+    const costMs =
+      (this.#samples - samples) * REUSE_MS_PER_SAMPLE +
+      (scheduledJobs.lookups - lookups) * REUSE_MS_PER_LOOKUP;
+    const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
+    this.#reuse = { term, from: now, until };
+  }
+
+  *#scan(isLeader: boolean, now: number, findings: Finding[]): Scan<void> {
+    const { queue } = this.#node;
+    // Followers check the schedules too, so that they remember how the jobs ended.
+    for (const schedule of schedulesAfter(queue, '')) {
+      const finding = findScheduleFault(this.#node, schedule);
+      if (isLeader && finding !== undefined) findings.push(finding);
+      yield;
+    }
+    if (!isLeader) return;
+    findings.push(...findNodeFaults(this.#node));
+    if (queue.restoring() !== undefined) return;
+    yield* this.#noteChanges();
+    for (const number of this.#due) {
+      findings.push(...this.#examine(number, now));
+      yield;
+    }
+  }
+
+  *#noteChanges(): Scan<void> {
+    const { queue } = this.#node;
+    const note = (number: number, name: string): void => {
+      const known = this.#topics.get(number);
+      if (known?.name === name) known.hasChanged = true;
+      else this.#topics.set(number, { name, hasChanged: true, failures: 0, sample: [] });
+      this.#due.add(number);
+    };
+    const changed = queue.takeChangedTopics(this);
+    for (const [number, name] of changed ?? []) note(number, name);
+    if (changed !== undefined) return;
+    this.#topics.clear();
+    for (const { number, name } of topicsFrom(queue, 1)) {
+      note(number, name);
+      yield;
+    }
+  }
+
+  #examine(number: number, now: number): Finding[] {
+    const node = this.#node;
+    const watched = this.#topics.get(number);
+    const topic = watched && node.queue.topic(watched.name);
+    const stats = topic?.number === number ? node.queue.stats(topic.name) : undefined;
+    if (watched === undefined || topic === undefined || stats === undefined) {
+      for (const each of [this.#topics, this.#due]) each.delete(number);
+      node.attempts.forget(number);
+      return [];
+    }
+    const examined = { node, topic, stats, now };
+    const failures = stats.failed + stats.deadLettered;
+    // No counter shows the failures of steps, and parked jobs leave their dead-letter topic without changing this one.
+    const mayDiffer = watched.hasChanged
+      ? failures !== watched.failures || watched.sample.length > 0 || (stats.waiting ?? 0) > 0
+      : watched.sample.some(({ holder }) => holder !== topic.name);
+    if (mayDiffer) {
+      watched.sample = sampleFailures(examined);
+      this.#samples += 1;
+    }
+    Object.assign(watched, { hasChanged: false, failures });
+    const failing = findFailingJobs(examined, watched.sample);
+    const stalls = findStalls(examined, failing.length > 0);
+    if (stats.ready + stats.leased + failing.length + stalls.length === 0) this.#due.delete(number);
+    return [...failing, ...stalls];
+  }
+
+  #record(findings: readonly Finding[], now: number, isNewTerm: boolean): void {
+    const found = new Map<string, Problem>();
+    for (const finding of findings) {
+      const key = JSON.stringify([finding.fields.kind, finding.fields.topic, finding.variant]);
+      const known = this.#found.get(key);
+      const since = Math.min(known?.since ?? now, finding.since ?? now);
+      // A pause or a full topic that a new leader inherits may be days old, so it gets no second grace period.
+      const isInherited =
+        isNewTerm && finding.since === undefined && finding.fields.topic !== undefined;
+      const graceMs = isInherited || known?.graceMs === 0 ? 0 : finding.graceMs;
+      found.set(key, { ...finding, id: known?.id ?? randomUUID(), since, graceMs });
+    }
+    this.#found = found;
+    this.#listed = [...found.values()]
+      .filter(({ since, graceMs }) => now - since >= graceMs)
+      .toSorted((a, b) => rankOf(a) - rankOf(b) || a.since - b.since);
+  }
+}
+
+const rankOf = ({ fields: { kind, severity } }: Finding): number =>
+  PROBLEM_KINDS.indexOf(kind) + (severity === 'critical' ? 0 : PROBLEM_KINDS.length);

@@ -1,0 +1,234 @@
+// Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
+import { hasDeliveryLimits } from '@rrmq/contract';
+import { messageId } from '@rrmq/queue';
+import { quote } from '../../error-text.ts';
+import { nameOf } from '../../observations/workers.ts';
+import { parkedFrom } from '../messages/parked-jobs.ts';
+import { findCause } from '../messages/reason-groups.ts';
+import { explainPause, runNowCommand } from './backlog.ts';
+import { SAMPLE } from './failure-sample.ts';
+import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
+import { formatCount, formatNumber, shellWord } from './wording.ts';
+
+/** A job is stuck after this time without progress, unless its lease or the usual run time is longer. */
+const STUCK_MS_MIN = 40_000;
+const STUCK_RUNS = 5;
+
+/** A backlog is growing if publishes exceed acks by this factor for a minute. Lower ratios are normal fluctuation. */
+const GROWTH_MIN = 1.25;
+const GROWTH_MS = 60_000;
+
+/** Returns what holds a topic up. A growing backlog is reported only if nothing else explains it. */
+export function findStalls(examined: Examined, isFailing: boolean): Finding[] {
+  const findings = [
+    findFullTopic(examined),
+    findPause(examined, 'publishing'),
+    findPause(examined, 'receiving') ?? findMissingWorker(examined) ?? findBlockedKey(examined),
+    findStuckJob(examined),
+  ].flatMap((each) => each ?? []);
+  const growth = isFailing || findings.length > 0 ? undefined : findGrowth(examined);
+  return growth === undefined ? findings : [growth];
+}
+
+const readyJobs = ({ topic }: Examined, state: 'ready' | 'all' = 'ready') => ({
+  topics: [topic.name],
+  fields: { jobs: { topic: topic.name, state } },
+});
+
+const oldestReadyAt = ({ node, topic, now }: Examined): number | undefined =>
+  node.queue.activity(topic.name, now, true)?.oldestReadyAt;
+
+/** Finds a topic that would reject a message of its average size. Other overflow settings make room by design. */
+function findFullTopic(examined: Examined): Finding | undefined {
+  const { topic, stats } = examined;
+  const { maxMessages = Infinity, maxBytes = Infinity, overflow } = topic.settings.limits;
+  const count = stats.ready + stats.leased + stats.delayed + (stats.waiting ?? 0);
+  const bytes = stats.bytes + stats.bytes / Math.max(count, 1);
+  if (overflow !== 'reject' || (count < maxMessages && bytes <= maxBytes)) return undefined;
+  const limit =
+    count < maxMessages ? `${formatNumber(maxBytes)} bytes` : formatCount(maxMessages, 'message');
+  return {
+    fields: {
+      kind: 'topic-full',
+      severity: 'critical',
+      summary: `Topic ${quote(topic.name)} has reached its limit of ${limit}, so it rejects new jobs.`,
+      advice: 'Let workers drain the topic, or raise its limit.',
+      command: `rrmq topic show ${shellWord(topic.name)}`,
+      topic: topic.name,
+    },
+    details: readyJobs(examined, 'all'),
+    graceMs: BRIEF_MS,
+  };
+}
+
+function findPause(examined: Examined, what: 'receiving' | 'publishing'): Finding | undefined {
+  const { topic, stats } = examined;
+  const { command } = explainPause(examined, what) ?? {};
+  if (command === undefined || (what === 'receiving' && stats.ready === 0)) return undefined;
+  const effect =
+    what === 'receiving'
+      ? `Receiving is paused in topic ${quote(topic.name)}, which holds back ${formatCount(stats.ready, 'ready job')}.`
+      : `Publishing is paused in topic ${quote(topic.name)}, so it rejects new jobs.`;
+  return {
+    fields: {
+      kind: 'topic-paused',
+      severity: 'warning',
+      summary: effect,
+      advice:
+        what === 'receiving' && topic.paused.byRestore
+          ? 'A restore paused the topic. Check which of its jobs have run since the backup, and then resume receiving.'
+          : `Resume ${what} if the pause is no longer needed.`,
+      command,
+      action: `resume-${what}`,
+      topic: topic.name,
+    },
+    ...(what === 'receiving' && { details: readyJobs(examined) }),
+    variant: what,
+    graceMs: DEPLOY_MS,
+  };
+}
+
+function findMissingWorker(examined: Examined): Finding | undefined {
+  const { node, topic, stats, now } = examined;
+  const { queue, workers } = node;
+  const activity = stats.ready > 0 && stats.leased === 0 && queue.activity(topic.name, now);
+  if (!activity || activity.available === 0) return undefined;
+  const seenAt = workers.lastSeenAt(topic.name);
+  // Only the rates show the consumers of the root API, and those of an earlier leader.
+  const { deliveredPerSecond, ackedPerSecond } = activity.rates;
+  if (seenAt === undefined ? deliveredPerSecond + ackedPerSecond > 0 : now - seenAt < BRIEF_MS)
+    return undefined;
+  // Topics that only fan out, and dead-letter topics, are not expected to have a worker.
+  if (stats.delivered === 0 && queue.subscriberCount(topic.name) > 0) return undefined;
+  const [first] = queue.peek(topic.name, { ...SAMPLE, state: 'ready', limit: 1 })?.messages ?? [];
+  if (first !== undefined && parkedFrom(first, topic.number) !== undefined) return undefined;
+  return {
+    fields: {
+      kind: 'no-worker',
+      severity: 'critical',
+      summary: `No worker is receiving from topic ${quote(topic.name)}, which has ${formatCount(stats.ready, 'ready job')}.`,
+      advice: 'Start a worker, or check that your workers use this topic name.',
+      command: `rrmq workers --topic ${shellWord(topic.name)}`,
+      topic: topic.name,
+    },
+    details: readyJobs(examined),
+    since: Math.max(oldestReadyAt(examined) ?? now, seenAt ?? 0),
+    graceMs: DEPLOY_MS,
+  };
+}
+
+/** Finds a key whose jobs wait behind one that has failed. Waiting behind a healthy job is what keys are for. */
+function findBlockedKey(examined: Examined): Finding | undefined {
+  const { node, topic, stats } = examined;
+  const { queue } = node;
+  if (stats.failed === 0 || queue.obstacles.heldByKeys(topic.name) === 0) return undefined;
+  const blocked = queue.obstacles.blockedKey(topic.name);
+  if (blocked?.holder === undefined || blocked.by === 'rate' || blocked.by === 'hold')
+    return undefined;
+  const holder = queue.message(topic.name, blocked.holder);
+  const [firstFailure] = holder?.history ?? [];
+  if (holder === undefined || firstFailure === undefined) return undefined;
+  // A retry that has been running for a while may well succeed.
+  if (holder.state === 'leased' && examined.now - (holder.history.at(-1)?.at ?? 0) > 3 * DEPLOY_MS)
+    return undefined;
+  const { key } = blocked;
+  const id = messageId(topic.number, blocked.holder);
+  const summarize = (subject: string): string =>
+    `${subject} of topic ${quote(topic.name)} is blocked by a failing job, which holds back ${formatCount(blocked.ready, 'ready job')}.`;
+  return {
+    fields: {
+      kind: 'key-blocked',
+      severity: 'warning',
+      summary: summarize('A key'),
+      advice: 'Fix the cause of the failure, and then run the failed job now.',
+      topic: topic.name,
+    },
+    details: {
+      topics: [topic.name],
+      fields: {
+        summary: summarize(`Key ${quote(key)}`),
+        error: findCause(holder, queue).line,
+        command: runNowCommand(examined, id),
+        action: 'run-now',
+        key,
+        messageId: id,
+        jobs: { topic: topic.name, state: 'retrying', key },
+      },
+    },
+    variant: id,
+    since: firstFailure.at,
+    graceMs: DEPLOY_MS,
+  };
+}
+
+/** Finds a job that has shown no progress for much longer than the jobs with its name usually take. */
+function findStuckJob(examined: Examined): Finding | undefined {
+  const { node, topic, stats, now } = examined;
+  if (stats.leased === 0) return undefined;
+  const quietMs = Math.max(STUCK_MS_MIN, topic.settings.leaseMs);
+  const stuck = node.workers.findQuiet(topic.name, now - quietMs, SAMPLE.limit).filter((lease) => {
+    const { message } = node.queue.message(topic.name, lease.sequence) ?? {};
+    return message && now - lease.activeAt > STUCK_RUNS * longestRunMs(examined, nameOf(message));
+  });
+  const [oldest] = stuck.toSorted((a, b) => a.activeAt - b.activeAt);
+  if (oldest === undefined) return undefined;
+  const id = messageId(topic.number, oldest.sequence);
+  const subject =
+    stuck.length === 1
+      ? 'A job is'
+      : `${stuck.length === SAMPLE.limit ? 'At least ' : ''}${stuck.length} jobs are`;
+  const backlog = stats.ready > 0 ? `, which has ${formatCount(stats.ready, 'ready job')}` : '';
+  return {
+    fields: {
+      kind: 'job-stuck',
+      severity: 'warning',
+      summary: `${subject} running unusually long without progress in topic ${quote(topic.name)}${backlog}.`,
+      advice:
+        "Check whether the handler hangs, and give it a timeout. If the run time is normal, report progress or raise the topic's lease duration.",
+      topic: topic.name,
+      ...(oldest.worker !== undefined && { worker: oldest.worker }),
+    },
+    details: {
+      topics: [topic.name],
+      fields: {
+        command: `rrmq show ${shellWord(topic.name)} ${id}`,
+        messageId: id,
+        jobs: { topic: topic.name, state: 'leased' },
+      },
+    },
+    since: oldest.activeAt,
+    graceMs: 0,
+  };
+}
+
+/** Returns the longest recent run time of a job name, or 0 if it is unknown. A new leader has only the retained jobs. */
+function longestRunMs({ node, topic }: Examined, name: string): number {
+  const observed = node.attempts.of(topic.number, name)?.longestRunMs ?? 0;
+  if (observed > 0) return observed;
+  const { messages = [] } = node.queue.peek(topic.name, { ...SAMPLE, state: 'completed' }) ?? {};
+  const runs = messages.map(({ message, completion }) =>
+    completion && nameOf(message) === name ? completion.at - completion.startedAt : 0,
+  );
+  return Math.max(0, ...runs);
+}
+
+function findGrowth(examined: Examined): Finding | undefined {
+  const { node, topic, stats, now } = examined;
+  if (stats.ready === 0 || hasDeliveryLimits(topic.settings)) return undefined;
+  const { rates, available = 0 } = node.queue.activity(topic.name, now) ?? {};
+  if (rates === undefined || available === 0 || rates.deliveredPerSecond === 0) return undefined;
+  if (rates.publishedPerSecond <= rates.ackedPerSecond * GROWTH_MIN) return undefined;
+  return {
+    fields: {
+      kind: 'backlog-growing',
+      severity: 'warning',
+      summary: `Jobs arrive faster than they complete in topic ${quote(topic.name)}, which has ${formatCount(stats.ready, 'ready job')}.`,
+      advice: 'Start more workers, or raise their concurrency.',
+      command: `rrmq workers --topic ${shellWord(topic.name)}`,
+      topic: topic.name,
+    },
+    details: readyJobs(examined),
+    since: oldestReadyAt(examined),
+    graceMs: GROWTH_MS,
+  };
+}

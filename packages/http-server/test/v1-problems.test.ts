@@ -1,0 +1,495 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import { v1Endpoints } from '@rrmq/contract';
+import type { ClusterProblem } from '@rrmq/contract/internal';
+import { type PeerGauges, logIndex, nodeId, term } from '@rrmq/raft';
+import { JobCalls, SLEEP } from './support/job-calls.ts';
+import { startNode } from './support/node-under-test.ts';
+import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
+
+const STEP_MS = 5000;
+const MINUTE_MS = 60_000;
+const DOWN = 'Error: connect ECONNREFUSED';
+const SLOW_RETRIES = { backoff: { initialMs: 600_000, maxMs: 600_000 } };
+
+type Act = (t: JobCalls) => Promise<unknown>;
+
+const listProblems = async (t: JobCalls, head?: object, query = ''): Promise<ClusterProblem[]> =>
+  v1Endpoints.listProblems.replies[200].parse(await t.get(`problems${query}`, head)).problems;
+
+/** Lets time pass, and returns the problems after each step. `act` runs in every step. */
+async function observe(t: JobCalls, ms: number, act?: Act): Promise<ClusterProblem[][]> {
+  const lists = [];
+  for (let passed = 0; passed < ms; passed += STEP_MS) {
+    await act?.(t);
+    await t.advance(STEP_MS);
+    lists.push(await listProblems(t));
+  }
+  return lists;
+}
+
+const publish = (t: JobCalls, count: number, fields: object = {}, topic = 'orders') =>
+  t.ok('POST', `topics/${topic}/messages`, {
+    messages: Array.from({ length: count }, (_, body) => ({ body, ...fields })),
+  });
+
+const named = (name: string) => ({ attributes: { name } });
+
+const receive = async (t: JobCalls, topic = 'orders') =>
+  (await new TopicCalls(t.node, topic).receive({ max: 200 }, { 'RRMQ-Worker': 'w1' })).messages;
+
+/** Runs the ready jobs. Those that `fails` selects are nacked, after the others have been acked. */
+async function work(
+  t: JobCalls,
+  fails: (name: string | undefined, index: number) => boolean = () => false,
+  topic = 'orders',
+): Promise<void> {
+  const jobs = await receive(t, topic);
+  const failed = jobs.filter((job, index) => fails(job.attributes?.['name'], index));
+  const ack = jobs.filter((job) => !failed.includes(job)).map(({ token }) => token);
+  const nack = failed.map(({ token }) => ({ token, reason: `${DOWN}\n    at run (app.js:1:1)` }));
+  if (jobs.length > 0) await t.ok('POST', `topics/${topic}/settle`, { ack, nack });
+}
+
+const failAll = (t: JobCalls, topic = 'orders') => work(t, () => true, topic);
+
+/** Does what a problem recommends. */
+async function follow(t: JobCalls, { action, jobs, topic }: ClusterProblem): Promise<void> {
+  if (action === undefined) return;
+  const { state, attribute, key } = jobs ?? {};
+  const filter = { attribute, key };
+  if (action === 'run-now' || action === 'redrive')
+    await t.ok('POST', `topics/${topic}/bulk`, { action, state, filter });
+  else await t.ok('POST', `topics/${topic}/resume`, { [action.slice('resume-'.length)]: true });
+}
+
+const peer = (changes: Partial<PeerGauges>): PeerGauges => ({
+  id: nodeId(2),
+  state: 'replicate',
+  match: logIndex(1),
+  lagEntries: 0,
+  inflightAppends: 0,
+  inflightBytes: 0,
+  live: true,
+  room: true,
+  reached: { index: logIndex(0), hash: 0 },
+  connected: true,
+  queuedBytes: 0,
+  ...changes,
+});
+
+const setGauges =
+  (gauges: JobCalls['node']['group']['gaugeOverrides']): Act =>
+  async ({ node }) => {
+    node.group.gaugeOverrides = gauges;
+  };
+
+const putSchedule = (t: JobCalls, topic = 'orders') =>
+  t.ok('PUT', 'schedules/nightly', { topic, cron: '0 3 1 6 *' });
+const runSchedule = (t: JobCalls) => t.ok('POST', 'schedules/nightly/run');
+
+const held = new WeakMap<JobCalls, string>();
+const hold = async (t: JobCalls) => held.set(t, (await receive(t))[0]?.token ?? '');
+const extend = (t: JobCalls) => t.settle('extend', held.get(t) ?? '');
+
+interface Outage {
+  readonly title: string;
+  readonly settings?: object;
+  readonly start: Act;
+  /** What the application keeps doing during the outage. */
+  readonly meanwhile?: Act;
+  readonly problem: Partial<ClusterProblem>;
+  /** Runs after the action that the problem recommends. By default, workers process the ready jobs. */
+  readonly fix?: Act;
+}
+
+const OUTAGES: readonly Outage[] = [
+  {
+    title: 'all jobs failing',
+    settings: SLOW_RETRIES,
+    start: (t) => publish(t, 50).then(() => failAll(t)),
+    problem: {
+      kind: 'jobs-failing',
+      severity: 'critical',
+      summary: 'Jobs are failing in topic "orders", which has 50 retrying jobs.',
+      error: DOWN,
+      jobs: { topic: 'orders', state: 'retrying' },
+      action: 'run-now',
+    },
+  },
+  {
+    title: 'all jobs failing after a time of success',
+    start: (t) => publish(t, 200).then(() => work(t)),
+    meanwhile: (t) => publish(t, 2).then(() => failAll(t)),
+    problem: { kind: 'jobs-failing', error: DOWN },
+  },
+  {
+    title: 'nine of ten jobs failing',
+    settings: SLOW_RETRIES,
+    start: (t) => t.advance(0),
+    meanwhile: (t) => publish(t, 20).then(() => work(t, (_, index) => index % 10 > 0)),
+    problem: { kind: 'jobs-failing', error: DOWN },
+  },
+  {
+    title: 'all jobs dying',
+    settings: { maxFailures: 1 },
+    start: (t) => publish(t, 5).then(() => failAll(t)),
+    problem: { kind: 'jobs-failing', error: DOWN, action: 'redrive' },
+  },
+  {
+    title: 'all jobs moving to a dead-letter topic',
+    settings: { maxFailures: 1, deadLetterTo: { topic: 'failed' } },
+    start: (t) => publish(t, 5).then(() => failAll(t)),
+    problem: { kind: 'jobs-failing', topic: 'orders', error: DOWN, action: 'redrive' },
+  },
+  {
+    title: 'one job name failing',
+    settings: SLOW_RETRIES,
+    start: (t) => t.advance(0),
+    meanwhile: async (t) => {
+      await publish(t, 1, named('invoice'));
+      await publish(t, 20, named('welcome'));
+      await work(t, (name) => name === 'invoice');
+    },
+    problem: {
+      kind: 'jobs-failing',
+      summary: 'Jobs named "invoice" are failing in topic "orders".',
+      name: 'invoice',
+      error: DOWN,
+      jobs: { topic: 'orders', state: 'retrying', attribute: 'name=invoice' },
+      command: "rrmq jobs run-now orders --state retrying -a 'name=invoice'",
+    },
+  },
+  {
+    title: 'a step failing in every durable job',
+    start: async (t) => {
+      await publish(t, 5, named('checkout'));
+      const step = { name: 'charge', kind: 'run', error: { name: 'Error', message: 'no truck' } };
+      for (const { token } of await receive(t))
+        await t.record(token, [{ ...step, retryInMs: 70_000 }], { suspend: true });
+    },
+    problem: { kind: 'jobs-failing', name: 'checkout', error: 'no truck' },
+  },
+  {
+    title: 'a dying schedule',
+    settings: { maxFailures: 1 },
+    start: async (t) => {
+      await putSchedule(t);
+      await runSchedule(t);
+      await failAll(t);
+    },
+    problem: { kind: 'schedule-failing', schedule: 'nightly', error: DOWN, messageId: '1-1' },
+    fix: (t) => runSchedule(t).then(() => work(t)),
+  },
+  {
+    title: 'a hung handler',
+    start: (t) => publish(t, 1).then(() => hold(t)),
+    meanwhile: extend,
+    problem: { kind: 'job-stuck', messageId: '1-1', worker: 'w1' },
+    fix: (t) => t.send('POST', 'topics/orders/ack', { tokens: [held.get(t)] }),
+  },
+  {
+    title: 'a crashing worker',
+    start: (t) => t.advance(0),
+    meanwhile: (t) => publish(t, 1).then(() => receive(t)),
+    problem: { kind: 'workers-crashing', error: expect.stringContaining('lease expired') as never },
+  },
+  {
+    title: 'no worker',
+    start: (t) => publish(t, 3),
+    problem: { kind: 'no-worker', jobs: { topic: 'orders', state: 'ready' } },
+  },
+  {
+    title: 'a worker that has stopped',
+    start: async (t) => {
+      await publish(t, 3).then(() => work(t));
+      await t.advance(1000);
+    },
+    meanwhile: (t) => publish(t, 1),
+    problem: { kind: 'no-worker' },
+  },
+  {
+    title: 'a blocked key',
+    settings: SLOW_RETRIES,
+    start: (t) => publish(t, 4, { key: 'customer-9' }).then(() => failAll(t)),
+    meanwhile: (t) => publish(t, 5).then(() => work(t)),
+    problem: { kind: 'key-blocked', key: 'customer-9', messageId: '1-1', error: DOWN },
+  },
+  {
+    title: 'a forgotten pause',
+    start: (t) => t.ok('POST', 'topics/orders/pause', { receiving: true }),
+    meanwhile: (t) => publish(t, 1),
+    problem: { kind: 'topic-paused', action: 'resume-receiving' },
+  },
+  {
+    title: 'a forgotten pause of publishing',
+    start: (t) => t.ok('POST', 'topics/orders/pause', { publishing: true }),
+    problem: { kind: 'topic-paused', action: 'resume-publishing' },
+  },
+  {
+    title: 'a full topic',
+    settings: { limits: { maxMessages: 3 } },
+    start: (t) => publish(t, 3, { delayMs: 600_000 }),
+    problem: { kind: 'topic-full', summary: expect.stringContaining('3 messages') as never },
+    fix: (t) => t.ok('PATCH', 'topics/orders', { limits: { maxMessages: 10 } }),
+  },
+  {
+    title: 'a failing onDead',
+    settings: { maxFailures: 1, copyDeadTo: { topic: 'failed' } },
+    start: (t) => publish(t, 1).then(() => failAll(t)),
+    meanwhile: (t) => failAll(t, 'failed'),
+    problem: {
+      kind: 'dead-hook-failing',
+      topic: 'failed',
+      summary: expect.stringContaining('The onDead hook of topic "orders"') as never,
+      error: DOWN,
+    },
+    fix: (t) => work(t, undefined, 'failed'),
+  },
+  {
+    title: 'a low disk',
+    start: setGauges({ freeBytes: 400e6 }),
+    problem: { kind: 'disk-low', node: 1, summary: 'The disk of node 1 has only 400 MB left.' },
+    fix: setGauges({ freeBytes: 9e9 }),
+  },
+  {
+    title: 'a full disk on a follower',
+    start: setGauges({ peers: [peer({ room: false })] }),
+    problem: { kind: 'disk-full', node: 2, severity: 'critical' },
+    fix: setGauges({ peers: [peer({})] }),
+  },
+  {
+    title: 'a dead node',
+    start: setGauges({ peers: [peer({ live: false })] }),
+    problem: { kind: 'node-down', node: 2, severity: 'critical' },
+    fix: setGauges({ peers: [peer({})] }),
+  },
+];
+
+describe('the list of problems', () => {
+  it.each(OUTAGES)('shows $title within a minute, until it is fixed', async (outage) => {
+    const { settings, start, meanwhile, problem, fix = work } = outage;
+    await using t = await JobCalls.start(settings);
+    const startedAt = new Date(t.node.group.nowMs).toISOString();
+    expect(await listProblems(t)).toEqual([]);
+    await start(t);
+    const [previous, last = []] = (await observe(t, MINUTE_MS, meanwhile)).slice(-2);
+    expect(last).toEqual([expect.objectContaining(problem)]);
+    for (const found of last) {
+      expect(previous).toMatchObject([{ id: found.id, since: found.since }]);
+      expect(found.since >= startedAt).toBe(true);
+      const topic = found.topic === undefined ? '' : `,topic="${found.topic}"`;
+      expect((await t.node.call('GET', '/metrics')).text).toContain(
+        `rrmq_problems{kind="${found.kind}",severity="${found.severity}"${topic}} 1\n`,
+      );
+      await follow(t, found);
+    }
+    expect((await observe(t, 35_000, (each) => fix(each))).at(-1)).toEqual([]);
+  });
+
+  it('stays empty with delayed jobs, long sleeps, occasional retries and long jobs that report progress', async () => {
+    await using t = await JobCalls.start({ backoff: { initialMs: 20_000, maxMs: 20_000 } });
+    await publish(t, 30, { delayMs: 86_400_000 });
+    await publish(t, 5, named('reminder'));
+    for (const { token } of await receive(t))
+      await t.record(token, [{ ...SLEEP, sleepMs: 86_400_000 }], { suspend: true });
+    await publish(t, 1, named('export'));
+    await hold(t);
+    await putSchedule(t);
+    const lists = await observe(t, 3 * MINUTE_MS, async () => {
+      await t.ok('POST', 'topics/orders/settle', {
+        extend: [{ token: held.get(t) }],
+        progress: [{ token: held.get(t), progress: 1 }],
+      });
+      await runSchedule(t);
+      await publish(t, 30, named('welcome'));
+      await work(t, (_, index) => index % 10 === 9);
+    });
+    expect(lists.flat()).toEqual([]);
+  });
+
+  it.each<[string, Act]>([
+    [
+      'jobs that an operator has rejected',
+      async (t) => {
+        await publish(t, 10);
+        await t.ok('POST', 'topics/orders/bulk', { action: 'reject', state: 'ready' });
+      },
+    ],
+    [
+      'a topic that only fans out',
+      async (t) => {
+        await t.ok('PUT', 'topics/mails/subscriptions/orders', {});
+        await publish(t, 3);
+        await work(t, undefined, 'mails');
+      },
+    ],
+    [
+      'a paused topic without jobs',
+      (t) => t.ok('POST', 'topics/orders/pause', { receiving: true }),
+    ],
+    ['one retry', (t) => publish(t, 1).then(() => failAll(t))],
+  ])('ignores %s', async (_, start) => {
+    await using t = await JobCalls.start(SLOW_RETRIES);
+    await start(t);
+    expect((await observe(t, MINUTE_MS)).flat()).toEqual([]);
+  });
+
+  it('learns how long the jobs of a name take', async () => {
+    await using t = await JobCalls.start();
+    const run = async (ms: number) => {
+      await publish(t, 1, named('export'));
+      await hold(t);
+      const lists = await observe(t, ms, extend);
+      await t.settle('ack', held.get(t) ?? '');
+      return lists.flat().map(({ kind }) => kind);
+    };
+    expect(await run(30_000)).toEqual([]);
+    expect(await run(100_000)).toEqual([]);
+    await t.ok('PATCH', 'topics/orders', { leaseMs: 20_000 });
+    await publish(t, 1, named('welcome'));
+    await hold(t);
+    expect((await observe(t, MINUTE_MS, extend)).at(-1)).toMatchObject([{ kind: 'job-stuck' }]);
+  });
+
+  it('shows a backlog that keeps growing', async () => {
+    await using t = await JobCalls.start();
+    const lists = await observe(t, 2 * MINUTE_MS, () => publish(t, 5).then(() => t.complete(1)));
+    expect(lists.at(-1)).toMatchObject([{ kind: 'backlog-growing' }]);
+  });
+
+  it('is complete on the first request to a new leader, worst first', async () => {
+    await using t = await JobCalls.start(SLOW_RETRIES);
+    const since = new Date(t.node.group.nowMs).toISOString();
+    await publish(t, 50);
+    await failAll(t);
+    await publish(t, 1, {}, 'mails');
+    await t.ok('POST', 'topics/failed/pause', {});
+    await t.advance(2 * MINUTE_MS);
+    const successor = await startNode();
+    await using next = new JobCalls(successor);
+    await (
+      await successor.group.install(t.node.group)
+    )();
+    successor.group.nowMs = t.node.group.nowMs;
+    successor.group.overrides = { term: term(4) };
+    successor.group.gaugeOverrides = { freeBytes: 1 };
+    expect(await listProblems(next)).toMatchObject([
+      { kind: 'jobs-failing', since, error: DOWN },
+      { kind: 'no-worker', topic: 'mails' },
+      { kind: 'topic-paused', topic: 'failed' },
+      { kind: 'disk-low' },
+    ]);
+  });
+
+  it('shows a token only its own topics, and their contents only with the receive scope', async () => {
+    await using t = await JobCalls.start(SLOW_RETRIES);
+    for (const topic of ['orders', 'mails']) {
+      await publish(t, 5, named('secret-name'), topic);
+      await failAll(t, topic);
+    }
+    await t.advance(MINUTE_MS);
+    const [reader, writer] = [
+      await bearerOf(t.node, 'receive:mails'),
+      await bearerOf(t.node, 'publish:mails'),
+    ];
+    expect(await listProblems(t, reader)).toMatchObject([{ topic: 'mails', error: DOWN }]);
+    const hidden = await t.get('problems', writer);
+    expect(hidden).toMatchObject({ problems: [{ topic: 'mails' }], total: 1 });
+    expect(JSON.stringify(hidden)).not.toMatch(/secret|ECONN|orders|messageId/);
+    expect(await t.get('problems?topic=orders', reader)).toMatchObject({ code: 'forbidden' });
+    expect(await listProblems(t, {}, '?topic=orders')).toMatchObject([{ topic: 'orders' }]);
+  });
+
+  it('reads no idle topic again, and writes nothing to the log', async () => {
+    await using t = await JobCalls.start(SLOW_RETRIES);
+    await publish(t, 1, { delayMs: 600_000 });
+    await publish(t, 1).then(() => failAll(t));
+    await observe(t, STEP_MS);
+    const { group } = t.node;
+    const { appliedIndex } = group.machine;
+    const stats = jest.spyOn(group.machine, 'stats');
+    group.nowMs += MINUTE_MS;
+    await t.get('history');
+    stats.mockClear();
+    await listProblems(t);
+    expect(stats).not.toHaveBeenCalled();
+    expect(group.machine.appliedIndex).toBe(appliedIndex);
+  });
+});
+
+describe('the runs of a schedule', () => {
+  const lastRun = async (t: JobCalls, head?: object) => {
+    const { schedules } = v1Endpoints.listSchedules.replies[200].parse(
+      await t.get('schedules', head),
+    );
+    return { failing: schedules[0]?.failing, job: schedules[0]?.runs[0]?.job };
+  };
+  const cancel = (t: JobCalls) => t.ok('DELETE', 'topics/mails/messages/2-1');
+  const fail = (t: JobCalls) => failAll(t, 'mails');
+  const succeed = (t: JobCalls) => work(t, undefined, 'mails');
+  const once = { maxFailures: 1 };
+
+  it.each<[string, object, Act, object]>([
+    ['ready', {}, (t) => t.advance(0), {}],
+    ['leased', { leaseMs: 600_000 }, (t) => receive(t, 'mails'), {}],
+    ['retrying', SLOW_RETRIES, fail, { error: DOWN }],
+    ['completed', {}, succeed, {}],
+    ['dead', once, fail, { error: DOWN }],
+    ['dead', { ...once, deadLetterTo: { topic: 'failed' } }, fail, { error: DOWN }],
+    ['dead', once, (t) => fail(t).then(() => cancel(t)), {}],
+    ['dead', { ttlMs: 1000, onExpiry: 'discard' }, (t) => t.advance(0), {}],
+    ['removed', {}, cancel, {}],
+    [
+      'completed',
+      once,
+      (t) =>
+        fail(t)
+          .then(() => t.redrive({}, 'mails'))
+          .then(() => succeed(t)),
+      {},
+    ],
+  ])(
+    'show a job that is %s in a topic without retention (%j)',
+    async (state, settings, act, more) => {
+      await using t = await JobCalls.start();
+      await t.ok('PATCH', 'topics/mails', { leaseMs: 30_000, ...settings });
+      await putSchedule(t, 'mails');
+      await runSchedule(t);
+      await act(t);
+      await observe(t, STEP_MS);
+      await t.advance(2 * MINUTE_MS);
+      expect(await lastRun(t)).toMatchObject({
+        job: { state, ...more },
+        failing: state === 'dead' || undefined,
+      });
+      const { schedules } = await t.get('schedules?filter=failing');
+      expect(schedules).toHaveLength(state === 'dead' ? 1 : 0);
+    },
+  );
+
+  it.each<[string, Act]>([
+    ['completed', succeed],
+    ['unknown', cancel],
+  ])('show %s on a node that did not see the job end', async (state, act) => {
+    await using t = await JobCalls.start();
+    await putSchedule(t, 'mails');
+    await runSchedule(t);
+    await act(t);
+    await t.advance(3_600_000);
+    await using next = new JobCalls(await startNode());
+    await (
+      await next.node.group.install(t.node.group)
+    )();
+    expect(await lastRun(next)).toEqual({ job: { state }, failing: undefined });
+  });
+
+  it('hide the error from a token that may not receive', async () => {
+    await using t = await JobCalls.start(once);
+    await putSchedule(t);
+    await runSchedule(t);
+    await failAll(t);
+    const writer = await bearerOf(t.node, 'publish:orders');
+    expect(await lastRun(t, writer)).toEqual({ job: { state: 'dead' }, failing: true });
+    expect(JSON.stringify(await listProblems(t, writer))).not.toContain('ECONN');
+  });
+});
