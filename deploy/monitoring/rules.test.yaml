@@ -226,7 +226,7 @@ tests:
           - exp_labels: { job: q, topic: t, severity: warning }
             exp_annotations:
               summary: No consumer is receiving from topic t, where a message has been ready for 20m 0s.
-              description: Run `rrmq workers` and start the topic's workers. If the wait is intended, run `rrmq topic pause --only receiving` for the topic.
+              description: Run `rrmq workers` and start the topic's workers. If the wait is intended, silence this alert.
 
   - name: a rate-limited source topic whose consumers have stopped fires, even if a node is cut off
     interval: 1m
@@ -510,4 +510,67 @@ tests:
         eval_time: 20m
         exp_samples:
           - labels: '{alertname="RRMQAuthFailures",job="q"}'
+            value: 1
+
+  - name: a problem that lasts less than a minute is silent
+    interval: 15s
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="jobs-failing",severity="critical",topic="t"}
+        values: 1x3 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+
+  - name: jobs keep failing across a leader change, until they are fixed
+    interval: 15s
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="jobs-failing",severity="critical",topic="t"}
+        values: 1x11 stale
+      - series: rrmq_problems{job="q",instance="b",kind="jobs-failing",severity="warning",topic="t"}
+        values: _x14 1x5 stale
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - labels: '{alertname="RRMQJobsFailing",job="q",kind="jobs-failing",topic="t"}'
+            value: 1
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+
+  - name: each other problem of a topic lasts
+    interval: 30s
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="workers-crashing",severity="critical",topic="t"}
+        values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="dead-hook-failing",severity="warning",topic="t"}
+        values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="schedule-failing",severity="warning",topic="t"}
+        values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="topic-full",severity="critical",topic="t"}
+        values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="key-blocked",severity="warning",topic="t"}
+        values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="job-stuck",severity="warning",topic="t"}
+        values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="topic-paused",severity="warning",topic="t"}
+        values: 1x70
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 31m
+        exp_samples:
+          - labels: '{alertname="RRMQWorkersCrashing",job="q",kind="workers-crashing",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQDeadHookFailing",job="q",kind="dead-hook-failing",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQScheduleFailing",job="q",kind="schedule-failing",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQTopicFull",job="q",kind="topic-full",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQKeyBlocked",job="q",kind="key-blocked",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQJobStuck",job="q",kind="job-stuck",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQTopicPaused",job="q",kind="topic-paused",topic="t"}'
             value: 1

@@ -140,7 +140,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: No consumer is receiving from topic {{ $labels.topic }}, where a message has been ready for {{ $value | humanizeDuration }}.
-          description: Run `rrmq workers` and start the topic's workers. If the wait is intended, run `rrmq topic pause --only receiving` for the topic.
+          description: Run `rrmq workers` and start the topic's workers. If the wait is intended, silence this alert.
 
       - alert: RRMQBacklogOld
         expr: |
@@ -178,3 +178,75 @@ groups:
         annotations:
           summary: Schedule runs of {{ $labels.job }} failed with the reason {{ $labels.reason }}.
           description: Find the schedule with `rrmq schedule ls`. Create, resume or drain its topic if necessary, then repeat the run with `rrmq schedule run`.
+
+  # The leader decides what is a problem, so these alerts agree with `rrmq problems` and the dashboard. The rules above
+  # cover nodes, disks and missing consumers, even without a leader.
+  - name: rrmq-problems
+    rules:
+      # The range keeps an alert active while a new leader takes over.
+      - record: job_topic_kind:rrmq_problems:max
+        expr: max by (job, topic, kind) (max_over_time(rrmq_problems[1m]))
+
+      - alert: RRMQJobsFailing
+        expr: job_topic_kind:rrmq_problems:max{kind="jobs-failing"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Jobs of topic {{ $labels.topic }} keep failing.
+          description: Run `rrmq problems` to see the error. Fix its cause, then run the retrying jobs now or redrive the dead letters.
+
+      - alert: RRMQWorkersCrashing
+        expr: job_topic_kind:rrmq_problems:max{kind="workers-crashing"}
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: The leases of topic {{ $labels.topic }} keep expiring.
+          description: Check the workers for crashes, out-of-memory errors and a blocked event loop.
+
+      - alert: RRMQDeadHookFailing
+        expr: job_topic_kind:rrmq_problems:max{kind="dead-hook-failing"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The `onDead` hook that reads topic {{ $labels.topic }} keeps failing.
+          description: Run `rrmq problems` to see the error, and fix its cause.
+
+      - alert: RRMQScheduleFailing
+        expr: job_topic_kind:rrmq_problems:max{kind="schedule-failing"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A schedule of topic {{ $labels.topic }} failed its last run.
+          description: Run `rrmq problems` to see the schedule and its error. Fix the cause, then redrive the job or wait for the next run.
+
+      - alert: RRMQTopicFull
+        expr: job_topic_kind:rrmq_problems:max{kind="topic-full"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Topic {{ $labels.topic }} is full, and rejects new messages.
+          description: Let workers drain the topic, or raise its limit with `rrmq topic set`.
+
+      - alert: RRMQKeyBlocked
+        expr: job_topic_kind:rrmq_problems:max{kind="key-blocked"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A failing job blocks a key of topic {{ $labels.topic }}.
+          description: Run `rrmq problems` to see the job and its error. Fix the cause, then run the job now.
+
+      - alert: RRMQJobStuck
+        expr: job_topic_kind:rrmq_problems:max{kind="job-stuck"}
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A job of topic {{ $labels.topic }} is running unusually long without progress.
+          description: Run `rrmq problems` to find the job and its worker. If the run time is normal, report progress or raise the topic's lease duration.
+
+      - alert: RRMQTopicPaused
+        expr: job_topic_kind:rrmq_problems:max{kind="topic-paused"}
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: A pause has held up topic {{ $labels.topic }} for 30 minutes.
+          description: Run `rrmq topic resume` if the pause is no longer needed. Otherwise, silence this alert.
