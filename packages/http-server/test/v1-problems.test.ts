@@ -194,6 +194,13 @@ const OUTAGES: readonly Outage[] = [
     problem: { kind: 'workers-crashing', error: expect.stringContaining('lease expired') as never },
   },
   {
+    title: 'a worker that crashes before it reports that its jobs have started',
+    start: (t) => publish(t, 3),
+    meanwhile: (t) =>
+      new TopicCalls(t.node, 'orders').receive({ max: 3 }, { Prefer: 'fetch=ahead' }),
+    problem: { kind: 'workers-crashing', since: '2026-01-01T00:00:30.000Z' },
+  },
+  {
     title: 'no worker',
     start: (t) => publish(t, 3),
     problem: { kind: 'no-worker', jobs: { topic: 'orders', state: 'ready' } },

@@ -266,16 +266,15 @@ export class Workers {
     const found: QuietLease[] = [];
     if (work === undefined) return found;
     for (const holding of work.holdings.values()) {
-      const { activity, count, deliveredAt } = holding;
-      if (holding.activeAt > since) continue;
+      const { activity, count, deliveredAt, activeAt } = holding;
+      if (activeAt > since) continue;
       let { sequence } = holding;
       while (sequence < holding.sequence + count && !this.#isLeased(work, sequence, holding))
         sequence += 1;
       if (sequence === holding.sequence + count) continue;
       const startedAt = this.#options.queue.attemptStart({ topicNumber: work.number, sequence });
       const isPrefetched = startedAt === undefined && deliveredAt !== undefined;
-      const activeAt = Math.max(holding.activeAt, startedAt ?? 0);
-      if (isPrefetched || activeAt > since) continue;
+      if (isPrefetched) continue;
       if (found.push({ sequence, activeAt, worker: activity?.name }) === limit) break;
     }
     return found;
@@ -336,7 +335,7 @@ export class Workers {
   #track(
     work: TopicWork,
     activity: Activity | undefined,
-    { action, token }: Pick<Settlement, 'action' | 'token'>,
+    { action, token, prefetch }: Pick<Settlement, 'action' | 'token'> & { prefetch?: true },
     count: number,
   ): Holding | undefined {
     const { queue } = this.#options;
@@ -353,7 +352,7 @@ export class Workers {
             : undefined;
         const [activeAt, unsettled] = [startedAt ?? queue.time, range.count];
         this.#hold(work, { ...range, activity, deliveredAt: undefined, activeAt, unsettled });
-      } else if (action === 'progress') holding.activeAt = queue.time;
+      } else if (action === 'progress' || prefetch === true) holding.activeAt = queue.time;
     } else if (holding !== undefined) {
       holding.activeAt = queue.time;
       holding.unsettled -= count;

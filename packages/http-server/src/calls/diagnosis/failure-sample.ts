@@ -1,7 +1,7 @@
 // Reads the recent failures of a topic from the replicated state, so that a new leader sees an outage at once.
 import { type PeekRange, type PeekedMessage, messageId } from '@rrmq/queue';
 import { nameOf } from '../../observations/workers.ts';
-import { idText } from '../messages/job-lookup.ts';
+import { idText, parseMessageId } from '../messages/job-lookup.ts';
 import { asParked, findDeadLetterTopics, parkedFrom } from '../messages/parked-jobs.ts';
 import { type Cause, findCause } from '../messages/reason-groups.ts';
 import type { Examined } from './finding.ts';
@@ -14,6 +14,9 @@ export const DEAD_MS = 15 * 60_000;
 
 /** Number of a durable job's latest steps that are checked for retries. */
 const STEPS_MAX = 4;
+
+/** More consecutive expiries of one job would change no finding. */
+const EXPIRIES_MAX = 16;
 
 /** Each subscription can have its own dead-letter topic. */
 const HOLDERS_MAX = 4;
@@ -36,7 +39,7 @@ export interface FailedJob {
 }
 
 /** Returns the failed jobs among the first and the last few of each state. */
-export function sampleFailures(examined: Examined): FailedJob[] {
+export function sampleFailures(examined: Examined, previous: readonly FailedJob[]): FailedJob[] {
   const { node, topic, stats, now } = examined;
   const read = (name: string, state: PeekRange['state'], order: 'oldest' | 'newest') =>
     node.queue.peek(name, { ...SAMPLE, state, order })?.messages ?? [];
@@ -73,14 +76,20 @@ export function sampleFailures(examined: Examined): FailedJob[] {
     }
   }
   const recent = jobs.filter((job) => job.state !== 'dead' || lastTimeOf(job) > now - DEAD_MS);
-  return [...new Map(recent.map((job) => [job.id, job])).values()];
+  // The expiry of a prefetched lease shows only while the job is leased again.
+  const returned = previous.filter(({ id, expiries }) => {
+    const { sequence = 0 } = parseMessageId(id) ?? {};
+    return expiries > 0 && node.queue.message(topic.name, sequence)?.state === 'ready';
+  });
+  const all = [...returned.slice(0, SAMPLE.limit), ...recent];
+  return [...new Map(all.map((job) => [job.id, job])).values()];
 }
 
 export const lastTimeOf = ({ times }: FailedJob): number => times.at(-1) ?? 0;
 
 function toFailedJob(examined: Examined, stored: PeekedMessage): FailedJob | undefined {
   const { node, topic } = examined;
-  const peeked = withStepRetries(examined, stored);
+  const peeked = withStepRetries(examined, withExpiries(examined, stored));
   const { message, state, history, deliveries, failures, crashes = 0, death } = peeked;
   const last = history.at(-1);
   if (last === undefined || death?.reason === 'expired' || death?.reason === 'overflow')
@@ -96,11 +105,34 @@ function toFailedJob(examined: Examined, stored: PeekedMessage): FailedJob | und
     state,
     holder: topic.name,
     times: history.map(({ at }) => at),
-    expiries: history.length - 1 - history.findLastIndex(({ kind }) => kind !== 'lease-expired'),
+    expiries: countExpiries(history),
     cause: findCause(peeked, node.queue),
     copiedFrom: message.job?.deadCopy?.topic,
   };
 }
+
+/**
+ * Adds the expired leases that a history omits because the job was only prefetched. The SDKs receive most jobs that way,
+ * so the first crash of a worker leaves no other trace. The times are estimates.
+ */
+function withExpiries({ node, topic, now }: Examined, peeked: PeekedMessage): PeekedMessage {
+  const { message, history, until = now } = peeked;
+  const { sequence } = message;
+  const count = Math.min(node.queue.countExpiredLeases(topic.name, sequence), EXPIRIES_MAX);
+  if (count <= countExpiries(history)) return peeked;
+  const { leaseMs } = topic.settings;
+  const startedAt = node.queue.attemptStart({ topicNumber: topic.number, sequence });
+  const lastAt = Math.min(startedAt ?? until - leaseMs, now);
+  const expiries = Array.from({ length: count }, (_, index) => {
+    const at = Math.max(lastAt - (count - 1 - index) * leaseMs, message.publishedAt);
+    return { at, kind: 'lease-expired', reason: '' } as const;
+  });
+  const earlier = history.slice(0, history.length - countExpiries(history));
+  return { ...peeked, history: [...earlier, ...expiries] };
+}
+
+const countExpiries = (history: PeekedMessage['history']): number =>
+  history.length - 1 - history.findLastIndex(({ kind }) => kind !== 'lease-expired');
 
 /** Replaces the history of a durable job with that of a step that is being retried, whose failures the job does not count. */
 function withStepRetries({ node }: Examined, peeked: PeekedMessage): PeekedMessage {

@@ -20,6 +20,9 @@ const REUSE_MS_MAX = 30_000;
 const REUSE_MS_PER_SAMPLE = 20;
 const REUSE_MS_PER_LOOKUP = 0.2;
 
+/** How long a topic is sampled after a setback. An expired lease may show only once its job is delivered again. */
+const SETBACK_MS = 60_000;
+
 /** How long a check runs before requests get their turn. */
 const SLICE_MS = 2;
 
@@ -33,10 +36,13 @@ export interface Problem extends Finding {
 interface Watched {
   readonly name: string;
   hasChanged: boolean;
-  /** The sum of the failure counters at the time of the sample. */
-  failures: number;
+  /** Number of deliveries that have ended without an ack, plus the dead letters, and when that number last changed. */
+  setbacks: number;
+  setbackAt: number;
   sample: readonly FailedJob[];
 }
+
+const UNSEEN = { hasChanged: true, setbacks: 0, setbackAt: -Infinity, sample: [] };
 
 /**
  * Decides what is wrong in the cluster. A check reads only the topics that have changed, and those in which something can
@@ -133,7 +139,7 @@ export class Problems {
     const note = (number: number, name: string): void => {
       const known = this.#topics.get(number);
       if (known?.name === name) known.hasChanged = true;
-      else this.#topics.set(number, { name, hasChanged: true, failures: 0, sample: [] });
+      else this.#topics.set(number, { ...UNSEEN, name });
       this.#due.add(number);
     };
     const changed = queue.takeChangedTopics(this);
@@ -157,16 +163,17 @@ export class Problems {
       return [];
     }
     const examined = { node, topic, stats, now };
-    const failures = stats.failed + stats.deadLettered;
-    // No counter shows the failures of steps, and parked jobs leave their dead-letter topic without changing this one.
+    const setbacks = stats.delivered - stats.acked - stats.leased + stats.deadLettered;
+    if (setbacks !== watched.setbacks) Object.assign(watched, { setbacks, setbackAt: now });
+    // Parked jobs leave their dead-letter topic without changing this one.
     const mayDiffer = watched.hasChanged
-      ? failures !== watched.failures || watched.sample.length > 0 || (stats.waiting ?? 0) > 0
+      ? now - watched.setbackAt < SETBACK_MS || watched.sample.length > 0
       : watched.sample.some(({ holder }) => holder !== topic.name);
     if (mayDiffer) {
-      watched.sample = sampleFailures(examined);
+      watched.sample = sampleFailures(examined, watched.sample);
       this.#samples += 1;
     }
-    Object.assign(watched, { hasChanged: false, failures });
+    watched.hasChanged = false;
     const failing = findFailingJobs(examined, watched.sample);
     const stalls = findStalls(examined, failing.length > 0);
     if (stats.ready + stats.leased + failing.length + stalls.length === 0) this.#due.delete(number);
