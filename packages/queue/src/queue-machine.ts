@@ -34,6 +34,10 @@ import { flowsViewOf, outputsViewOf } from './state/jobs/flows-view.ts';
 import { KEY_CACHE_BYTES } from './state/keys/key-table.ts';
 import { loadState } from './state/persistence/loading.ts';
 import { Sweeper } from './state/persistence/sweeper.ts';
+import { findAttemptStart } from './lifecycle/extend-lease.ts';
+import type { JobId } from './message/job-fields.ts';
+import { DelayIndexer } from './state/messages/delay-index.ts';
+import { isDelayedState } from './state/topics/sequence-search.ts';
 import { peekMessage, peekTopic } from './state/topics/peeking.ts';
 import {
   activityOf,
@@ -47,7 +51,7 @@ import type { QueueResult } from './results/result.ts';
 import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
 import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
 import { dirtyBytesOf, flushState } from './state/persistence/flush.ts';
-import { type QueueState, noteJump, setClocks } from './state/queue-state.ts';
+import { type QueueState, topicByNumber, noteJump, setClocks } from './state/queue-state.ts';
 import { StoreCorrupt, ensureSupported } from './store/store-map.ts';
 import type { Store, StoreHost } from './store/store.ts';
 import { findViolations } from './verify/invariants.ts';
@@ -178,6 +182,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     await this.#flushing?.done.catch(() => undefined);
     await before.sweeper.stop();
     await this.#load(generation);
+    before.indexer.stop();
     this.#outcomes?.all();
     await before.store.close();
   }
@@ -185,6 +190,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   async close(): Promise<void> {
     await this.#flushing?.done.catch(() => undefined);
     await this.#opened?.sweeper.stop();
+    this.#opened?.indexer.stop();
     await this.#opened?.store.close();
   }
 
@@ -321,6 +327,18 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return found && this.#read(() => activityOf(found, now, this.#state(), withOldestReady));
   }
 
+  countRetrying(topic: string): number | undefined {
+    const { state, indexer } = this.#get();
+    const index = state.topics.get(topic)?.delayed.index;
+    if (index?.isComplete === false) this.#read(() => indexer.request(index));
+    return index?.isComplete === true ? index.lists.retrying.size : undefined;
+  }
+
+  attemptStart({ topicNumber, sequence }: JobId, orPrefetch = false): number | undefined {
+    const topic = topicByNumber(this.#state(), topicNumber);
+    return topic && this.#read(() => findAttemptStart(this.#state(), topic, sequence, orPrefetch));
+  }
+
   moves(topic: string): readonly View.MoveTask[] | undefined {
     return this.#state().topics.get(topic)?.moves;
   }
@@ -366,6 +384,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   peek(topic: string, range: View.PeekRange): View.PeekPage | undefined {
     const found = this.#state().topics.get(topic);
+    if (isDelayedState(range.state)) this.countRetrying(topic);
     return found && this.#read(() => peekTopic(found, range, this.#state()));
   }
 
@@ -487,6 +506,7 @@ interface Opened {
   readonly store: Store;
   readonly state: QueueState;
   readonly sweeper: Sweeper;
+  readonly indexer: DelayIndexer;
 }
 
 /** Opens a generation of the store and loads its state. Throws if the state needs a newer cluster version. */
@@ -504,5 +524,6 @@ async function openState(
   state.supportedVersion = supportedVersion;
   state.recentHashes.note(state.index, state.hash.value);
   const rest = async () => host.rest();
-  return { store, state, sweeper: new Sweeper({ store, state, rest, onFailure }) };
+  const sweeper = new Sweeper({ store, state, rest, onFailure });
+  return { store, state, sweeper, indexer: new DelayIndexer({ turn, onFailure }) };
 }

@@ -8,7 +8,7 @@ const publishLarge = (delayMs: number): Command => ({
   kind: 'publish',
   topic: 't',
   producer: undefined,
-  messages: [{ contentType: '', body: LARGE, delayMs }],
+  messages: [{ contentType: '', body: LARGE, delayMs, key: 'k' }],
 });
 
 const receive: Command = {

@@ -80,6 +80,13 @@ export class SortedList<Item extends Key, Key = Item> {
     return index < chunk.length ? chunk[index] : this.#chunks[at + 1]?.[0];
   }
 
+  /** Returns the last item less than `item`, which does not have to be in the list. */
+  before(item: Key): Item | undefined {
+    const at = this.#chunkOf(item);
+    const chunk = this.#chunks[at] ?? [];
+    return chunk[this.#indexIn(chunk, item) - 1] ?? this.#chunks[at - 1]?.at(-1);
+  }
+
   /** Yields the items greater than `item` in ascending order. The list must not change during iteration. */
   *above(item: Key): Generator<Item, undefined> {
     const first = this.#chunkOf(item);

@@ -7,7 +7,7 @@ import {
   recordCompletion,
 } from '../lifecycle/completion.ts';
 import { deadLetter } from '../lifecycle/dead-letter.ts';
-import { extendLease, saveFirstDelivery } from '../lifecycle/extend-lease.ts';
+import { extendLease, noteStart, saveFirstDelivery } from '../lifecycle/extend-lease.ts';
 import { mayMatchPatterns } from '../lifecycle/fan-out.ts';
 import { heldLease } from '../lifecycle/held-lease.ts';
 import { type LateDelivery, reviveLease } from '../lifecycle/late-settlement.ts';
@@ -243,7 +243,11 @@ function settleOne(
   // Every receive and nack copies the history, so it keeps only one long reason. That bounds it to 12 KB.
   const isLong = reason !== '' && has(state, 'oneLongReason') && isLongReason(reason);
   const history = isLong ? withShortReasons(lease.history) : lease.history;
-  if (action !== 'ack') saveFirstDelivery(state, topic, lease);
+  if (action !== 'ack') {
+    saveFirstDelivery(state, topic, lease);
+    const isUnused = action === 'release' && lease.prefetched && (item.delayMs ?? 0) === 0;
+    if (!isUnused) noteStart(state, lease);
+  }
   topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs[action]);
   topic.leases.delete(lease);
   switch (action) {

@@ -5,6 +5,7 @@ export type { OutputEvent, OutputPosition } from '../views/output-view.ts';
 export type { JobOutput, OutputItem } from '../commands/append-output.ts';
 export type { RelatedStep } from '../views/relations-view.ts';
 export { toLogTime, toWallTime } from '../views/clock-offsets.ts';
+export { isInState, isRetrying } from '../state/topics/peeking.ts';
 export { planIdSkip } from '../commands/skip-ids.ts';
 export { findPathProblem } from '../message/pattern-paths.ts';
 export {

@@ -15,7 +15,10 @@ export function extendLease(
 ): Settled {
   const prefetched = prefetch === true;
   saveFirstDelivery(state, topic, lease);
-  if (!prefetched) saveStart(state, topic, lease);
+  if (!prefetched) {
+    saveStart(state, topic, lease);
+    noteStart(state, lease);
+  }
   const deadline = leaseTime(state) + lengthMs;
   topic.leases.set({ ...lease, deadline, lengthMs, gapMsBefore: state.gapMs, prefetched });
   // A late extension leases the message again.
@@ -42,7 +45,31 @@ export function maybeExtendByGap(state: QueueState, topic: Topic, lease: Lease):
 export function startOf(state: QueueState, topic: Topic, lease: Lease): number {
   const { start } = state.attempts.find(topic, lease.sequence) ?? {};
   if (start?.delivery === lease.history.deliveries) return start.at;
-  return Math.min(Math.max(lease.deadline - lease.lengthMs + state.steppedMs, 0), state.at);
+  return findGrantTime(state, lease);
+}
+
+/** Returns when a lease was granted or last extended. */
+const findGrantTime = ({ steppedMs, at }: QueueState, { deadline, lengthMs }: Lease): number =>
+  Math.min(Math.max(deadline - lengthMs + steppedMs, 0), at);
+
+/** Remembers the start of an attempt for readers. Call this before its lease changes or ends without an ack. */
+export function noteStart(state: QueueState, lease: Lease): void {
+  state.attemptStarts.note(lease, findGrantTime(state, lease));
+}
+
+/** See `QueueView.attemptStart`. */
+export function findAttemptStart(
+  state: QueueState,
+  topic: Topic,
+  sequence: number,
+  orPrefetch: boolean,
+) {
+  const noted = state.attemptStarts.find(topic.slot, sequence);
+  const lease = topic.leases.get(sequence);
+  if (lease === undefined) return noted?.at;
+  if (lease.prefetched && !orPrefetch) return undefined;
+  const at = startOf(state, topic, lease);
+  return noted?.delivery === lease.history.deliveries ? Math.min(noted.at, at) : at;
 }
 
 /** Saves the start of a delivery for its completion, because an extension overwrites the times of the lease. */

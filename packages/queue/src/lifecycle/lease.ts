@@ -15,7 +15,7 @@ import type { MessageRun } from '../store/message-run.ts';
 import { chargeReady, sizeOfReady, sizeOfRun } from './budget.ts';
 import { complete } from './completion.ts';
 import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
-import { maybeExtendByGap, saveFirstDelivery } from './extend-lease.ts';
+import { maybeExtendByGap, noteStart, saveFirstDelivery } from './extend-lease.ts';
 import { reviewEarly, reviewKeys } from './key-review.ts';
 import { makeReadyAgain, retryCrashed } from './retry.ts';
 import { leaveState, unwatchExpiry } from './transitions.ts';
@@ -238,6 +238,7 @@ function endLease(state: QueueState, topic: Topic, lease: Lease): void {
     return deadLetter(state, topic, lease, isRejected ? 'rejected' : 'failures');
   }
   saveFirstDelivery(state, topic, lease);
+  noteStart(state, lease);
   if (maybeExtendByGap(state, topic, lease)) return;
   topic.leases.delete(lease, true);
   if (lease.prefetched) return makeReadyAgain(state, topic, lease);

@@ -13,6 +13,7 @@ import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { Removal } from '../views/job-view.ts';
 import { readLive } from './budget.ts';
+import { noteStart } from './extend-lease.ts';
 import { leaveKey, trackDescendant } from './held-keys.ts';
 import { noteRemoval } from './job-outcomes.ts';
 import { noteScheduled } from './scheduled-jobs.ts';
@@ -193,6 +194,7 @@ export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): 
   state.dirty.touched(topic);
   const lease = topic.leases.get(sequence);
   if (lease !== undefined) {
+    noteStart(state, lease);
     topic.leases.delete(lease);
     topic.ready.unblock(meta);
     return lease.history;

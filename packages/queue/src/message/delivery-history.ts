@@ -31,8 +31,10 @@ export const isDeliveredOnce = ({ deliveries, failures, events }: DeliveryHistor
   deliveries === 1 && failures === 0 && events.length === 0;
 
 /** Returns whether the history counts a failure or a crash. */
-export const hasFailed = ({ failures, crashes }: DeliveryHistory): boolean =>
-  failures > 0 || crashes !== undefined;
+export const hasFailed = ({
+  failures,
+  crashes,
+}: Pick<DeliveryHistory, 'failures' | 'crashes'>): boolean => failures > 0 || crashes !== undefined;
 
 /** Returns the history with one more delivery. */
 export function delivered(history: DeliveryHistory): DeliveryHistory {

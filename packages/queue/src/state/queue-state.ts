@@ -20,6 +20,7 @@ import { CompletedMessages } from './jobs/completed-messages.ts';
 import { Flows } from './jobs/flows.ts';
 import { RetentionTimers, completedDueAt, deadDueAt } from './jobs/retention.ts';
 import { KeyCache } from './keys/key-table.ts';
+import { AttemptStarts } from './leases/attempt-starts.ts';
 import { AllLeases } from './leases/leases.ts';
 import { StoredMessages, costOfMessages } from './messages/live-messages.ts';
 import type { RestoreProgress } from './persistence/meta-record.ts';
@@ -133,6 +134,7 @@ export interface QueueState {
   readonly keyCache: KeyCache;
   readonly stored: StoredMessages;
   readonly returnTimes: ReturnTimes;
+  readonly attemptStarts: AttemptStarts;
 }
 
 /** Makes a topic visible by adding it to the state's indexes. */
@@ -273,6 +275,7 @@ export function emptyState(
     keyCache: new KeyCache(rows, () => has(state, 'packedKeys'), keyCacheBytes),
     stored: new StoredMessages(store),
     returnTimes: new ReturnTimes(() => state.at),
+    attemptStarts: new AttemptStarts(),
   };
   return state;
 }

@@ -1,7 +1,13 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
-import { type DeliveryHistory, readHistory, writeHistory } from '../message/delivery-history.ts';
+import {
+  type DeliveryHistory,
+  hasFailed,
+  readHistory,
+  writeHistory,
+} from '../message/delivery-history.ts';
+import { DelayIndex, type DelayKind } from './messages/delay-index.ts';
 import { OrderedRows, type Rows } from './persistence/rows.ts';
 
 /**
@@ -96,6 +102,7 @@ export interface DelayedRow {
 /** The delayed messages of a topic. Unless it `waits`, each one also has a timer entry (`DueItem`) that ends its delay. */
 export class Delayed {
   readonly #rows: OrderedRows;
+  #index: DelayIndex | undefined;
 
   constructor(rows: Rows, slot: number, count: number) {
     this.#rows = new OrderedRows(rows, slotPrefix(RowKind.delayed, slot), count);
@@ -105,6 +112,15 @@ export class Delayed {
     return this.#rows.count;
   }
 
+  /** The index for readers. Topics that are never listed or counted do not have one. */
+  get index(): DelayIndex {
+    return (this.#index ??= new DelayIndex((after) => {
+      const row = this.#rows.after(u64Text(after));
+      const kind = row && classifyDelay(readDelayedRow(new ByteReader(row.value)));
+      return row && kind && { sequence: lastU64Of(row.key), kind };
+    }));
+  }
+
   find(sequence: number): DelayedRow | undefined {
     const value = this.#rows.get(u64Text(sequence));
     return value && readDelayedRow(new ByteReader(value));
@@ -112,10 +128,12 @@ export class Delayed {
 
   add(sequence: number, row: DelayedRow): void {
     this.#rows.add(u64Text(sequence), encodeDelayedRow(row));
+    this.#index?.add(sequence, classifyDelay(row));
   }
 
   remove(sequence: number): void {
     this.#rows.delete(u64Text(sequence));
+    this.#index?.remove(sequence);
   }
 
   /** Returns the sequence of the first delayed message after `sequence`. */
@@ -123,6 +141,11 @@ export class Delayed {
     const row = this.#rows.after(u64Text(sequence));
     return row && lastU64Of(row.key);
   }
+}
+
+function classifyDelay({ waits, history }: DelayedRow): DelayKind {
+  if (waits) return 'waiting';
+  return hasFailed(history) ? 'retrying' : 'scheduled';
 }
 
 /** The kinds of delays. These numbers are stored on disk, and an unknown number is treated as `plain`. */

@@ -75,6 +75,13 @@ export interface QueueView extends ClockOffsets {
    * the current log time, in ms since the Unix epoch. `withOldestReady` adds `oldestReadyAt`, which can take a few ms.
    */
   activity(topic: string, now: number, withOldestReady?: boolean): TopicActivity | undefined;
+  /** Returns how many delayed messages wait for a retry, or `undefined` while this node is still counting them. */
+  countRetrying(topic: string): number | undefined;
+  /**
+   * Returns the log time at which the latest attempt of an unfinished message or a dead letter started, if this node knows
+   * it. A prefetched lease counts only with `orPrefetch`. Its worker may have started it without saying so yet.
+   */
+  attemptStart(message: JobId, orPrefetch?: boolean): number | undefined;
   /** Returns the recent move tasks of a topic, newest first, or `undefined` if the topic does not exist. */
   moves(topic: string): readonly MoveTask[] | undefined;
   /** Returns the purge and redrive that are running in a topic, or `undefined` if the topic does not exist. */
@@ -334,9 +341,11 @@ export interface TopicRates {
 }
 
 export interface PeekRange {
-  /** `completed` lists the newest completion first, and other states are in sequence order. `all` omits `completed`. */
-  readonly state: MessageState | 'all';
-  /** Only messages with a higher sequence, or completed messages with a higher `cursor`, are returned. Pass 0 to start at the beginning. */
+  /** `retrying` and `scheduled` are the delayed messages with and without a failure. `all` omits `completed`. */
+  readonly state: MessageState | 'all' | 'retrying' | 'scheduled';
+  /** Completed messages are ordered by completion, by default `newest`. Others are ordered by sequence, by default `oldest`. */
+  readonly order?: 'oldest' | 'newest' | undefined;
+  /** The page starts after the message with this sequence, or after the completed message with this `cursor`. Pass 0 for the first page. */
   readonly after: number;
   /** Maximum number of messages, from 1 to `MESSAGES_PER_COMMAND_MAX`. */
   readonly limit: number;

@@ -115,6 +115,21 @@ export class CompletedMessages implements Flushable {
     }
   }
 
+  /** Works like `before`, but yields the messages after `place`, oldest first. An empty page yields its last place. */
+  *after(topic: JobsOwner, place: number): Generator<PlacedMessage | number> {
+    const { firstPage = 1, lastPage = 0 } = topic.jobs ?? {};
+    const start = Math.max(firstPage, Math.floor((place + 1) / PAGE_RECORDS_MAX));
+    for (let page = start; page <= lastPage; page += 1) {
+      const records = this.#read(topic, page);
+      const first = page * PAGE_RECORDS_MAX;
+      if (records.length === 0 && page < lastPage) yield first + PAGE_RECORDS_MAX - 1;
+      for (const [at, record] of records.entries()) {
+        if (record !== undefined && first + at > place)
+          yield { ...readCompleted(new ByteReader(record)), place: first + at };
+      }
+    }
+  }
+
   at(topic: JobsOwner, place: number): PlacedMessage | undefined {
     const record = this.#read(topic, Math.floor(place / PAGE_RECORDS_MAX))[
       place % PAGE_RECORDS_MAX

@@ -53,7 +53,7 @@ export class Leases implements Flushable {
   readonly #all: AllLeases;
   /** The individual leases, keyed by sequence. Leases that were granted as a batch are in `#runs`. */
   readonly #leases = new Map<number, Lease>();
-  /** The sorted keys of `#leases`. It exists only while a scan with `above` is unfinished, so other topics pay nothing. */
+  /** The sorted keys of `#leases`. It exists only while a scan is unfinished, so other topics pay nothing. */
   #sorted: SortedList<number> | undefined;
   /** The lease batches, sorted by sequence. They never overlap. */
   readonly #runs = new SortedList<LeaseRun, Pick<LeaseRun, 'last'>>((a, b) => a.last - b.last);
@@ -154,6 +154,23 @@ export class Leases implements Flushable {
     for (const leased of this.#sorted.above(sequence)) if (found.push(leased) >= lengthMax) break;
     if (found.length < countMax) this.#sorted = undefined;
     return Float64Array.from(found).toSorted().subarray(0, countMax);
+  }
+
+  /** Returns up to `countMax` leased sequences less than `sequence`, in descending order. */
+  below(sequence: number, countMax: number): Float64Array {
+    const found: number[] = [];
+    let run = this.#runs.after({ last: sequence - 1 }) ?? this.#runs.before({ last: sequence });
+    for (; run !== undefined && found.length < countMax; run = this.#runs.before(run)) {
+      for (let each = Math.min(run.last, sequence - 1); each >= run.sequence; each -= 1) {
+        if (run.holds(each)) found.push(each);
+      }
+    }
+    const lengthMax = found.length + countMax;
+    const sorted = (this.#sorted ??= this.#sortLeases());
+    for (let each = sorted.before(sequence); each !== undefined; each = sorted.before(each))
+      if (found.push(each) >= lengthMax) break;
+    if (found.length < countMax) this.#sorted = undefined;
+    return Float64Array.from(found).toSorted().toReversed().subarray(0, countMax);
   }
 
   /** Removes all of the topic's leases from the global deadline order. Called when the topic is deleted. */

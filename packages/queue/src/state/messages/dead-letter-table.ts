@@ -124,6 +124,12 @@ export class DeadLetters {
     return letter;
   }
 
+  /** Returns the sequence of the first dead letter after `sequence`, without decoding it. */
+  sequenceAfter(sequence: number): number | undefined {
+    const row = this.#letters.after(u64Text(sequence));
+    return row && lastU64Of(row.key);
+  }
+
   remove({ sequence, bytes }: MessageMeta): void {
     const value = this.#detailBytes > 0 ? this.#letters.get(u64Text(sequence)) : undefined;
     if (value !== undefined) this.#countDetails(value, bytes, -1);

@@ -143,6 +143,16 @@ export class PriorityQueue {
     return fresh === undefined ? sequences : [fresh, ...sequences];
   }
 
+  /** Returns a lower bound for the next sequence in this queue. `sequence` must be a live message that is not ready. */
+  boundAfter(sequence: number): number {
+    const rows = [this.#middle, this.#returned].map((each) => each.after(u64Text(sequence)));
+    const ranges = [this.#head, this.#tail].filter(({ to }) => to > sequence);
+    return Math.min(
+      ...rows.map((row) => (row === undefined ? Infinity : lastU64Of(row.key))),
+      ...ranges.map(({ from }) => Math.max(from, sequence + 1)),
+    );
+  }
+
   /**
    * Removes and returns the first batch, if its messages have never been delivered and can share a lease. The batch has
    * at most `countMax` messages, and ends as soon as its total body size reaches `bytesMax`. The batch may be shorter

@@ -89,6 +89,11 @@ export class Ready {
     return oldest === Infinity ? undefined : oldest;
   }
 
+  /** Works like `PriorityQueue.boundAfter` for all messages without a key. Returns `Infinity` if none follows. */
+  boundAfter(sequence: number): number {
+    return Math.min(...this.#queues.flatMap((queue) => queue?.boundAfter(sequence) ?? []));
+  }
+
   record(): ReadyRecord {
     const queues = this.#queues.flatMap((queue) => queue?.record() ?? []);
     return { turns: this.#turns, bytes: this.#bytes, queues, keys: { ...this.keys.counts } };

@@ -7,30 +7,55 @@ import type { CompletedMessage, PlacedMessage } from '../jobs/completed-page.ts'
 import { pendingStepsOf } from '../jobs/flow-rows.ts';
 import { Term } from '../jobs/job-index.ts';
 import type { DeadLetter } from '../messages/dead-letter-table.ts';
-import type { DeliveryHistory } from '../../message/delivery-history.ts';
+import { type DeliveryHistory, hasFailed } from '../../message/delivery-history.ts';
 import { leaseEnd } from '../leases/leases.ts';
 import type { QueueState } from '../queue-state.ts';
+import {
+  type NextSequence,
+  findLast,
+  hasKeyedReady,
+  searchDelayed,
+  searchLive,
+  searchReady,
+} from './sequence-search.ts';
 import type { Topic } from './topic.ts';
+
+/** Returns whether a message waits for a retry, unlike one that was published with a delay. */
+export const isRetrying = (peeked: PeekedMessage): boolean =>
+  peeked.state === 'delayed' && hasFailed(peeked);
+
+export function isInState(peeked: PeekedMessage, state: PeekRange['state']): boolean {
+  if (state === 'retrying' || state === 'scheduled')
+    return peeked.state === 'delayed' && isRetrying(peeked) === (state === 'retrying');
+  return state === 'all' ? peeked.state !== 'completed' : peeked.state === state;
+}
+
+/** A page ends after this many probes of a backward search, which only large gaps between messages need. */
+const PROBES_MAX = 4 * MESSAGES_PER_COMMAND_MAX;
 
 /** Returns a page of a topic's messages, without changing them. */
 export function peekTopic(topic: Topic, range: PeekRange, state: QueueState): PeekPage {
   if (range.state === 'completed') return peekCompleted(topic, range, state);
   const messages: PeekedMessage[] = [];
   const limit = Math.min(range.limit, MESSAGES_PER_COMMAND_MAX);
-  const find = finderOf(topic, { ...range, state: range.state }, state);
+  const isBackward = range.order === 'newest';
+  const work = { probes: 0 };
+  const find = isBackward
+    ? createBackwardFinder(topic, { ...range, state: range.state }, state, work)
+    : finderOf(topic, { ...range, state: range.state }, state);
   const { until = Infinity, bytesMax = RECEIVE_BYTES_MAX } = range;
   let { after } = range;
   let bytes = 0;
   for (let examined = 0; examined < MESSAGES_PER_COMMAND_MAX; examined += 1) {
-    if (messages.length >= limit || bytes >= bytesMax) return { messages, next: after };
+    if (messages.length >= limit || bytes >= bytesMax || work.probes >= PROBES_MAX)
+      return { messages, next: after };
     const peeked = find(after);
     // Sequences increase with publish time, and no message dies before it is published.
-    if (peeked === undefined || peeked.message.publishedAt >= until)
+    if (peeked === undefined || (!isBackward && peeked.message.publishedAt >= until))
       return { messages, next: undefined };
     after = peeked.message.sequence;
     bytes += peeked.message.body.length + typedCostOf(peeked.message.job);
-    if (range.state === 'all' || peeked.state === range.state)
-      messages.push(withAttempt(topic, peeked, state));
+    if (isInState(peeked, range.state)) messages.push(withAttempt(topic, peeked, state));
   }
   return { messages, next: after };
 }
@@ -62,31 +87,38 @@ function withAttempt(topic: Topic, peeked: PeekedMessage, state: QueueState): Pe
   };
 }
 
-/** A cursor is this value minus a place in the order of completion, so that cursors ascend like sequences. */
+/** Newest first, a cursor is this value minus a place in the order of completion, so that cursors ascend like sequences. */
 const CURSOR_END = 2 ** 49 - 1;
 
 function peekCompleted(topic: Topic, range: PeekRange, state: QueueState): PeekPage {
   const messages: PeekedMessage[] = [];
   let [next, examined, bytes] = [range.after, 0, 0];
-  const { since = -Infinity, until, key, bytesMax = RECEIVE_BYTES_MAX } = range;
-  const end =
-    range.after === 0 && until !== undefined
-      ? state.completed.placeFrom(topic, until)
-      : Math.max(CURSOR_END - range.after, 0);
-  for (const found of key === undefined
-    ? state.completed.before(topic, end)
-    : findByKey(topic, key, end, state)) {
-    if (typeof found !== 'number' && found.completion.at < since) break;
+  const { since = -Infinity, until = Infinity, bytesMax = RECEIVE_BYTES_MAX } = range;
+  const isForward = range.order === 'oldest';
+  const isPastEnd = (at: number): boolean => (isForward ? at >= until : at < since);
+  for (const found of isForward
+    ? state.completed.after(topic, range.after)
+    : findNewestCompleted(topic, range, state)) {
+    if (typeof found !== 'number' && isPastEnd(found.completion.at)) break;
     const isFull = messages.length >= range.limit || bytes >= bytesMax;
     if (isFull || examined === MESSAGES_PER_COMMAND_MAX) return { messages, next };
     examined += 1;
-    next = CURSOR_END - (typeof found === 'number' ? found : found.place);
+    const place = typeof found === 'number' ? found : found.place;
+    next = isForward ? place : CURSOR_END - place;
     if (typeof found === 'number') continue;
     messages.push({ ...describeCompleted(found), cursor: next });
     bytes += found.message.body.length + (found.completion.result?.length ?? 0);
     bytes += typedCostOf(found.message.job);
   }
   return { messages, next: undefined };
+}
+
+function findNewestCompleted(topic: Topic, { after, until, key }: PeekRange, state: QueueState) {
+  const end =
+    after === 0 && until !== undefined
+      ? state.completed.placeFrom(topic, until)
+      : Math.max(CURSOR_END - after, 0);
+  return key === undefined ? state.completed.before(topic, end) : findByKey(topic, key, end, state);
 }
 
 /** Yields the completed messages before a place that may have a key. Only those from before the index are scanned. */
@@ -117,7 +149,7 @@ export function describeCompleted(completed: CompletedMessage): PeekedMessage {
   };
 }
 
-/** Returns the next candidate message after the sequence `after`. Must be called with ascending sequences. */
+/** Returns the next candidate message after the sequence `after`, which must be that of the previous candidate. */
 type Finder = (after: number) => PeekedMessage | undefined;
 
 interface SequenceRange extends PeekRange {
@@ -141,7 +173,7 @@ function findLiveStart(
 }
 
 function finderOf(topic: Topic, range: SequenceRange, state: QueueState): Finder {
-  const { dead, delayed, leases, live, lastSequence } = topic;
+  const { dead, leases, live, lastSequence } = topic;
   const start = findLiveStart(topic, range);
   const at = (sequence?: number) =>
     sequence === undefined ? undefined : peekMessage(topic, sequence, state);
@@ -151,11 +183,21 @@ function finderOf(topic: Topic, range: SequenceRange, state: QueueState): Finder
   switch (range.state) {
     case 'all':
       return mergedFinder(findLive, findDead, range.after);
-    case 'ready':
-      return findLive;
+    case 'ready': {
+      const next = searchReady(topic, (from, through) => live.first(from + 1, through)?.sequence);
+      return (after) => {
+        const found = findLive(after);
+        if (found === undefined || found.state === 'ready' || hasKeyedReady(topic)) return found;
+        return at(next(found.message.sequence, lastSequence));
+      };
+    }
     case 'delayed':
-    case 'waiting':
-      return (after) => at(delayed.after(Math.max(after, start)));
+    case 'retrying':
+    case 'scheduled':
+    case 'waiting': {
+      const next = searchDelayed(topic, range.state);
+      return (after) => at(next(Math.max(after, start), lastSequence));
+    }
     case 'dead':
       return findDead;
     case 'leased': {
@@ -166,6 +208,53 @@ function finderOf(topic: Topic, range: SequenceRange, state: QueueState): Finder
     default:
       return range.state satisfies never;
   }
+}
+
+/** Works like `finderOf` in descending order, where an `after` of 0 means the end of the topic. */
+function createBackwardFinder(
+  topic: Topic,
+  range: SequenceRange,
+  state: QueueState,
+  work: { probes: number },
+): Finder {
+  const { lastSequence } = topic;
+  const end = range.after === 0 ? lastSequence : Math.min(range.after - 1, lastSequence);
+  const liveStart = findLiveStart(topic, { ...range, after: 0 });
+  const liveEnd =
+    range.until === undefined
+      ? end
+      : Math.min(findLiveStart(topic, { ...range, after: 0, since: range.until }), end);
+  const at = (sequence?: number) =>
+    sequence === undefined ? undefined : peekMessage(topic, sequence, state);
+  if (range.state === 'leased') {
+    const sequences = topic.leases.below(liveEnd + 1, MESSAGES_PER_COMMAND_MAX).values();
+    return () => at(sequences.next().value);
+  }
+  /** Returns a function that finds the last sequence up to its argument, or 0. It repeats no search. */
+  const descend = (next: NextSequence, start: number, first: number) => {
+    const counted: NextSequence = (after, through) => {
+      work.probes += 1;
+      return next(after, through);
+    };
+    let last = Infinity;
+    return (through: number): number => {
+      if (last > through) last = findLast(counted, start, Math.min(through, first)) ?? 0;
+      return last;
+    };
+  };
+  const searches: ReturnType<typeof descend>[] = [];
+  if (range.state === 'dead' || range.state === 'all')
+    searches.push(descend((after) => topic.dead.sequenceAfter(after), 0, end));
+  if (range.state !== 'dead') {
+    let next = searchLive(topic);
+    if (range.state === 'ready') next = searchReady(topic, next);
+    else if (range.state !== 'all') next = searchDelayed(topic, range.state);
+    searches.push(descend(next, liveStart, liveEnd));
+  }
+  return (after) => {
+    const through = after === 0 ? end : after - 1;
+    return at(Math.max(...searches.map((search) => search(through))) || undefined);
+  };
 }
 
 /** Merges live messages and dead letters in sequence order. */

@@ -1,0 +1,61 @@
+// Finds the sequences of a topic's messages by state, in either direction.
+import type { PeekRange } from '../../views/queue-view.ts';
+import type { DelayKind } from '../messages/delay-index.ts';
+import { type Topic, stateOf } from './topic.ts';
+
+/** Returns the first sequence of a set that is above `after`. A sequence above `through` may be left out. */
+export type NextSequence = (after: number, through: number) => number | undefined;
+
+/**
+ * Returns the last sequence in `(after, through]`. The store reads only forward, so this probes further and further back,
+ * and then bisects. The number of probes is logarithmic in the distance from `through`.
+ */
+export function findLast(next: NextSequence, after: number, through: number): number | undefined {
+  let [last, high] = [0, through];
+  for (let width = 1; Math.max(last, after) < high; width *= 2) {
+    const from = last === 0 ? Math.max(high - width, after) : Math.floor((last + high) / 2);
+    const found = next(from, high) ?? Infinity;
+    if (found <= high) last = found;
+    else high = from;
+  }
+  return last === 0 ? undefined : last;
+}
+
+/** Finds live messages. The point lookup avoids reading ahead, which a backward search cannot use. */
+export const searchLive =
+  ({ live }: Topic): NextSequence =>
+  (after, through) =>
+    (live.find(after + 1) ?? live.first(after + 1, through))?.sequence;
+
+/** Returns whether a topic has ready messages with a key. They are not indexed by sequence, so only a scan finds them. */
+export const hasKeyedReady = ({ ready }: Topic): boolean => ready.keys.counts.count > 0;
+
+/** Finds ready messages, or all live messages if `hasKeyedReady`. */
+export function searchReady(topic: Topic, nextLive: NextSequence): NextSequence {
+  if (hasKeyedReady(topic)) return nextLive;
+  return (after, through) => {
+    // Only the first and the last range of a priority can lack a message, which bounds this loop.
+    for (let from = after; from < through;) {
+      const found = nextLive(from, through);
+      if (found === undefined || stateOf(topic, found) === 'ready') return found;
+      from = topic.ready.boundAfter(found) - 1;
+    }
+    return undefined;
+  };
+}
+
+type DelayedState = Extract<PeekRange['state'], DelayKind | 'delayed'>;
+
+export const isDelayedState = (state: PeekRange['state']): state is DelayedState =>
+  state === 'delayed' || state === 'retrying' || state === 'scheduled' || state === 'waiting';
+
+/** Finds delayed or waiting messages. Until the index is complete, this finds those of every kind. */
+export function searchDelayed({ delayed }: Topic, state: DelayedState): NextSequence {
+  const { isComplete, lists } = delayed.index;
+  if (!isComplete) return (after) => delayed.after(after);
+  if (state !== 'delayed') return (after) => lists[state].after(after);
+  return (after) => {
+    const [retrying, scheduled] = [lists.retrying.after(after), lists.scheduled.after(after)];
+    return (retrying ?? Infinity) < (scheduled ?? Infinity) ? retrying : scheduled;
+  };
+}
