@@ -94,6 +94,9 @@ export const messageStates = ['ready', 'leased', 'delayed', 'dead'] as const;
 /** Every state of a message, including those that only flows and retention produce. */
 export const allMessageStates = [...messageStates, 'waiting', 'completed'] as const;
 
+/** The states that select messages. `retrying` and `scheduled` are the two parts of `delayed`. */
+export const selectableStates = [...allMessageStates, 'all', 'retrying', 'scheduled'] as const;
+
 /** The values of a message's `dedupUntil`. */
 export const dedupRules = ['finished', 'started'] as const;
 

@@ -3,7 +3,6 @@ import { backoffFields, maxCrashesSchema, maxFailuresSchema } from './calls/retr
 import { FEATURES } from './features/features.ts';
 import {
   type ParsedBody,
-  allMessageStates,
   anyString,
   decimal,
   dedupRules,
@@ -12,6 +11,7 @@ import {
   flowStates,
   messageStates,
   oneOf,
+  selectableStates,
   shortText,
   timeSchema,
   wholeNumber,
@@ -135,14 +135,22 @@ export const v1Parameters = {
     in: 'query',
     name: 'filter',
     schema: oneOf(['failing']),
-    summary: '`failing` returns only unpaused schedules whose last message was rejected.',
+    summary:
+      '`failing` returns only unpaused schedules whose last run was rejected, or whose latest finished job is dead.',
   },
   state: {
     in: 'query',
     name: 'state',
-    schema: oneOf([...allMessageStates, 'all']),
+    schema: oneOf(selectableStates),
     summary:
-      'Return only messages in this state. `all` means every state except `completed`. Default: `ready`.',
+      'Return only messages in this state. `retrying` selects the delayed messages that have failed, and `scheduled` selects the other delayed messages. `all` means every state except `completed`. Default: `ready`.',
+  },
+  order: {
+    in: 'query',
+    name: 'order',
+    schema: oneOf(['oldest', 'newest']),
+    summary:
+      'Which messages come first. Completed messages are ordered by completion, and all others by publish order. Default: `newest` for completed messages, and otherwise `oldest`.',
   },
   flowState: {
     in: 'query',
@@ -245,7 +253,7 @@ export const v1Parameters = {
     name: 'cause',
     schema: shortText(SEARCH_BYTES_MAX),
     summary:
-      'Select only the group of dead letters that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers.',
+      'Select only the group of failed messages that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers.',
   },
   messageKey: {
     in: 'query',
@@ -269,9 +277,9 @@ export const v1Parameters = {
   anyState: {
     in: 'query',
     name: 'state',
-    schema: oneOf([...allMessageStates, 'all']),
+    schema: oneOf(selectableStates),
     summary:
-      'Return only results in this state. `all` means every state except `completed`. Default: every state, including `completed`.',
+      'Select only results in this state. `retrying` and `scheduled` are the delayed messages with and without a failure. `all` means every state except `completed`. Default: every state, including `completed`.',
   },
   only: {
     in: 'query',

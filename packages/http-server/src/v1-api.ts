@@ -124,11 +124,11 @@ function v1Route<Name extends V1EndpointName>(
     row,
     api: v1Api,
     // These handlers check scopes themselves, because the topic is not in the path.
-    access: /^\/v1\/(?:schedules|flows|waits|search|export|bulk|dead)/.test(path)
+    access: /^\/v1\/(?:schedules|flows|waits|search|count|export|bulk|dead)/.test(path)
       ? 'any-token'
       : access,
     supportsHead: method === 'GET' && typeof replies[200] !== 'string',
-    showsIndex: /^\/v1\/(?:topics|schedules|flows|search|bulk|dead)/.test(path),
+    showsIndex: /^\/v1\/(?:topics|schedules|flows|search|count|bulk|dead)/.test(path),
     bodyBytesMax: bytesMax,
     ...(carriesBodies(name, row) && { encodedBytesMax: encodedBytesMax(bytesMax) }),
     readsBody: (request) => body !== undefined || hasBody(request),

@@ -30,8 +30,8 @@ const filterSchema = partialObject({
 
 const bulkFields = {
   action: [
-    oneOf(['delete', 'reject', 'redrive', 'replay']),
-    '`delete` discards messages, `reject` moves them to the dead-letter queue, `redrive` republishes dead letters, and `replay` publishes copies of completed messages.',
+    oneOf(['delete', 'reject', 'redrive', 'replay', 'run-now']),
+    '`delete` discards messages, `reject` moves them to the dead-letter queue, `redrive` republishes dead letters, `replay` publishes copies of completed messages, and `run-now` ends the delay of delayed messages.',
   ],
   state: [
     state.schema,
@@ -87,6 +87,8 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
     addIssue('state', 'must be dead when the action is redrive');
   if (action === 'replay' && body.state !== 'completed')
     addIssue('state', 'must be completed when the action is replay');
+  if (action === 'run-now' && !['delayed', 'retrying', 'scheduled'].includes(body.state))
+    addIssue('state', 'must be retrying, scheduled or delayed when the action is run-now');
   if (action === 'reject' && (body.state === 'dead' || body.state === 'completed'))
     addIssue('state', `cannot be ${body.state} when the action is reject`);
   if (action !== 'redrive' && action !== 'replay' && body.to !== undefined)
@@ -185,9 +187,9 @@ export const bulkEndpoints = {
     path: '/v1/topics/:topic/bulk',
     title: 'Delete, reject or redrive messages in bulk',
     summary:
-      'Deletes, rejects, redrives or replays all matching messages in steps. Each request runs one step.',
+      'Deletes, rejects, redrives, replays or runs all matching messages in steps. Each request runs one step.',
     notes:
-      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `receive` scope.',
+      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\n`run-now` makes messages ready and keeps their failure counts. Pauses, limits and key order still apply. It leaves out the messages that have failed since the first step, so that no job is run twice. A durable job that sleeps or waits for the retry of a step is `waiting`, and is not selected.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `receive` scope.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

@@ -112,6 +112,14 @@ export const messageFields = {
 export const peekedSchema = object({
   ...messageFields,
   state: [z.enum(allMessageStates), 'Current state of the message.'],
+  retrying: [
+    z.literal(true).exactOptional(),
+    'Present if the message is `delayed` and has failed before, so that it waits for a retry.',
+  ],
+  cursor: [
+    anyString.exactOptional(),
+    'Present in a list that was requested with `order`. Pass it as `cursor` to continue after this message.',
+  ],
   topic: [
     anyString.exactOptional(),
     'Topic that holds the job now, if it differs from the topic in the request.',
@@ -162,9 +170,15 @@ export const peekedSchema = object({
     'Number of unfinished dependencies or durable steps of a waiting message.',
   ],
   progress: [z.unknown().exactOptional(), 'Latest progress that a consumer reported.'],
-  startedAt: [timeSchema.exactOptional(), 'Time the last attempt of a completed message started.'],
+  startedAt: [
+    timeSchema.exactOptional(),
+    'Time the latest attempt started. For a message that has not completed, this is when the worker received it. A node keeps that time in memory for recent attempts, so it can be missing or too late after a restart.',
+  ],
   completedAt: [timeSchema.exactOptional(), 'Time the message was acked.'],
-  worker: [anyString.exactOptional(), 'Name of the worker that acked the message.'],
+  worker: [
+    anyString.exactOptional(),
+    'Name of the worker that acked the message or that holds its lease. Only the leader knows who holds a lease, so use `consistency=leader`.',
+  ],
   result: [z.unknown().exactOptional(), 'Result that the message was acked with.'],
   droppedResult: droppedResultField,
   resultBytes: [
@@ -180,10 +194,7 @@ export type PeekedBody = z.infer<typeof peekedSchema>;
 
 /** `GET /v1/topics/{topic}/messages`: one page of messages. */
 export const messagePageSchema = object({
-  messages: [
-    z.array(peekedSchema),
-    'Messages in publish order. Completed messages are listed by completion time, newest first.',
-  ],
+  messages: [z.array(peekedSchema), 'Messages in the requested `order`.'],
   /** A page can be short or empty even if more pages follow. */
   nextCursor,
 });
@@ -296,6 +307,7 @@ export const messageEndpoints = {
     parameters: [
       'state',
       ...FILTER_PARAMETERS,
+      'order',
       'preview',
       'limit',
       'cursor',

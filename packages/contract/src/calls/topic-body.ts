@@ -214,6 +214,10 @@ export const topicStatsSchema = object({
   ready: [integer, 'Number of messages waiting to be received.'],
   leased: [integer, 'Number of messages leased to consumers.'],
   delayed: [integer, 'Number of messages waiting for a delay or retry backoff to end.'],
+  retrying: [
+    integer.exactOptional(),
+    'Number of the delayed messages that have failed and wait for a retry. Omitted if there are none, and while a node that has just started is still counting them.',
+  ],
   dead: [integer, 'Number of dead letters.'],
   bytes: [
     integer,

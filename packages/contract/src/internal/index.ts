@@ -15,3 +15,4 @@ export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
 export { inheritBackoffCap } from '../topic-settings.ts';
 export { FAST_ROUTES } from '../fast-routes.ts';
 export { RANKS_PER_ORDER } from '../limits.ts';
+export { type ClusterProblem, PROBLEM_KINDS } from '../calls/observations.ts';

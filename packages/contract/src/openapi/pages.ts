@@ -43,7 +43,8 @@ const PAGES: readonly Page[] = [
   {
     file: 'bulk.md',
     title: 'Search and bulk operations',
-    operations: /^(?:(?:export|change)(?:Messages|AllTopics)|searchCluster|diagnose\w+)$/,
+    operations:
+      /^(?:(?:export|change)(?:Messages|AllTopics)|searchCluster|countMessages|diagnose\w+)$/,
     introduction: 'Search, export and change many messages at once, and diagnose a backlog.',
   },
   {

@@ -5,11 +5,14 @@ import type { Handlers } from '../v1-api.ts';
 import { backupSaver } from './backups/backup.ts';
 import { stepCalls } from './flows/job-steps.ts';
 import { diagnoseMessage } from './diagnosis/job-diagnosis.ts';
+import { listProblems } from './diagnosis/list-problems.ts';
+import type { Problems } from './diagnosis/problems.ts';
 import { diagnoseTopic } from './diagnosis/topic-diagnosis.ts';
 import { recordingCalls } from './flows/record-steps.ts';
 import { resumeJob } from './flows/resume-job.ts';
 import { getStepChanges } from './flows/step-changes.ts';
 import { rootCauseLister } from './messages/root-causes.ts';
+import { countMessages } from './search/count.ts';
 import { searchCluster } from './search/search.ts';
 import { bulkCalls } from './messages/bulk.ts';
 import { cancelMessage } from './messages/cancel.ts';
@@ -49,10 +52,11 @@ interface Watching {
   readonly events: ClusterEvents;
   readonly history: NodeHistory;
   readonly watch: ClusterWatch;
+  readonly problems: Problems;
 }
 
 /** Creates the handlers of all `/v1` endpoints for one node. */
-export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
+export const v1Calls = ({ events, history, watch, problems }: Watching): Handlers => ({
   listTopics: topicLister(),
   ...topicCalls,
   purgeTopic,
@@ -88,7 +92,9 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   ...observationCalls,
   listDeadReasons: deadReasonLister(),
   searchCluster,
+  countMessages,
   listRootCauses: rootCauseLister(),
+  listProblems: (call, input) => listProblems(call, input, problems),
   diagnoseTopic,
   diagnoseMessage,
   clusterEvents: (call) => events.open(call),

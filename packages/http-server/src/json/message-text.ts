@@ -11,7 +11,8 @@ import {
   type QueueView,
   messageId,
 } from '@rrmq/queue';
-import { toWallTime } from '@rrmq/queue/internal';
+import { isRetrying, toWallTime } from '@rrmq/queue/internal';
+import type { Workers } from '../observations/workers.ts';
 import type { BodyPieces } from '../reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
 import { JSON_TYPE } from './content.ts';
@@ -34,6 +35,7 @@ const JSON_TYPE_TEXT = JSON.stringify(JSON_TYPE);
 type MessageFields = Omit<
   PeekedBody,
   | 'state'
+  | 'retrying'
   | 'deliveries'
   | 'failures'
   | 'crashes'
@@ -53,6 +55,8 @@ type MessageFields = Omit<
 type WrittenMessage = Message & { readonly encodedAttributes?: { toJson(): string } };
 
 interface JsonTextOptions {
+  /** Names the worker of a leased message. */
+  readonly workers?: Pick<Workers, 'holderOf'>;
   /** Safety margin that is subtracted from the lease expiry times reported to the client. Defaults to 0. */
   readonly reserveMs?: number;
   /** Whether the client supports `BYTES_CODING`. */
@@ -66,6 +70,7 @@ interface JsonTextOptions {
  */
 export class JsonText {
   readonly #queue: QueueView;
+  readonly #workers: JsonTextOptions['workers'];
   readonly #json = new BodyWriter();
   readonly #reserveMs: number;
   readonly #usesBytesCoding: boolean;
@@ -78,6 +83,7 @@ export class JsonText {
   constructor(queue: QueueView, options: JsonTextOptions = {}) {
     const { reserveMs = 0, usesBytesCoding = false, prefersRaw = false } = options;
     this.#queue = queue;
+    this.#workers = options.workers;
     this.#reserveMs = reserveMs;
     this.#usesBytesCoding = usesBytesCoding;
     this.#trailingJsonBytesMin = prefersRaw ? RAW_BYTES_MIN : COPIED_BYTES_MIN;
@@ -125,9 +131,14 @@ export class JsonText {
   }
 
   /** Appends a peeked message in the format of `peekedSchema`. With `previewBytes`, a preview replaces the body. */
-  addPeeked(topicNumber: number, peeked: PeekedMessage, previewBytes?: number): this {
+  addPeeked(
+    topicNumber: number,
+    peeked: PeekedMessage,
+    previewBytes?: number,
+    cursor?: string,
+  ): this {
     const { message } = peeked;
-    const fields = this.#peekedText(topicNumber, peeked, previewBytes);
+    const fields = this.#peekedText(topicNumber, peeked, previewBytes) + fieldsText({ cursor });
     if (previewBytes === undefined) return this.#addContent(message, fields);
     return this.add(`${fields},${JSON.stringify(previewOf(message.body, previewBytes)).slice(1)}`);
   }
@@ -144,9 +155,18 @@ export class JsonText {
 
   #peekedText(topicNumber: number, peeked: PeekedMessage, previewBytes?: number): string {
     const { message, progress, completion } = peeked;
-    const rest = JSON.stringify(peekedFields(peeked, this.#queue)).slice(1, -1);
+    const rest = JSON.stringify(peekedFields(topicNumber, peeked, this.#queue)).slice(1, -1);
     const stored = storedText('progress', progress) + resultText(completion?.result, previewBytes);
-    return `${messageText(topicNumber, message, this.#queue)},${rest}${stored}`;
+    const holder = peeked.state === 'leased' ? this.#holderText(topicNumber, peeked) : '';
+    return `${messageText(topicNumber, message, this.#queue)},${rest}${holder}${stored}`;
+  }
+
+  #holderText(topicNumber: number, { message, deliveries }: PeekedMessage): string {
+    const [topic] = this.#queue.topicsAfter(topicNumber - 1);
+    if (topic?.number !== topicNumber) return '';
+    return fieldsText({
+      worker: this.#workers?.holderOf(topic.name, message.sequence, deliveries),
+    });
   }
 
   /** Appends `fields`, followed by the message body. */
@@ -195,13 +215,19 @@ function previewOf(body: Buffer, bytesMax: number): Pick<PeekedBody, 'sizeBytes'
 }
 
 function peekedFields(
+  topicNumber: number,
   peeked: PeekedMessage,
   queue: QueueView,
 ): Omit<PeekedBody, keyof MessageFields> {
   const output = peeked.ownFlow === undefined ? undefined : queue.outputs.find(peeked.ownFlow);
   const { state, deliveries, failures, history, until, death, waitingFor, completion } = peeked;
+  const { sequence } = peeked.message;
+  const startedAt =
+    completion?.startedAt ??
+    (deliveries === 0 ? undefined : queue.attemptStart({ topicNumber, sequence }, true));
   return {
     state,
+    ...(isRetrying(peeked) && { retrying: true }),
     deliveries,
     failures,
     ...(peeked.crashes !== undefined && { crashes: peeked.crashes }),
@@ -218,8 +244,8 @@ function peekedFields(
     ...(output && {
       output: { bytes: output.bytes, ...(output.isTruncated && { truncated: true }) },
     }),
+    ...(startedAt !== undefined && { startedAt: timeText(startedAt, queue) }),
     ...(completion && {
-      startedAt: timeText(completion.startedAt, queue),
       completedAt: timeText(completion.at, queue),
       ...(completion.worker !== undefined && { worker: completion.worker }),
     }),

@@ -268,10 +268,12 @@ const batchPolls: Trials = {
 const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listTopics: reads,
   getTopic: reads,
+  listProblems: observed,
   listWorkers: observed,
   getHistory: observed,
   listDeadReasons: reads,
   searchCluster: { ...reads, ...observed },
+  countMessages: { ...reads, ...observed },
   listRootCauses: { ...reads, ...observed },
   exportAllTopics: unjudged,
   changeAllTopics: {

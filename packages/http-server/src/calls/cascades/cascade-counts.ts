@@ -2,12 +2,12 @@
 import type { Cascading } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import type { PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
-import type { RelatedStep } from '@rrmq/queue/internal';
+import { type RelatedStep, isInState } from '@rrmq/queue/internal';
 import type { Grant } from '../../access/tokens.ts';
 import type { Call, MaybeReply } from '../../call.ts';
 import { type Reply, jsonReply } from '../../reply.ts';
 import { type Scan, scanAsLeader } from '../messages/scanning.ts';
-import { SCAN_BATCH, isInState } from '../messages/selection.ts';
+import { SCAN_BATCH } from '../messages/selection.ts';
 import { findFirstResponse, findResult, withFirstResponse } from '../shared/repeats.ts';
 import { CascadeWalk, type Change, type Effect, type Rerun } from './cascade-walk.ts';
 

@@ -57,7 +57,7 @@ export class Forecaster {
   constructor(call: Call, request: BulkRequest, page: Page) {
     const { queue } = call.node;
     const { action } = request.body;
-    const change = action === 'replay' ? 'redrive' : action;
+    const change = action === 'delete' || action === 'reject' ? action : 'redrive';
     const sequences = new Set(page.messages.map(({ message }) => message.sequence));
     const wasChanged: StepTest = (step) => page.scope.changes(step, true);
     const rerun = toRerun(request.body, page.source.name);
@@ -93,6 +93,8 @@ export class Forecaster {
     const { body, isDryRun } = this.#request;
     const { sequence } = peeked.message;
     if (body.action === 'reject' && peeked.state === 'dead') return;
+    // Ending a delay affects no other job, and no topic can refuse it.
+    if (body.action === 'run-now') return void this.#verdicts.set(sequence, 'changed');
     if (!isDryRun) yield* scope.beforeEnding(peeked);
     const step = findStep(this.#call.node.queue, peeked);
     if (isDryRun && step !== undefined && (yield* this.#wasOvertaken(step))) return;

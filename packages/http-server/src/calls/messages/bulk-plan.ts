@@ -1,6 +1,11 @@
 // Selects the messages for one command of a bulk operation, and predicts what the command does to them.
-import type { BulkBody } from '@rrmq/contract';
-import { MESSAGES_PER_COMMAND_MAX, type QueueView, type TopicView, chargeMaxOf } from '@rrmq/queue';
+import {
+  MESSAGES_PER_COMMAND_MAX,
+  type QueueView,
+  type Remove,
+  type TopicView,
+  chargeMaxOf,
+} from '@rrmq/queue';
 import type { Call } from '../../call.ts';
 import { Admission, NOTHING_ADMITTED } from './admission.ts';
 import type { BulkCursor } from './bulk-cursor.ts';
@@ -17,7 +22,7 @@ export interface BulkPlan extends Forecast {
   /** The topic that holds the messages, which is either `topic` or one of its dead-letter topics. */
   readonly holder: TopicView;
   /** The state that the messages must still have when the command is applied. */
-  readonly state: BulkBody['state'];
+  readonly state: Remove['state'];
   readonly progress: number;
   /** The position after these messages, or `undefined` at the end of the topic and its dead-letter topics. */
   readonly next: BulkCursor | undefined;
@@ -64,7 +69,8 @@ export function* planCommand(
   if (forecast.matched === 0 && next !== undefined && next.holder !== cursor.holder)
     return yield* planCommand(call, request, topic, next);
   const progress = estimateProgress(queue, holder.name, selection, cursor.through);
-  const ownState = messages.every((each) => each.state === body.state) ? body.state : 'all';
+  const wanted = body.state === 'retrying' || body.state === 'scheduled' ? 'delayed' : body.state;
+  const ownState = messages.every((each) => each.state === wanted) ? wanted : 'all';
   return {
     ...forecast,
     topic,
@@ -75,14 +81,15 @@ export function* planCommand(
   };
 }
 
-/** Redriving 1,000 keyed messages in one entry would delay other requests by more than 100 ms on a slow machine. */
-const REDRIVE_STEP_MAX = 100;
+/** Redriving 1,000 keyed messages in one entry, or proposing 1,000 entries at once, would delay other requests by more than 100 ms on a slow machine. */
+const PACED_STEP_MAX = 100;
 
 /** Returns the size of a step. The requests that earlier releases accept keep their original size. */
 function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest): number {
   const { action, filter, limit = MESSAGES_PER_COMMAND_MAX } = body;
-  const isPaced = action === 'redrive' && !isDryRun && (coversAllTopics || filter !== undefined);
-  return isPaced ? Math.min(limit, REDRIVE_STEP_MAX) : limit;
+  const isPaced =
+    action === 'run-now' || (action === 'redrive' && (coversAllTopics || filter !== undefined));
+  return isPaced && !isDryRun ? Math.min(limit, PACED_STEP_MAX) : limit;
 }
 
 function* select(

@@ -3,7 +3,7 @@
 import type { BulkBody } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import type { PeekedMessage, QueueView, TopicView } from '@rrmq/queue';
-import type { RelatedStep } from '@rrmq/queue/internal';
+import { type RelatedStep, isInState } from '@rrmq/queue/internal';
 import type { Call } from '../../call.ts';
 import { findDependents, findStep, readSteps } from '../cascades/cascade-walk.ts';
 import type { BulkCursor } from './bulk-cursor.ts';
@@ -18,7 +18,6 @@ import {
 } from './filters.ts';
 import { asParked, findDeadLetterTopics, parkedFrom } from './parked-jobs.ts';
 import type { Scan } from './scanning.ts';
-import { isInState } from './selection.ts';
 import { WokenJobs } from './woken-jobs.ts';
 
 export function toFilterFields({
@@ -75,7 +74,9 @@ export function nextHolderCursor(
 export function createBulkFilter(queue: QueueView, body: BulkBody, startedAt: number): Filter {
   const filter = createFilter(toFilterFields(body), queue);
   if (startedAt === 0) return filter;
+  const selectsRetries = body.action === 'run-now' || body.state === 'retrying';
   const test: Matcher = (peeked, topicNumber) => {
+    if (selectsRetries && (peeked.history.at(-1)?.at ?? 0) > startedAt) return false;
     if (filterTime(peeked) <= startedAt) return passes(filter, peeked, topicNumber);
     if (body.state !== 'all' || peeked.message.publishedAt > startedAt) return false;
     // The operation itself may have made this step fail, which must not change whether the step is selected.

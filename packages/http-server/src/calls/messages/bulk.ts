@@ -1,8 +1,8 @@
-// Runs one step of a bulk operation, in one topic or in all topics. A step proposes at most one change.
+// Runs one step of a bulk operation, in one topic or in all topics. A step changes at most one topic.
 import type { BulkBody, BulkStep, V1ReplyOf } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
-import type { QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
+import type { ChangeMessage, QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
 import { checkRepublish, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';
@@ -27,6 +27,7 @@ import { readsContent } from './filters.ts';
 import { checkIds } from './id-lists.ts';
 import { commitReplay } from './replay.ts';
 import { checkRerun, checkRerunSupport } from './reruns.ts';
+import { commitRunNow } from './run-now.ts';
 import { type Scan, findTopic, scanAsLeader, stillExists, topicsFrom } from './scanning.ts';
 
 /** A dry run ends its step after this many commands, which bounds its memory and its response. */
@@ -235,6 +236,8 @@ function execute(call: Call, request: BulkRequest, step: Step): MaybeReply {
   )
     return respond(findRepeated(call, 'published')?.count ?? 0);
   const command = toCommand(request.body, plan);
+  if (command.kind === 'change-message')
+    return commitRunNow(call, command, plan.sequences.slice(1), respond);
   if (command.kind === 'replay')
     return commitReplay(call, command, (copies) => respond(copies?.count ?? 0));
   if (command.kind === 'redrive')
@@ -246,14 +249,19 @@ function execute(call: Call, request: BulkRequest, step: Step): MaybeReply {
 function describeRepeated(
   call: Call,
   { body, coversAllTopics }: BulkRequest,
-  { current }: Step,
+  { current, plans }: Step,
 ): object | undefined {
   const { queue } = call.node;
   const result = findRepeated(call, 'purged') ?? findRepeated(call, 'redriven');
-  if (result === undefined) return undefined;
-  const changed = result.kind === 'purged' ? result.purged : result.moved;
+  // Of the commands that end delays, only the first one stores its result.
+  const hasEndedDelay = findRepeated(call, 'changed') !== undefined;
+  if (result === undefined && !hasEndedDelay) return undefined;
+  const changed = result?.kind === 'purged' ? result.purged : (result?.moved ?? 1);
   const counts = { matched: changed, changed };
-  const topic = findTopic(queue, result.topicNumber)?.name;
+  const topic = findTopic(
+    queue,
+    result?.topicNumber ?? plans[0]?.topic.number ?? current.topicNumber,
+  )?.name;
   // If that attempt was the first step, the operation started then, and the jobs that it redrove may have failed since.
   const attemptedAt = body.cursor === undefined ? findStoredRequest(call)?.at : undefined;
   return {
@@ -267,7 +275,9 @@ function describeRepeated(
 function toCommand(
   { action, to, reason = '', freeDedupId, fromStep }: BulkBody,
   { topic: source, holder: { name: topic, number: topicNumber }, sequences, state }: BulkPlan,
-): Redrive | Remove | Replay {
+): ChangeMessage | Redrive | Remove | Replay {
+  if (action === 'run-now')
+    return { kind: 'change-message', topic, topicNumber, sequence: sequences[0] ?? 0, delayMs: 0 };
   const isParked = topicNumber !== source.number;
   const rerun = fromStep === undefined ? {} : { fromStep };
   if (action === 'redrive' && isParked)

@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream/promises';
 import { setImmediate } from 'node:timers/promises';
 import { exportedBodyFields, singleLineJson } from '@rrmq/contract';
-import type { QueueView, TopicView } from '@rrmq/queue';
+import type { TopicView } from '@rrmq/queue';
 import type { Call, MaybeReply } from '../../call.ts';
 import { JSON_TYPE, LINES_TYPE } from '../../json/content.ts';
 import { JsonText } from '../../json/message-text.ts';
@@ -86,21 +86,22 @@ async function* exportTopic({ node, response }: Call, input: ExportInput, topic:
       if (!stillExists(queue, topic)) throw new Error('The topic was deleted during the export.');
     } while (!page.step());
     after = page.next;
-    if (page.messages.length > 0) yield textOf(queue, topic.number, page, opening);
+    if (page.messages.length > 0) yield textOf(node, topic.number, page, opening);
     // Reset the idle timeout, so that a long search without matches is not mistaken for a stalled client.
     else response.setTimeout(limits.streamIdleMs / 2);
   }
 }
 
 function textOf(
-  queue: QueueView,
+  { queue, workers }: Call['node'],
   topicNumber: number,
   { messages }: Selection,
   opening: string,
 ): string {
   const lines = messages.map((peeked) => {
     const json =
-      opening + String(new JsonText(queue).addPeeked(topicNumber, peeked).finish()).slice(1);
+      opening +
+      String(new JsonText(queue, { workers }).addPeeked(topicNumber, peeked).finish()).slice(1);
     // A result or a progress value can contain line breaks.
     if (peeked.message.contentType !== JSON_TYPE) return singleLineJson(json);
     // The body is the last field.

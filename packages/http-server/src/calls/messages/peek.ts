@@ -16,9 +16,9 @@ import { Selection } from './selection.ts';
  * time before finding a match.
  */
 export function peekMessages(call: Call, input: Input<'peekMessages'>): MaybeReply {
-  const { queue } = call.node;
+  const { queue, workers } = call.node;
   const { topic, query } = input;
-  const range = { state: query.state ?? 'ready', ...pageOf(query) };
+  const range = { state: query.state ?? 'ready', order: query.order, ...pageOf(query) };
   let page: { readonly topicNumber: number; readonly selection: Selection } | undefined;
   const show = (): MaybeReply => {
     const found = queue.topic(topic);
@@ -30,10 +30,12 @@ export function peekMessages(call: Call, input: Input<'peekMessages'>): MaybeRep
     }
     if (!page.selection.step()) return undefined;
     const { messages, next } = page.selection;
-    const text = new JsonText(queue).add('{"messages":[');
+    const text = new JsonText(queue, { workers }).add('{"messages":[');
     for (const [index, peeked] of messages.entries()) {
       if (index > 0) text.add(',');
-      text.addPeeked(topicNumber, readableMessage(call.request, peeked) ?? peeked, query.preview);
+      const cursor = query.order && String(peeked.cursor ?? peeked.message.sequence);
+      const readable = readableMessage(call.request, peeked) ?? peeked;
+      text.addPeeked(topicNumber, readable, query.preview, cursor);
     }
     const cursor = next === undefined ? 'null' : `"${next}"`;
     return jsonTextReply(200, text.add(`],"nextCursor":${cursor}}`).finish());

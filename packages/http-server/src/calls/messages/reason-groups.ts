@@ -60,7 +60,7 @@ const NAMES_SHOWN_MAX = 10;
 /** Applications have a few dozen names. The limit bounds the memory of a group whose jobs all have different names. */
 const NAMES_COUNTED_MAX = 200;
 
-/** The dead letters of one topic whose reasons have the same pattern. */
+/** The dead letters or the retrying messages of one topic whose reasons have the same pattern. */
 export class ReasonGroup {
   count = 0;
   firstAt = Infinity;
@@ -72,18 +72,19 @@ export class ReasonGroup {
   readonly #parked = new Map<string, number>();
   readonly #names = new Map<string, number>();
 
-  add({ death, message }: PeekedMessage, holder: TopicView, { line, pattern }: Cause): void {
-    const at = death?.at ?? message.publishedAt;
+  add(peeked: PeekedMessage, holder: TopicView, { line, pattern }: Cause): void {
+    const { state, death, history, message } = peeked;
+    const isParked = state === 'ready';
+    const at = death?.at ?? history.at(-1)?.at ?? message.publishedAt;
     // A line with a `*` of its own could equal the pattern of another group.
     this.#reason = line === (this.#reason ?? line) && !line.includes('*') ? line : pattern;
     this.count += 1;
     this.firstAt = Math.min(this.firstAt, at);
     // The topic that a parked job failed in knows the job by its original ID.
-    const original = death === undefined ? message.job?.links?.original : undefined;
+    const original = isParked ? message.job?.links?.original : undefined;
     const { topicNumber = holder.number, sequence = message.sequence } = original ?? {};
     if (at >= this.lastAt) [this.lastAt, this.#lastId] = [at, messageId(topicNumber, sequence)];
-    if (death === undefined)
-      this.#parked.set(holder.name, (this.#parked.get(holder.name) ?? 0) + 1);
+    if (isParked) this.#parked.set(holder.name, (this.#parked.get(holder.name) ?? 0) + 1);
     this.#countName(message.attributes.find(([attribute]) => attribute === 'name')?.[1]);
   }
 

@@ -5,7 +5,7 @@ import type { Call } from '../../call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { type Reply, jsonReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
-import { type Filter, checkFilter, createFilter, passes } from './filters.ts';
+import { checkFilter, createFilter } from './filters.ts';
 import {
   asParked,
   findReadableHolders,
@@ -14,69 +14,77 @@ import {
   parkedFrom,
 } from './parked-jobs.ts';
 import { ReasonGroup, findCause } from './reason-groups.ts';
-import { type Scan, checkScannedTopic, serveScan, stillExists, topicsFrom } from './scanning.ts';
-import { SCAN_BATCH } from './selection.ts';
+import { type Scan, checkScannedTopic, serveScan, topicsFrom } from './scanning.ts';
+import { type Place, type ScanLimits, scanPlaces } from './topic-scan.ts';
 
 /** Limits of one scan. There is no index of reasons, so every dead letter is read. */
 const SCAN_MESSAGES_MAX = 200_000;
 const SCAN_MS_MAX = 2000;
 
+/** Retries change all the time, so their scan is not cached and must be short. */
+const RETRIES_MAX = 10_000;
+
 /** Maximum number of groups in memory, and in the response. */
 const GROUPS_MAX = 5000;
 const CAUSES_MAX = 100;
 
-/** Number of cached responses. Polling scans nothing while the dead letters stay the same. */
+/** Number of cached responses. Polling scans no dead letters while they stay the same. */
 const CACHED_MAX = 64;
+
+type DeadCauses = Omit<V1ReplyOf<'listRootCauses'>, 'retrying'>;
 
 /** Creates the handler that lists root causes for one node. */
 export function rootCauseLister(): Handlers['listRootCauses'] {
-  const cache = new Map<string, Reply>();
+  const cache = new Map<string, DeadCauses>();
   function* list(call: Call, { query, waitMs }: Input<'listRootCauses'>): Scan<Reply> {
-    const endsMs = performance.now() + Math.min(SCAN_MS_MAX, waitMs / 2);
+    const scanMs = Math.min(SCAN_MS_MAX, waitMs / 2);
+    const endsMs = performance.now() + scanMs;
     const denied = checkScannedTopic(call, query.ofTopic);
     if (denied !== undefined) return denied;
-    const { places, fingerprint } = yield* findFailedTopics(call, query);
-    const cached = cache.get(fingerprint);
-    if (cached !== undefined) return cached;
-    const reply = jsonReply(
-      200,
-      yield* new CauseScan(call).run(places, createFilter(query, call.node.queue), endsMs),
-    );
-    if (cache.size === CACHED_MAX) cache.clear();
-    if (performance.now() < endsMs) cache.set(fingerprint, reply);
-    return reply;
+    const { places, retries, fingerprint } = yield* findFailedTopics(call, query);
+    let dead = cache.get(fingerprint);
+    if (dead === undefined) {
+      dead = yield* new CauseScan(call).run(places, { endsMs, messagesMax: SCAN_MESSAGES_MAX });
+      if (cache.size === CACHED_MAX) cache.clear();
+      if (performance.now() < endsMs) cache.set(fingerprint, dead);
+    }
+    const limits = { endsMs: performance.now() + scanMs / 4, messagesMax: RETRIES_MAX };
+    const { causes, scanned, complete } = yield* new CauseScan(call).run(retries, limits);
+    if (scanned === 0 && complete) return jsonReply(200, dead);
+    // A retrying job blocks no dead letters.
+    const groups = causes.map((cause) => Object.assign(cause, { blocked: undefined }));
+    const retrying = { causes: groups, scanned, complete };
+    return jsonReply(200, { ...dead, retrying });
   }
   return (call, input) =>
     checkFilter(input.query) ?? serveScan(call, input, () => list(call, input));
 }
 
-/** The dead letters of a topic or, with `sources`, the jobs of those topics that are parked in it. */
-interface Place {
-  readonly topic: TopicView;
-  readonly sources?: Set<string>;
-}
-
-/** Returns the places to scan, and a fingerprint of the request and of the state that its response depends on. */
+/** Returns the places to scan, and a fingerprint of the request and of the state that its dead letters depend on. */
 function* findFailedTopics(
   call: Call,
   query: Input<'listRootCauses'>['query'],
-): Scan<{ places: Place[]; fingerprint: string }> {
+): Scan<{ places: Place[]; retries: Place[]; fingerprint: string }> {
   const {
     node: { queue },
     grant,
   } = call;
-  const places: Place[] = [];
-  const holders = new Map<number, Required<Place>>();
+  const filter = createFilter(query, queue);
+  const [places, retries]: [Place[], Place[]] = [[], []];
+  const holders = new Map<number, { topic: TopicView; sources: Set<string> }>();
   const { failed, cancelled } = queue.flows.counts;
   const hash = createHash('sha256').update(
     JSON.stringify([{ ...query, minIndex: 0 }, grant.scopes, queue.aheadMs, failed, cancelled]),
   );
   for (const topic of topicsFrom(queue, 1)) {
     const { name, number, createdAt } = topic;
-    const { dead = 0, deadLettered } = queue.stats(name) ?? {};
+    const { dead = 0, delayed = 0, deadLettered } = queue.stats(name) ?? {};
     if (dead > 0) hash.update(`${number} ${createdAt} ${deadLettered} ${dead},`);
-    if (dead > 0 && name === (query.ofTopic ?? name) && grant.may('receive', name))
-      places.push({ topic });
+    if (name === (query.ofTopic ?? name) && grant.may('receive', name)) {
+      if (dead > 0) places.push({ topic, state: 'dead', filter });
+      if (delayed > 0 && queue.countRetrying(name) !== 0)
+        retries.push({ topic, state: 'retrying', filter });
+    }
     for (const holder of findReadableHolders(call, topic)) {
       if (![name, holder.name].includes(query.ofTopic ?? name)) continue;
       const place = holders.get(holder.number) ?? { topic: holder, sources: new Set<string>() };
@@ -86,7 +94,13 @@ function* findFailedTopics(
     }
     yield;
   }
-  return { places: [...places, ...holders.values()], fingerprint: hash.digest('base64') };
+  for (const { topic, sources } of holders.values())
+    places.push({
+      topic,
+      state: 'ready',
+      filter: parkedFilter(filter, (name) => sources.has(name)),
+    });
+  return { places, retries, fingerprint: hash.digest('base64') };
 }
 
 interface Cause {
@@ -101,48 +115,27 @@ class CauseScan {
   readonly #call: Call;
   readonly #causes = new Map<string, Cause>();
   #consequences = 0;
-  #scanned = 0;
 
   constructor(call: Call) {
     this.#call = call;
   }
 
-  /** Reads one batch from each topic in turn, so that a large dead-letter queue cannot hide the others. */
-  *run(
-    places: readonly Place[],
-    filter: Filter,
-    endsMs: number,
-  ): Scan<V1ReplyOf<'listRootCauses'>> {
-    const { queue } = this.#call.node;
-    const batches = places.map((place) => ({ ...place, after: 0 }));
-    for (const { topic, sources, after } of batches) {
-      if (this.#scanned >= SCAN_MESSAGES_MAX) return this.#describe(false);
-      const range = {
-        state: sources ? 'ready' : 'dead',
-        after,
-        ...SCAN_BATCH,
-        ...filter.bounds,
-      } as const;
-      const page = stillExists(queue, topic) ? queue.peek(topic.name, range) : undefined;
-      const wanted = sources ? parkedFilter(filter, (name) => sources.has(name)) : filter;
-      for (const letter of page?.messages ?? []) {
-        if (passes(wanted, letter, topic.number))
-          this.#count(topic, sources ? asParked(letter) : letter);
-        yield;
-      }
-      this.#scanned += page?.messages.length ?? 0;
-      if (page?.next !== undefined)
-        batches.push({ topic, ...(sources && { sources }), after: page.next });
-      if (performance.now() >= endsMs) return this.#describe(false);
-      yield;
-    }
-    return this.#describe(true);
+  *run(places: readonly Place[], limits: ScanLimits): Scan<DeadCauses> {
+    const { scanned, complete } = yield* scanPlaces(
+      this.#call.node.queue,
+      places,
+      limits,
+      (peeked, { topic, state }) =>
+        this.#count(topic, state === 'ready' ? asParked(peeked) : peeked),
+    );
+    return this.#describe(scanned, complete);
   }
 
   #count(holder: TopicView, letter: PeekedMessage): void {
     const { grant, node } = this.#call;
     const { obstacles } = node.queue;
-    if (obstacles.isConsequence(letter)) {
+    const isDelayed = letter.state === 'delayed';
+    if (!isDelayed && obstacles.isConsequence(letter)) {
       this.#consequences += 1;
       return;
     }
@@ -158,12 +151,13 @@ class CauseScan {
     };
     this.#causes.set(id, cause);
     cause.group.add(letter, holder, found);
+    if (isDelayed) return;
     cause.blocked += obstacles
       .blockedBy(letter, cause.seen)
       .filter((each) => grant.may('receive', each)).length;
   }
 
-  #describe(isScanned: boolean): V1ReplyOf<'listRootCauses'> {
+  #describe(scanned: number, isScanned: boolean): DeadCauses {
     const { queue } = this.#call.node;
     const affected = ({ group, blocked }: Cause): number => group.count + blocked;
     const causes = [...this.#causes.values()]
@@ -176,6 +170,6 @@ class CauseScan {
         blocked,
       }));
     const complete = isScanned && this.#causes.size <= CAUSES_MAX;
-    return { causes, consequences: this.#consequences, scanned: this.#scanned, complete };
+    return { causes, consequences: this.#consequences, scanned, complete };
   }
 }

@@ -7,6 +7,7 @@ import {
   type TopicView,
   typedCostOf,
 } from '@rrmq/queue';
+import { isInState } from '@rrmq/queue/internal';
 import type { ServingNode } from '../../serving-node.ts';
 import { type Filter, passes } from './filters.ts';
 import { type Scan, stillExists } from './scanning.ts';
@@ -14,11 +15,8 @@ import { type Scan, stillExists } from './scanning.ts';
 /** How much a scan reads without a pause. Each message that an index finds can cost the read of a whole page. */
 export const SCAN_BATCH = { limit: 200, bytesMax: 262_144 } as const;
 
-export const isInState = (peeked: PeekedMessage, state: PeekRange['state']): boolean =>
-  state === 'all' ? peeked.state !== 'completed' : peeked.state === state;
-
 interface SelectionRange extends PeekRange {
-  /** The highest sequence number to include. */
+  /** The highest sequence number to include. This and `only` require the default order. */
   readonly through?: number;
   /** If set, only messages with these sequence numbers are included. The numbers must be in ascending order. */
   readonly only?: readonly number[] | undefined;
@@ -112,11 +110,11 @@ export class Selection {
   }
 
   #read(after: number): { messages: readonly PeekedMessage[]; next: number | undefined } {
-    const { state, only } = this.#range;
+    const { state, order, only } = this.#range;
     if (only === undefined) {
       const { tests, bounds } = this.#filter;
       const size = tests.length === 0 ? { limit: this.#range.limit } : SCAN_BATCH;
-      const page = this.#queue.peek(this.#topic.name, { state, after, ...size, ...bounds });
+      const page = this.#queue.peek(this.#topic.name, { state, order, after, ...size, ...bounds });
       return page ?? { messages: [], next: undefined };
     }
     const messages: PeekedMessage[] = [];

@@ -50,6 +50,7 @@ function findEnd(flows: FlowsView, until: number | undefined): number {
 function matchesState({ query: { anyState } }: SearchPage, { state }: Flow): boolean {
   if (anyState === undefined) return true;
   if (anyState === 'all') return state !== 'completed';
+  if (anyState === 'retrying' || anyState === 'scheduled') return false;
   if (anyState === 'dead') return state === 'failed';
   return state === (anyState === 'completed' ? 'completed' : 'running');
 }

@@ -54,10 +54,9 @@ export class SearchPage {
   }
 
   addJob({ topic, topicNumber, peeked }: FoundJob): void {
+    const { queue, workers } = this.call.node;
     const json = String(
-      new JsonText(this.call.node.queue)
-        .addPeeked(topicNumber, peeked, this.query.preview)
-        .finish(),
+      new JsonText(queue, { workers }).addPeeked(topicNumber, peeked, this.query.preview).finish(),
     );
     this.#messages.push(`{"topic":${JSON.stringify(topic)},${json.slice(1)}`);
     this.#length += topic.length + json.length;

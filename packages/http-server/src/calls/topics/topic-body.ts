@@ -120,12 +120,14 @@ export function statsBody(
   const { bytes, deadBytes, completedBytes, flowBytes } = sizesOf(stats);
   const { published, acked, delivered, failed, deadLettered, redriven } = stats;
   const { waiting, completed = 0 } = stats;
+  const retrying = delayed === 0 ? 0 : (queue.countRetrying(topic) ?? 0);
   const { deduplicated, replaced, deadRemoved, deadCopiesLost } = stats;
   const { expired, overflow, purged } = discarded;
   return {
     ready,
     leased,
     delayed,
+    ...(retrying > 0 && { retrying }),
     dead,
     bytes,
     deadBytes,

@@ -117,7 +117,7 @@ export function jobReader(
   id: string,
   isWaiting: boolean,
 ): () => JobReading | ErrorReply {
-  const { queue } = call.node;
+  const { queue, workers } = call.node;
   const follow = jobFollower(call, topic, id, isWaiting);
   return () => {
     if (!call.grant.may('receive', topic)) return forbidden('receive', topic);
@@ -141,7 +141,7 @@ export function jobReader(
       peeked,
       isFinished: isFinished(peeked),
       targets: [currentIdOf(found)],
-      toJson: () => new JsonText(queue).addJob(topicNumber, peeked, location).finish(),
+      toJson: () => new JsonText(queue, { workers }).addJob(topicNumber, peeked, location).finish(),
     };
   };
 }

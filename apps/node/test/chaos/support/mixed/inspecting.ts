@@ -99,7 +99,11 @@ async function search(actor: Actor): Promise<void> {
     ]),
   };
   const consistency = random.pick(['linearizable', 'leader', 'local']);
-  const page = await actor.call('peekMessages', { params, query: { ...query, consistency } });
+  const order = random.pick(['oldest', 'newest']);
+  const page = await actor.call('peekMessages', {
+    params,
+    query: { ...query, consistency, order },
+  });
   const sentAt = consistency === 'linearizable' ? page.sentAt : 0;
   for (const each of page.body?.messages ?? []) era.ledger.listed(each, sentAt);
   const lines = await actor.call<'exportMessages', PeekedBody[]>('exportMessages', {
@@ -117,6 +121,7 @@ async function investigate(actor: Actor): Promise<void> {
   for (const each of page.body?.messages ?? []) era.ledger.listed(each, page.sentAt);
   const lines = await actor.call<'exportAllTopics', PeekedBody[]>('exportAllTopics', { query });
   for (const each of lines.body ?? []) era.ledger.listed(each, 0);
+  await actor.call('countMessages', { query });
   await actor.call('listRootCauses');
   const topic = actor.topic();
   await actor.call('diagnoseTopic', { params: { topic } });

@@ -168,6 +168,7 @@ async function monitor(actor: Actor): Promise<void> {
   });
   for (const name of [
     'listSchedules',
+    'listProblems',
     'listWorkers',
     'getHistory',
     'getCluster',

@@ -1,0 +1,56 @@
+// Counts the messages that a search finds. Only a filter other than the topic and the state needs a scan.
+import type { PeekRange, QueueView, TopicView } from '@rrmq/queue';
+import type { Call } from '../../call.ts';
+import { type Reply, jsonReply } from '../../reply.ts';
+import type { Handlers, Input } from '../../v1-api.ts';
+import { checkFilter, createFilter } from '../messages/filters.ts';
+import { findReadableHolders, parkedFilter } from '../messages/parked-jobs.ts';
+import { type Scan, checkScannedTopic, serveScan, topicsFrom } from '../messages/scanning.ts';
+import { type Place, scanPlaces } from '../messages/topic-scan.ts';
+
+/** Limits of one scan. */
+const SCAN_MESSAGES_MAX = 200_000;
+const SCAN_MS_MAX = 2000;
+
+export const countMessages: Handlers['countMessages'] = (call, input) =>
+  checkFilter(input.query) ?? serveScan(call, input, () => countMatches(call, input));
+
+function* countMatches(call: Call, { query, waitMs }: Input<'countMessages'>): Scan<Reply> {
+  const { queue } = call.node;
+  const { ofTopic, anyState, cause } = query;
+  const endsMs = performance.now() + Math.min(SCAN_MS_MAX, waitMs / 2);
+  const denied = checkScannedTopic(call, ofTopic);
+  if (denied !== undefined) return denied;
+  const filter = createFilter(query, queue);
+  const states = anyState === undefined ? (['all', 'completed'] as const) : [anyState];
+  const places: Place[] = [];
+  let count = 0;
+  const only = ofTopic === undefined ? undefined : queue.topic(ofTopic);
+  for (const topic of only === undefined ? topicsFrom(queue, 1) : [only]) {
+    for (const state of call.grant.may('receive', topic.name) ? states : []) {
+      const known = countInState(queue, topic, state);
+      if (known === 0 || (known !== undefined && filter.tests.length === 0)) count += known;
+      else places.push({ topic, state, filter });
+    }
+    if (cause !== undefined && anyState === 'dead') {
+      const parked = parkedFilter(filter, (name) => name === topic.name);
+      for (const holder of findReadableHolders(call, topic))
+        places.push({ topic: holder, state: 'ready', filter: parked });
+    }
+    yield;
+  }
+  const limits = { endsMs, messagesMax: SCAN_MESSAGES_MAX };
+  const { complete } = yield* scanPlaces(queue, places, limits, () => (count += 1));
+  return jsonReply(200, { count, complete });
+}
+
+/** Returns the number of messages in a state, unless it needs the retrying messages and they are still being counted. */
+function countInState(queue: QueueView, { name }: TopicView, state: PeekRange['state']) {
+  const stats = queue.stats(name);
+  if (stats === undefined) return 0;
+  const { ready, leased, delayed, dead, waiting = 0 } = stats;
+  if (state === 'all') return ready + leased + delayed + dead + waiting;
+  if (state !== 'retrying' && state !== 'scheduled') return stats[state] ?? 0;
+  const retrying = delayed === 0 ? 0 : queue.countRetrying(name);
+  return retrying === undefined || state === 'retrying' ? retrying : delayed - retrying;
+}
