@@ -2,9 +2,11 @@
 
 export {
   connect,
+  type ClusterProblem,
   type History,
   type NodeReport,
   type ObserveOptions,
+  type ProblemList,
   type RrmqClient,
   type WorkerInfo,
 } from './client.ts';
@@ -31,13 +33,17 @@ export {
 } from './admin/flows.ts';
 export { type BulkOptions, type BulkResult } from './admin/bulk.ts';
 export type { CascadeCounts, Cascading } from '@rrmq/contract';
-export { type JobFilter } from './admin/job-filter.ts';
+export { type JobFilter, type StateFilter } from './admin/job-filter.ts';
 export {
   type CausesOptions,
+  type CountOptions,
   type DeleteJobsOptions,
+  type JobCount,
   type JobsClient,
   type RedriveJobsOptions,
+  type RejectJobsOptions,
   type RootCauses,
+  type RunNowOptions,
   type SearchOptions,
   type SearchResult,
 } from './admin/jobs.ts';

@@ -1,13 +1,13 @@
 import {
   MESSAGES_PER_CALL_MAX,
   PAGE_LIMIT_DEFAULT,
-  type PeekedBody,
   type V1ReplyOf,
   type Cascading,
 } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import { runBulk } from './admin/bulk.ts';
 import {
+  describeOlderNode,
   explainOutdated,
   stateRequirement,
   requestWith,
@@ -35,7 +35,7 @@ import {
 import { noteWait } from './consuming/handler-context.ts';
 import { createReporter } from './consuming/error-reporting.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
-import { FILTERS, type JobFilter, encodeFilter } from './admin/job-filter.ts';
+import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './admin/job-filter.ts';
 import { type JobRef, encodeRef } from './common/job-ref.ts';
 import { JobResults, type Publish } from './waiting/job-results.ts';
 import { ManualReceiver, type ReceiveOptions } from './consuming/manual-receiver.ts';
@@ -110,9 +110,15 @@ export interface TopicOptions<Body = unknown, Input = Body> {
 }
 
 export interface PeekOptions extends JobFilter, CallOptions {
-  /** Lists only messages in this state. `all` omits `completed`. Default: `ready`. */
-  readonly state?: PeekedBody['state'] | 'all' | undefined;
-  /** Starts after the message with this sequence number. Default: 0 (the start of the topic). */
+  /** Lists only messages in this state. Default: `ready`. */
+  readonly state?: StateFilter | undefined;
+  /** Which messages come first. Default: `newest` for completed messages, and otherwise `oldest`. */
+  readonly order?: 'oldest' | 'newest' | undefined;
+  /** Maximum number of messages. With `order` or `limit`, each message has a `cursor`. Default: no limit. */
+  readonly limit?: number | undefined;
+  /** Continues after the message with this `cursor`. The other options must stay the same. */
+  readonly cursor?: string | undefined;
+  /** Starts after the message with this sequence number. For completed messages, use `cursor`. */
   readonly after?: number | undefined;
 }
 
@@ -459,12 +465,17 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     });
   }
 
-  /** Iterates over messages without leasing them, in publish order. Completed messages come newest first. */
+  /** Iterates over messages without leasing them. Completed messages are ordered by completion, and others by publish. */
   async *peek(
     options: PeekOptions = {},
   ): AsyncGenerator<StoredMessage<Input, Result>, void, undefined> {
     checkOptions('peek()', options, OPTIONS.peek);
-    const { state, search, after } = options;
+    const { state, search, after, cursor, limit = Infinity } = options;
+    if (!(limit >= 1 && Math.floor(limit) === limit))
+      throw new RangeError('limit must be a whole number of at least 1.');
+    const isPaged = (options.limit ?? cursor) !== undefined;
+    const usual = state === 'completed' ? 'newest' : 'oldest';
+    const { order = isPaged ? usual : undefined } = options;
     const filter = encodeFilter(options);
     // Earlier releases would ignore these filters and list all messages.
     if (filter !== undefined) await requireFeature(this.#parts.api, FILTERS, options);
@@ -474,17 +485,26 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       state,
       search,
       in: options.in,
-      cursor: after?.toString(),
-      limit: PAGE_LIMIT_DEFAULT,
+      order,
+      cursor: cursor ?? after?.toString(),
+      limit: Math.min(options.limit ?? PAGE_LIMIT_DEFAULT, MESSAGES_PER_CALL_MAX),
     };
     const request = {
       name: 'peekMessages',
       params,
       query,
-      laterLimit: MESSAGES_PER_CALL_MAX,
+      laterLimit: Math.min(limit, MESSAGES_PER_CALL_MAX),
     } as const;
+    let left = limit;
     for await (const page of readPages(this.#parts.api, stateRequirement(state), request, options))
-      for (const message of page.messages) yield storedMessage<Input, Result>(message);
+      for (const message of page.messages) {
+        // The earliest releases ignore `order`.
+        if (order !== undefined && message.cursor === undefined)
+          throw describeOlderNode('ordered lists');
+        yield storedMessage<Input, Result>(message);
+        left -= 1;
+        if (left === 0) return;
+      }
   }
 
   /**

@@ -44,12 +44,42 @@ describe('on a cluster of an earlier release', () => {
       (client) => client.topics.put('t', { keys: { holdWhileWaiting: true } }),
     ],
     ['workers', (client) => client.workers()],
+    ['counting jobs', (client) => client.jobs.count()],
   ])('the error for %s asks for an upgrade', async (feature, call) => {
     await using node = await startEarlierNode();
     await using client = connect(node.url);
     const error = await errorOf(call(client));
     expect(error).toMatchObject({ code: 'member-outdated', outcome: 'none' });
     expect(error.message).toContain(feature);
+  });
+
+  const STATES = 'must be one of ready, leased, delayed, dead, waiting, completed, all';
+  it.each<[string, (client: RrmqClient) => Promise<unknown>, string | undefined]>([
+    ['ordered lists', (client) => client.topic('t').peek({ limit: 1 }).next(), undefined],
+    [
+      'ordered lists',
+      (client) => client.topic('t').peek({ order: 'newest' }).next(),
+      'Unknown query parameter "order".',
+    ],
+    [
+      '"retrying"',
+      (client) => client.topic('t').peek({ state: 'retrying' }).next(),
+      `The state query parameter ${STATES}.`,
+    ],
+    [
+      '"run-now"',
+      (client) => client.jobs.runNow({ topic: 't' }),
+      'action must be one of delete, reject, redrive, replay',
+    ],
+  ])('a node that lacks %s is reported as too old', async (usage, call, detail) => {
+    await using node = await V1Node.startAlone((_, response) => {
+      if (detail === undefined) json(response, 200, { messages: [READY], nextCursor: null });
+      else problem(response, 'invalid-parameter', detail);
+    });
+    await using client = connect(node.url);
+    const error = await errorOf(call(client));
+    expect(error).toMatchObject({ code: 'member-outdated', outcome: 'none' });
+    expect(error.message).toContain(usage);
   });
 
   it('waits take turns polling if the node has neither batches nor streams', async () => {

@@ -228,6 +228,9 @@ interface OptionTypes {
   stop: sdk.StopOptions;
   peek: sdk.PeekOptions;
   searchJobs: sdk.SearchOptions;
+  countJobs: sdk.CountOptions;
+  runJobsNow: sdk.RunNowOptions;
+  rejectJobs: sdk.RejectJobsOptions;
   causes: sdk.CausesOptions;
   redriveJobs: sdk.RedriveJobsOptions;
   deleteJobs: sdk.DeleteJobsOptions;

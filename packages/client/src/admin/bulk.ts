@@ -5,6 +5,7 @@ import {
   DEDUP_REFS,
   type Requirement,
   outdatedError,
+  requestWith,
   requireFeature,
 } from '../transport/feature-support.ts';
 import { invalidCall } from '../common/error.ts';
@@ -41,7 +42,7 @@ export interface BulkResult extends BulkTotals {
 
 export const RERUNS: Requirement = ['stepReruns', 'a redrive from a step'];
 
-type BulkAction = Pick<BulkBody, 'action' | 'state' | 'to' | 'fromStep'>;
+type BulkAction = Pick<BulkBody, 'action' | 'state' | 'to' | 'fromStep' | 'reason'>;
 
 export const toRedriveAction = ({
   to,
@@ -104,11 +105,7 @@ export async function runBulk(
       sentMs = performance.now();
       // The earliest releases reject `limit`, which a dry run and a full step can do without.
       const isOmitted = lacksLimit && (isDryRun || limit === MESSAGES_PER_CALL_MAX);
-      return sendStep(
-        api,
-        JSON.stringify({ ...body, cursor, limit: isOmitted ? undefined : limit }),
-        options,
-      );
+      return sendStep(api, { ...body, cursor, limit: isOmitted ? undefined : limit }, options);
     },
   });
   let result: BulkResult = { matched: 0, changed: 0, blocked: 0, topics: [] };
@@ -134,16 +131,16 @@ export function joinForgotten(
     : { forgottenSteps: [...(first ?? []), ...(second ?? [])] };
 }
 
-function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<BulkStep> {
+function sendStep(api: ApiCaller, body: object, options: BulkOptions): Promise<BulkStep> {
   const request = {
     query: dryRunQuery(options),
     headers: once(),
-    text,
+    body: body as BulkBody,
   };
   // A step is never aborted, so that the caller learns exactly how many jobs were changed.
   const call = { timeoutMs: options.timeoutMs };
   const topic = topicName(options.topic);
   return topic === undefined
-    ? api.request({ ...request, name: 'changeAllTopics' }, call)
-    : api.request({ ...request, name: 'changeMessages', params: { topic } }, call);
+    ? requestWith(api, undefined, { ...request, name: 'changeAllTopics' }, call)
+    : requestWith(api, undefined, { ...request, name: 'changeMessages', params: { topic } }, call);
 }

@@ -2,7 +2,13 @@ import type { V1BodyOf } from '@rrmq/contract';
 import type { Requirement } from '../transport/feature-support.ts';
 import { invalidCall } from '../common/error.ts';
 
-/** Selects jobs to list, redrive or delete. A job must match every filter. */
+/**
+ * Selects jobs by state. `retrying` selects the delayed jobs that have failed, and `scheduled` selects the other delayed
+ * jobs. `all` omits `completed`.
+ */
+export type StateFilter = V1BodyOf<'changeMessages'>['state'];
+
+/** Selects jobs to list, count or change. A job must match every filter. */
 export interface JobFilter {
   /** Selects jobs that contain this text, ignoring case. */
   readonly search?: string | undefined;

@@ -7,8 +7,9 @@ import {
 import { type BulkOptions, type BulkResult, runBulk, toRedriveAction } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
-import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
+import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './job-filter.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
+import { invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -20,9 +21,12 @@ export interface CausesOptions extends JobFilter, CallOptions {
   readonly topic?: TopicTarget | undefined;
 }
 
-export interface SearchOptions extends CausesOptions {
-  /** Finds only results in this state. `all` omits `completed`. Default: every state. */
-  readonly state?: StoredMessage['state'] | 'all' | undefined;
+export interface CountOptions extends CausesOptions {
+  /** Selects only jobs in this state. Default: every state, including `completed`. */
+  readonly state?: StateFilter | undefined;
+}
+
+export interface SearchOptions extends CountOptions {
   /** Finds only this kind of result. Default: both. */
   readonly only?: 'jobs' | 'flows' | undefined;
   /** Requires `search` to equal an ID, a dedup ID or a key, which avoids a scan of the completed jobs. */
@@ -38,8 +42,26 @@ export interface RedriveJobsOptions extends BulkOptions {
 
 export interface DeleteJobsOptions extends BulkOptions {
   /** State of the jobs to delete. `all` omits `completed`. */
-  readonly state: StoredMessage['state'] | 'all';
+  readonly state: StateFilter;
 }
+
+export interface RunNowOptions extends BulkOptions {
+  /**
+   * `retrying` selects the jobs that wait for a retry, `scheduled` the other delayed jobs, and `delayed` both.
+   * Default: `retrying`, or `delayed` with `ids`.
+   */
+  readonly state?: 'retrying' | 'scheduled' | 'delayed' | undefined;
+}
+
+export interface RejectJobsOptions extends BulkOptions {
+  /** State of the jobs to reject. `all` selects every unfinished job. Required without `ids`. */
+  readonly state?: Exclude<StateFilter, 'dead' | 'completed'> | undefined;
+  /** The reason to record in the history of each job. The option `reason` is a filter. */
+  readonly recordedReason?: string | undefined;
+}
+
+/** The number of matching jobs. If `complete` is false, the scan stopped early and `count` is a lower bound. */
+export type JobCount = V1ReplyOf<'countMessages'>;
 
 type FoundJob = StoredMessage & { readonly topic: string };
 
@@ -48,10 +70,10 @@ export type SearchResult =
   | { readonly job: FoundJob; readonly flow?: undefined }
   | { readonly flow: FlowSummary; readonly job?: undefined };
 
-/** Dead letters grouped by topic and reason, with the number of jobs that each group blocks. */
+/** Dead letters and retrying jobs, grouped by topic and reason. */
 export type RootCauses = V1ReplyOf<'listRootCauses'>;
 
-/** Finds, redrives and deletes jobs across topics. Available as `client.jobs`. */
+/** Finds, counts and changes jobs across topics. Available as `client.jobs`. */
 export class JobsClient {
   readonly #api: ApiCaller;
 
@@ -72,7 +94,14 @@ export class JobsClient {
     }
   }
 
-  /** Groups the dead letters that failed by themselves, and counts the jobs that they block. */
+  /** Counts the matching jobs. Filters other than `topic` and `state` need a scan, which is bounded. */
+  async count(options: CountOptions = {}): Promise<JobCount> {
+    checkOptions('jobs.count()', options, OPTIONS.countJobs);
+    const query = { ...buildQuery(options), state: options.state };
+    return requestWith(this.#api, undefined, { name: 'countMessages', query }, options);
+  }
+
+  /** Groups the dead letters that failed by themselves and the retrying jobs by their error. */
   async causes(options: CausesOptions = {}): Promise<RootCauses> {
     checkOptions('jobs.causes()', options, OPTIONS.causes);
     return requestWith(
@@ -87,6 +116,28 @@ export class JobsClient {
   async redrive(options: RedriveJobsOptions = {}): Promise<BulkResult> {
     checkOptions('jobs.redrive()', options, OPTIONS.redriveJobs);
     return runBulk(this.#api, toRedriveAction(options), options);
+  }
+
+  /** Ends the delay of each matching job. Pauses, limits and key order still apply. */
+  async runNow(options: RunNowOptions = {}): Promise<BulkResult> {
+    checkOptions('jobs.runNow()', options, OPTIONS.runJobsNow);
+    const { ids, state = ids === undefined ? 'retrying' : 'delayed' } = options;
+    return runBulk(this.#api, { action: 'run-now', state }, options);
+  }
+
+  /** Cancels the matching jobs and keeps them as dead letters, which can be redriven. */
+  async reject(options: RejectJobsOptions): Promise<BulkResult> {
+    checkOptions('jobs.reject()', options, OPTIONS.rejectJobs);
+    const { ids, state = ids && 'all', recordedReason: reason } = options;
+    if (state === undefined)
+      throw invalidCall('invalid-parameter', 'jobs.reject() requires the option "state" or "ids".');
+    if (ids !== undefined && options.reason !== undefined && reason === undefined)
+      throw invalidCall(
+        'invalid-parameter',
+        'The option "reason" selects jobs by their last failure. Pass the reason for the rejection as "recordedReason".',
+      );
+    const action = { action: 'reject', state, ...(reason !== undefined && { reason }) } as const;
+    return runBulk(this.#api, action, options);
   }
 
   /** Permanently deletes the matching jobs. */

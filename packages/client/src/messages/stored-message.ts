@@ -6,6 +6,8 @@ export interface StoredMessage<Body = unknown, Result = unknown> extends Omit<
   PeekedBody,
   'body' | 'bodyBase64' | 'result'
 > {
+  /** The job's name, which is its attribute `name`. */
+  readonly name?: string;
   /** The published body. Binary data is returned as a `Buffer`. */
   readonly body: Body;
   /** The result of a completed message, if it was acked with one. */
@@ -14,6 +16,10 @@ export interface StoredMessage<Body = unknown, Result = unknown> extends Omit<
 
 export function storedMessage<Body, Result>(message: PeekedBody): StoredMessage<Body, Result> {
   const { bodyBase64: _, ...fields } = message;
+  const { name } = message.attributes;
   // The body and the result are not checked against their types at runtime.
-  return { ...fields, body: bodyOf(message) } as StoredMessage<Body, Result>;
+  return { ...fields, ...(name !== undefined && { name }), body: bodyOf(message) } as StoredMessage<
+    Body,
+    Result
+  >;
 }

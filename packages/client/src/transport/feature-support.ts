@@ -22,6 +22,9 @@ const REJECTIONS: ReadonlySet<string> = new Set<RrmqErrorCode>([
   'unknown-path',
 ]);
 
+const isRejection = (error: unknown): error is RrmqError =>
+  error instanceof RrmqError && error.status !== undefined && REJECTIONS.has(error.code);
+
 /** The last version that each client's cluster reported. A cluster version never goes down. */
 const versions = new WeakMap<ApiCaller, number>();
 
@@ -102,9 +105,24 @@ export async function explainOutdated(
   error: unknown,
   options?: CallOptions,
 ): Promise<unknown> {
-  const isRejection =
-    error instanceof RrmqError && error.status !== undefined && REJECTIONS.has(error.code);
-  return (isRejection ? await outdatedError(api, requirement, options) : undefined) ?? error;
+  return (isRejection(error) ? await outdatedError(api, requirement, options) : undefined) ?? error;
+}
+
+/** Returns the error for something that a node of an earlier release lacks, but that needs no cluster version. */
+export const describeOlderNode = (usage: string): RrmqError =>
+  invalidCall('member-outdated', `The node is too old for ${usage}. Upgrade all nodes first.`);
+
+/** Returns the part of a request that an earlier release has rejected. Its error lists the values that it accepts. */
+function findUnknownUsage({ name, query, body }: V1Request<V1EndpointName>, error: RrmqError) {
+  if (error.code === 'unknown-path' && name === 'countMessages') return 'counting jobs';
+  if (error.message.includes('Unknown query parameter "order"')) return 'ordered lists';
+  const sent: Record<string, unknown> = { ...query, ...(body as object | undefined) };
+  const [field, list = ''] =
+    /\b(state|action)\b[^.]* must be (.*)/.exec(error.message)?.slice(1) ?? [];
+  const value = String(field && sent[field]);
+  const isUnknown =
+    /^(?:retrying|scheduled|run-now)$/.test(value) && !/retrying|run-now/.test(list);
+  return isUnknown ? `the ${field} "${value}"` : undefined;
 }
 
 /** Sends a request like `ApiCaller.request`. `requirement` names the feature that the request uses, if any. */
@@ -120,6 +138,8 @@ export async function requestWith<Name extends V1EndpointName>(
     // An earlier release would report that the job does not exist.
     if (isDedupRef(request.params?.['id']) && error instanceof RrmqError && !error.retryable)
       throw (await outdatedError(api, DEDUP_REFS, options)) ?? error;
+    const usage = isRejection(error) ? findUnknownUsage(request, error) : undefined;
+    if (usage !== undefined) throw describeOlderNode(usage);
     throw requirement === undefined
       ? error
       : await explainOutdated(api, requirement, error, options);
