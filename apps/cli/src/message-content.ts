@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import type { Delivery, StoredMessage, TopicInfo } from '@rrmq/client';
+import type { Delivery, StateFilter, StoredMessage, TopicInfo } from '@rrmq/client';
 import { singleLineJson } from '@rrmq/contract';
 import { JsonSource } from './json-output.ts';
 import { formatQuantity } from './units.ts';
@@ -13,7 +13,7 @@ export function countIn(stats: TopicInfo['stats'], state: MessageState): number 
 }
 
 /** Formats a number of messages in one state or in any state: `1 ready message`, `2 dead letters`, `3 messages`. */
-export const formatMessages = (count: number, state?: MessageState | 'all'): string =>
+export const formatMessages = (count: number, state?: StateFilter): string =>
   formatQuantity(count, nounOf(state));
 
 /** Formats what deleting topics destroys: `3 messages`, or `3 messages plus 20 completed messages`. */
@@ -21,7 +21,7 @@ export const formatContents = (messages: number, completed = 0): string =>
   formatMessages(messages) +
   (completed > 0 ? ` plus ${formatMessages(completed, 'completed')}` : '');
 
-export function nounOf(state: MessageState | 'all' = 'all'): string {
+export function nounOf(state: StateFilter = 'all'): string {
   if (state === 'all') return 'message';
   return state === 'dead' ? 'dead letter' : `${state} message`;
 }
@@ -68,7 +68,9 @@ export function withExactValues<Row extends object>(row: Row): Row {
 export function recordOf<Message extends { readonly body: unknown }>(
   message: Message,
 ): MessageRecord<Message> {
-  const { body, ...fields } = withExactValues(message);
+  const { body, ...rest } = withExactValues(message);
+  // The name is also an attribute, and an import would take a second copy for an option.
+  const fields = { ...rest, name: undefined };
   if (Buffer.isBuffer(body)) return { ...fields, bodyBase64: body.toString('base64') };
   const source = new JsonSource(String(body));
   return { ...fields, body: source, ...(source.line !== source.text && { bodyText: source.text }) };

@@ -13,8 +13,10 @@ import { addDeadCommands } from './commands/dead.ts';
 import { addDevCommand } from './commands/dev.ts';
 import { addForwardCommand } from './commands/forward/forward.ts';
 import { addFlowCommands } from './commands/flow/flow.ts';
+import { addJobsCommands } from './commands/jobs.ts';
 import { addMoveCommands } from './commands/move.ts';
 import { addPeekCommand, addShowCommand } from './commands/peek.ts';
+import { addProblemsCommand } from './commands/problems.ts';
 import { addPublishCommand } from './commands/publish/publish.ts';
 import { addReceiveCommand } from './commands/receive.ts';
 import { addReplayCommand } from './commands/replay.ts';
@@ -157,6 +159,7 @@ function addCommands(program: RrmqCommand): void {
   addConsumeCommand(program);
   addPopCommand(program);
   program.commandsGroup('Jobs and flows:');
+  addJobsCommands(program);
   addWaitCommand(program);
   addSignalCommand(program);
   addReplayCommand(program);
@@ -176,6 +179,7 @@ function addCommands(program: RrmqCommand): void {
   addDeadCommands(program);
   addMoveCommands(program);
   program.commandsGroup('Operate a cluster:');
+  addProblemsCommand(program);
   addStatusCommand(program);
   addTopCommand(program);
   addClusterCommands(program);

@@ -19,7 +19,7 @@ function commandGroups(help: string): Record<string, string[]> {
   return Object.fromEntries(
     sections
       .filter(([, title = '']) => !/^(Arguments|Options|Examples|Exit codes)$/.test(title))
-      .map(([, title, list = '']) => [title, list.match(/(?<=^ {2})[a-z]+/gm) ?? []]),
+      .map(([, title, list = '']) => [title, list.match(/(?<=^ {2})[a-z-]+/gm) ?? []]),
   ) as Record<string, string[]>;
 }
 
@@ -52,7 +52,7 @@ describe('help', () => {
     expect(commandGroups(pages.get('') ?? '')).toEqual({
       'Topics and schedules': ['topic', 'schedule', 'export', 'apply'],
       'Publish and consume': ['publish', 'work', 'forward', 'consume', 'pop'],
-      'Jobs and flows': ['wait', 'signal', 'replay', 'flow', 'workers'],
+      'Jobs and flows': ['jobs', 'wait', 'signal', 'replay', 'flow', 'workers'],
       'Lease and settle manually': [
         'receive',
         'ack',
@@ -72,7 +72,7 @@ describe('help', () => {
         'dead',
         'move',
       ],
-      'Operate a cluster': ['status', 'top', 'cluster', 'token', 'backup'],
+      'Operate a cluster': ['problems', 'status', 'top', 'cluster', 'token', 'backup'],
       Tools: ['dev', 'bench', 'completion', 'help'],
     });
   });

@@ -35,6 +35,7 @@ function topic(number: number, more: Partial<TopicSample> = {}): TopicSample {
     ready: 0,
     leased: 0,
     delayed: 0,
+    retrying: 0,
     waiting: 0,
     completed: 0,
     dead: 0,
@@ -49,7 +50,13 @@ function topic(number: number, more: Partial<TopicSample> = {}): TopicSample {
 function historyOf(...looks: readonly (readonly TopicSample[])[]): History {
   return looks.reduce(
     (history, topics, at) =>
-      withSample(history, { atMs: at * 1000, nodes, topics, isTruncated: false }),
+      withSample(history, {
+        atMs: at * 1000,
+        nodes,
+        topics,
+        isTruncated: false,
+        problems: { problems: [], total: 0 },
+      }),
     noHistory,
   );
 }

@@ -1,4 +1,4 @@
-// Previews, runs and reports a redrive or a purge that has filters or covers all topics.
+// Previews, runs and reports a change to all jobs that match a filter.
 import type { BulkOptions, BulkResult } from '@rrmq/client';
 import { Failure, exitCodes, toFailure } from '../failure.ts';
 import { topicArgument } from '../hints.ts';
@@ -11,7 +11,7 @@ import { formatQuantity } from '../units.ts';
 import { reportChange, withCascade } from './cascades.ts';
 
 interface BulkCommand {
-  readonly verb: 'move' | 'purge';
+  readonly verb: 'move' | 'purge' | 'queue' | 'reject';
   /** The value of `--max`, if it was given. */
   readonly max?: number | undefined;
   readonly isDryRun: boolean;
@@ -22,6 +22,8 @@ interface BulkCommand {
   readonly describe: (count: number) => string;
   readonly confirm: ((question: string) => Promise<void>) | undefined;
 }
+
+const pastOf = (verb: BulkCommand['verb']): string => verb.replace(/e?$/, 'ed');
 
 export async function runBulkCommand(session: Session, command: BulkCommand): Promise<BulkResult> {
   const { output, call } = session;
@@ -43,7 +45,7 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
     );
   const result = hasWork ? await execute(session, command, preview) : preview;
   const { changed, matched, blocked, stranded, topics } = result;
-  const done = `${verb}d`;
+  const done = pastOf(verb);
   await reportChange(session, result, {
     isDryRun,
     text: `${isDryRun ? `Would ${verb}` : capitalize(done)} ${describe(changed)}.`,
@@ -58,13 +60,15 @@ async function execute(
   { verb, max, run, describe }: BulkCommand,
   { cursor, changed: total }: BulkResult,
 ): Promise<BulkResult> {
-  using progress = new Progress(io, countingTo(`${verb}d`, total));
+  using progress = new Progress(io, countingTo(pastOf(verb), total));
   try {
     return await run({ ...call, cursor, onProgress: ({ changed }) => progress.reach(changed) });
   } catch (error) {
     if (progress.count === 0 && !io.stop.aborted) throw error;
     const { message, exitCode } = toFailure(error);
-    const what = onOneLine(`The command stopped after it ${verb}d ${describe(progress.count)}.`);
+    const what = onOneLine(
+      `The command stopped after it ${pastOf(verb)} ${describe(progress.count)}.`,
+    );
     const limit = max === undefined ? '' : ` with --max ${max - progress.count}`;
     const hint = `Run the command again${limit} to ${verb} the rest.`;
     if (exitCode === exitCodes.interrupted) throw new Failure(what, hint, exitCode);

@@ -1,5 +1,6 @@
 import type { RootCauses } from '@rrmq/client';
 import { type RrmqCommand, isEmpty } from '../command.ts';
+import { formatMessages } from '../message-content.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine, warn } from '../terminal/text.ts';
@@ -13,7 +14,14 @@ import {
 } from './filters.ts';
 import { reasonLines } from './row-details.ts';
 
-type Cause = RootCauses['causes'][number];
+type DeadCause = RootCauses['causes'][number];
+
+/** A group of dead letters, or of retrying jobs, which block no other jobs. */
+type Cause = Omit<DeadCause, 'blocked'> & { readonly blocked?: number };
+
+interface Groups extends Pick<RootCauses, 'scanned' | 'complete'> {
+  readonly causes: readonly Cause[];
+}
 
 /** Lists the job names of a group with their counts, such as `welcome (12), reset (3)`. */
 export const formatNames = (names: Cause['names'] = []): string =>
@@ -21,14 +29,23 @@ export const formatNames = (names: Cause['names'] = []): string =>
 
 /** Adds `rrmq dead causes`. */
 export function addCauses(dead: RrmqCommand): void {
-  addFilters(addAllTopics(dead.command('causes [topic]')))
-    .description('Show the root causes of dead letters, by default in all topics')
+  const command = dead
+    .command('causes [topic]')
+    .choice('--state <state>', 'Only show the causes of jobs in this state (default: see below)', [
+      'dead',
+      'retrying',
+    ]);
+  addFilters(addAllTopics(command))
+    .description('Show the root causes of dead letters and retries, by default in all topics')
     .details(`
 Failures are grouped by their innermost error and its status or error code. A *
 stands for IDs and other values that differ. Jobs in a dead-letter topic count
 under the topic that they failed in. A job that failed because of a dependency
 or a child is counted as blocked by that cause, and continues after the cause is
 redriven and completes.
+
+A terminal also shows the causes of the jobs that wait for a retry. Piped and
+JSON output has the dead letters, or those jobs with --state retrying.
 
 Examples:
   $ rrmq dead causes --since 2h
@@ -38,19 +55,44 @@ Examples:
 }
 
 async function showCauses(
-  { io, client, output, call }: Session,
+  session: Session,
   topic: string | undefined,
-  options: FilterOptions,
+  options: FilterOptions & { readonly state?: 'dead' | 'retrying' },
 ): Promise<void> {
+  const { io, client, output, call } = session;
   if (topic !== undefined) checkScope(topic, options);
   const filter = resolveFilter(io, options);
-  const { causes, consequences, scanned, complete } = await client.jobs.causes({
-    ...call,
-    ...filter,
-    topic,
-  });
-  if (!complete)
-    warn(io, `These counts cover only the first ${formatQuantity(scanned, 'dead letter')}.`);
+  const { state = output.isTable ? undefined : 'dead' } = options;
+  // An earlier release omits retrying jobs from its causes, but refuses to count them.
+  if (state === 'retrying') await client.jobs.count({ ...call, topic, state });
+  const { retrying = NO_CAUSES, ...dead } = await client.jobs.causes({ ...call, ...filter, topic });
+  const matching = isEmpty(filter) ? '' : 'matching ';
+  if (state !== 'retrying') {
+    await printCauses(session, dead, 'dead');
+    if (dead.causes.length === 0)
+      await output.note(
+        dead.consequences === 0
+          ? `There are no ${matching}dead letters.`
+          : `${formatQuantity(dead.consequences, 'job')} failed because of other jobs. Run \`rrmq dead causes\` to see those.`,
+      );
+  }
+  if (state === 'dead') return;
+  if (state === undefined && retrying.causes.length > 0) await output.text('\n');
+  await printCauses(session, retrying, 'retrying');
+  if (state === 'retrying' && retrying.causes.length === 0)
+    await output.note(`There are no ${matching}retrying messages.`);
+}
+
+const NO_CAUSES: Groups = { causes: [], scanned: 0, complete: true };
+
+const RETRY_COMMANDS = { dead: 'dead redrive', retrying: 'jobs run-now' };
+
+async function printCauses(
+  { io, output }: Session,
+  { causes, scanned, complete }: Groups,
+  state: 'dead' | 'retrying',
+): Promise<void> {
+  if (!complete) warn(io, `These counts cover only the first ${formatMessages(scanned, state)}.`);
   const time = (title: string, name: 'firstAt' | 'lastAt'): Column<Cause> => ({
     title,
     text: (row) => (output.isTable ? `${formatSince(row[name])} ago` : row[name]),
@@ -58,20 +100,15 @@ async function showCauses(
   });
   const columns: Column<Cause>[] = [
     field('topic'),
-    numeric('count', 'failed'),
-    numeric('blocked'),
+    ...(state === 'dead'
+      ? [numeric('count', 'failed'), numeric('blocked')]
+      : [numeric('count', state)]),
     time('first', 'firstAt'),
     time('latest', 'lastAt'),
     { ...field('exampleId', 'example'), keepIntact: true },
   ];
   if (!output.isTable) return output.records(causes, [...columns, field('reason')]);
-  if (causes.length === 0) {
-    return output.note(
-      consequences === 0
-        ? `There are no ${isEmpty(filter) ? '' : 'matching '}dead letters.`
-        : `${formatQuantity(consequences, 'job')} failed because of other jobs. Run \`rrmq dead causes\` to see those.`,
-    );
-  }
+  if (causes.length === 0) return undefined;
   const [heading, ...rows] = output.tableLines(causes, columns);
   const lines = causes.flatMap(({ reason, names, parked = [] }, index) => [
     rows[index],
@@ -82,5 +119,7 @@ async function showCauses(
     ),
   ]);
   await output.text(`${[heading, ...lines].join('\n')}\n`);
-  return output.note("To retry one group, run `rrmq dead redrive TOPIC --cause 'REASON'`.");
+  return output.note(
+    `To retry one group, run \`rrmq ${RETRY_COMMANDS[state]} TOPIC --cause 'REASON'\`.`,
+  );
 }

@@ -15,9 +15,7 @@ const LISTED_DEFAULT = 50;
 export function addDeadCommands(program: RrmqCommand): void {
   const dead = program.command('dead').description('Inspect, redrive and purge dead letters');
 
-  const list = dead
-    .command('ls [topic]')
-    .description('List, search or export dead letters, oldest first');
+  const list = dead.command('ls [topic]').description('List, search or export dead letters');
   addListOptions(list, 'dead letters', LISTED_DEFAULT)
     .details(`
 A terminal shows each dead letter with its last failure reason in full. Piped

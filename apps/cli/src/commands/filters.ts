@@ -1,5 +1,6 @@
 // The filters of every command that lists, exports, redrives or deletes messages.
 import type { JobFilter } from '@rrmq/client';
+import { allMessageStates } from '@rrmq/contract';
 import { type PastTime, resolveRangeEnd } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined } from '../command.ts';
@@ -13,6 +14,9 @@ export interface FilterOptions extends Omit<JobFilter, 'since' | 'until'> {
   readonly until?: PastTime;
   readonly allTopics?: true;
 }
+
+/** The values of `--state`. `retrying` and `scheduled` are the delayed messages with and without a failure. */
+export const STATE_FILTERS = [...allMessageStates, 'all', 'retrying', 'scheduled'] as const;
 
 export function parseText(text: string): string {
   if (text !== '') return text;

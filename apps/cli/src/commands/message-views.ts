@@ -1,19 +1,20 @@
 // Renders stored messages with their results, progress and failure reasons.
-import type { StoredMessage } from '@rrmq/client';
+import type { StateFilter, StoredMessage } from '@rrmq/client';
 import { RESULT_BYTES_MAX } from '@rrmq/contract';
 import { valueCell } from '../job-values.ts';
-import {
-  type MessageState,
-  cellOf,
-  recordOf,
-  textOf,
-  withExactValues,
-} from '../message-content.ts';
+import { cellOf, recordOf, textOf, withExactValues } from '../message-content.ts';
 import type { Facts, Output } from '../output.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine, pad, widthOf } from '../terminal/text.ts';
-import { formatBytes, formatDuration, formatQuantity, formatSince, formatSpan } from '../units.ts';
+import {
+  formatAge,
+  formatBytes,
+  formatDuration,
+  formatQuantity,
+  formatSince,
+  formatSpan,
+} from '../units.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from './diagnosis.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 import { stepFacts, timelineText } from './timeline.ts';
@@ -22,7 +23,13 @@ import { stepFacts, timelineText } from './timeline.ts';
 export const timeOfState = (message: StoredMessage): string =>
   message.completedAt ?? message.death?.at ?? message.publishedAt;
 
-export const jobNameOf = ({ attributes }: StoredMessage): string | undefined => attributes['name'];
+/** Returns the state for a table, which tells a job that waits for a retry from one that was published with a delay. */
+export const stateText = ({ state, retrying }: StoredMessage): string =>
+  retrying ? 'retrying' : state;
+
+/** Returns how long a leased job has run. A job that a worker has only prefetched has not started. */
+const runningTimeOf = ({ state, startedAt }: StoredMessage): string | undefined =>
+  state === 'leased' && startedAt !== undefined ? formatSince(startedAt) : undefined;
 
 export const lastReasonOf = ({ history, origin }: StoredMessage): string =>
   history.findLast((failure) => failure.reason !== '')?.reason ?? origin?.reason ?? '';
@@ -40,10 +47,7 @@ function describeLastFailure(message: StoredMessage): string {
 const spanOf = (start: string | undefined, end: string | undefined): string | undefined =>
   start === undefined || end === undefined ? undefined : formatSpan(start, end);
 
-function columnsOf(
-  state: MessageState | 'all',
-  rows: readonly StoredMessage[],
-): Column<StoredMessage>[] {
+function columnsOf(state: StateFilter, rows: readonly StoredMessage[]): Column<StoredMessage>[] {
   /** Returns a column, unless no row has a value for it. */
   const optional = (
     title: string,
@@ -61,8 +65,22 @@ function columnsOf(
     ...since('age'),
     text: (row) => formatSince(row.publishedAt),
   };
+  const stateColumn: Column<StoredMessage> = { title: 'state', text: stateText, keepIntact: true };
+  const due: Column<StoredMessage> = {
+    title: 'due in',
+    text: ({ until }) => (until === undefined ? '-' : formatAge(Date.parse(until) - Date.now())),
+    align: 'right',
+  };
   const byState: Partial<Record<typeof state, Column<StoredMessage>[]>> = {
-    all: [{ ...field('state'), keepIntact: true }, age],
+    all: [stateColumn, age],
+    leased: [
+      age,
+      ...optional('running', runningTimeOf),
+      ...optional('worker', (row) => row.worker),
+    ],
+    delayed: [stateColumn, age, due],
+    retrying: [age, due],
+    scheduled: [age, due],
     dead: [since('died'), { title: 'cause', text: (row) => row.death?.reason ?? '-' }],
     completed: [
       since('completed'),
@@ -77,7 +95,7 @@ function columnsOf(
   return [
     ...optional('topic', ({ topic }) => topic),
     { ...field('id'), keepIntact: true },
-    ...optional('name', jobNameOf),
+    ...optional('name', ({ name }) => name),
     ...(byState[state] ?? [age]),
     { ...numeric('failures'), color: ({ failures }) => failures > 0 && 'yellow' },
     ...optional('crashes', ({ crashes }) => crashes?.toString()),
@@ -94,7 +112,7 @@ function columnsOf(
 export function showMessageTable(
   { io, output }: Session,
   rows: readonly StoredMessage[],
-  state: MessageState | 'all',
+  state: StateFilter,
 ): Promise<void> {
   const colors = colorsOf(io);
   const [heading = '', ...lines] = output.tableLines(rows, columnsOf(state, rows));
@@ -169,10 +187,12 @@ export async function showMessage(session: Session, topic: string, id: string): 
 }
 
 function factsOf(message: StoredMessage, output: Output): Facts {
-  const { state, until, death, attributes } = message;
+  const { until, death, attributes } = message;
+  const state = output.wording({ table: stateText(message), plain: message.state });
   return [
-    ['name', output.isTable ? jobNameOf(message) : undefined],
+    ['name', output.isTable ? message.name : undefined],
     ['state', until === undefined ? state : `${state} until ${until}`],
+    ['running for', output.isTable ? runningTimeOf(message) : undefined],
     ['original id', message.originalId],
     ['current topic', message.topic],
     ['published', message.publishedAt],

@@ -1,14 +1,19 @@
-import type { JobFilter, StoredMessage } from '@rrmq/client';
-import { allMessageStates } from '@rrmq/contract';
+import {
+  type JobFilter,
+  type PeekOptions,
+  RrmqError,
+  type StateFilter,
+  type StoredMessage,
+} from '@rrmq/client';
 import { Option } from 'commander';
 import { AtomicFile } from '../atomic-file.ts';
 import { type RrmqCommand, isEmpty } from '../command.ts';
+import { usageFailure } from '../failure.ts';
 import { ID_HELP } from '../hints.ts';
 import type { Io } from '../io.ts';
 import { serializeJson } from '../json-output.ts';
 import {
   type MessageRecord,
-  type MessageState,
   countIn,
   formatMessages,
   nounOf,
@@ -20,9 +25,10 @@ import { Output } from '../output.ts';
 import type { Session } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
 import { Progress, counting } from '../terminal/progress.ts';
-import { parseInteger } from '../units.ts';
+import { formatInteger, parseInteger } from '../units.ts';
 import {
   type FilterOptions,
+  STATE_FILTERS,
   addAllTopics,
   addFilters,
   checkScope,
@@ -34,12 +40,13 @@ import { showMessage, showMessageTable } from './message-views.ts';
 /** The options that `peek` and `dead ls` share. */
 export interface ListOptions extends FilterOptions {
   readonly number?: number;
+  readonly order?: PeekOptions['order'];
   readonly export?: string;
   readonly force?: true;
 }
 
 interface Listing extends ListOptions {
-  readonly state: MessageState | 'all';
+  readonly state: StateFilter;
 }
 
 interface Selection {
@@ -48,6 +55,7 @@ interface Selection {
   readonly state: Listing['state'];
   readonly filter: JobFilter;
   readonly number: number;
+  readonly order?: PeekOptions['order'];
 }
 
 const LISTED_DEFAULT = 10;
@@ -59,10 +67,10 @@ export function addPeekCommand(program: RrmqCommand): void {
     .addOption(
       new DependentOption(
         '--state <state>',
-        'Show messages in this state; "all" omits completed messages',
+        'Show messages in this state; delayed messages are either retrying or scheduled, and "all" omits completed messages',
       )
         .yieldsTo('--id')
-        .choices([...allMessageStates, 'all'])
+        .choices(STATE_FILTERS)
         .default('ready'),
     );
   addListOptions(command, 'messages', LISTED_DEFAULT)
@@ -78,17 +86,18 @@ export function addPeekCommand(program: RrmqCommand): void {
         'attribute',
         'allTopics',
         'export',
+        'order',
       ]),
     )
     .details(`
-Messages are listed oldest first, and completed messages newest first. A
-terminal shows a table with one row per message, followed by the message's
-result, progress or last failure reason. Piped output contains only the message
-bodies. To import an export, use \`rrmq publish --messages\`.
+A terminal shows a table with one row per message, followed by the message's
+result, progress or last failure reason. The total follows a list that was cut
+short. Piped output contains only the message bodies. To import an export, use
+\`rrmq publish --messages\`.
 
 Examples:
   $ rrmq peek orders
-  $ rrmq peek orders --state delayed -n 100
+  $ rrmq peek orders --state retrying --order newest -n 25
   $ rrmq peek orders --state all --search A-1042
   $ rrmq peek orders --state completed
   $ rrmq peek orders --key customer-7
@@ -143,6 +152,14 @@ export function addListOptions(command: RrmqCommand, noun: string, listed: numbe
       .yieldsTo('--id')
       .argParser(parseInteger(1, 1e12)),
   );
+  command.addOption(
+    new Option(
+      '--order <order>',
+      `Which ${noun} come first (default: oldest, but newest for completed messages)`,
+    )
+      .choices(['oldest', 'newest'])
+      .conflicts(['allTopics', 'export']),
+  );
   return addFilters(addAllTopics(command))
     .option(
       '--export <file>',
@@ -163,17 +180,43 @@ export async function listMessages(
   const { io, output } = session;
   checkScope(topic, listing);
   const { state, export: path, number = path === undefined ? listed : Infinity } = listing;
-  const selection = { topic, state, number, filter: resolveFilter(io, listing) };
+  const { order } = listing;
+  if (order !== undefined && state === 'dead' && listing.cause !== undefined)
+    throw usageFailure(
+      '--order cannot be combined with --cause for dead letters.',
+      'Select the dead letters with --reason instead.',
+    );
+  const selection = { topic, state, number, order, filter: resolveFilter(io, listing) };
   if (path !== undefined) return exportMessages(session, selection, listing, path);
   const found = findMessages(session, selection);
   if (!output.isTable) return printMessages(output, found);
   const rows: StoredMessage[] = [];
   for await (const message of found) rows.push(message);
-  if (rows.length > 0) return showMessageTable(session, rows, state);
+  if (rows.length > 0) {
+    await showMessageTable(session, rows, state);
+    return rows.length === number && output.isInteractive
+      ? noteTotal(session, selection)
+      : undefined;
+  }
   const isFiltered = !isEmpty(selection.filter);
   const what = `${isFiltered ? 'matching ' : ''}${nounOf(state)}s`;
   const subject = topic === undefined ? 'There are' : `Topic "${topic}" has`;
   return output.note(`${subject} no ${what}.${isFiltered ? stateHint(listing) : ''}`);
+}
+
+/** Says how many messages match, if the list has left some out and the cluster can count them. */
+async function noteTotal(
+  { client, output, call }: Session,
+  { topic, state, filter, number }: Selection,
+): Promise<void> {
+  const total = await client.jobs
+    .count({ ...call, ...filter, topic, state })
+    .catch((error: unknown) => {
+      if (!(error instanceof RrmqError)) throw error;
+    });
+  if (total === undefined || total.count <= number) return;
+  const all = `${total.complete ? '' : 'at least '}${formatMessages(total.count, state)}`;
+  await output.note(`Showing ${formatInteger(number)} of ${all}. Pass a larger -n to see more.`);
 }
 
 const stateHint = ({ state }: Listing): string =>
@@ -198,7 +241,7 @@ export async function* findMessages(
 
 async function* readCandidates(
   { client, call }: Session,
-  { topic, state, filter }: Selection,
+  { topic, state, filter, order }: Selection,
 ): AsyncGenerator<StoredMessage> {
   // The jobs of a cause can be parked in a dead-letter topic, where only a search finds them.
   if (topic === undefined || (state === 'dead' && filter.cause !== undefined)) {
@@ -219,7 +262,7 @@ async function* readCandidates(
   const { key, ...others } = filter;
   const byKey: JobFilter =
     key !== undefined && others.search === undefined ? { search: key, in: 'key' } : {};
-  yield* client.topic(topic).peek({ ...call, ...others, ...byKey, state });
+  yield* client.topic(topic).peek({ ...call, ...others, ...byKey, state, order });
 }
 
 /** Streams the messages, so that memory use stays constant for large topics. */

@@ -7,7 +7,7 @@ import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine, pad, truncate } from '../terminal/text.ts';
 import { formatSince } from '../units.ts';
-import { jobNameOf, lastReasonOf, timeOfState } from './message-views.ts';
+import { lastReasonOf, stateText, timeOfState } from './message-views.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 
 const summarizeFailure = (job: StoredMessage): string =>
@@ -46,12 +46,12 @@ function tableLines(io: Io, { job, flow }: SearchResult): string[] {
         flow.name,
       ]),
     ];
-  const name = jobNameOf(job);
+  const { name } = job;
   return [
     formatRow(io, [
       job.topic,
       job.id,
-      job.state,
+      stateText(job),
       formatSince(timeOfState(job)),
       job.key ?? '-',
       name === undefined ? cellOf(job.body) : `${name}: ${cellOf(job.body)}`,

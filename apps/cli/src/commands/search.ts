@@ -1,13 +1,13 @@
-import type { JobFilter, StoredMessage } from '@rrmq/client';
-import { allMessageStates } from '@rrmq/contract';
+import type { JobFilter, StateFilter, StoredMessage } from '@rrmq/client';
 import { Argument, Option } from 'commander';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { type MessageState, recordOf } from '../message-content.ts';
+import { recordOf } from '../message-content.ts';
 import type { Session } from '../session.ts';
 import { parseInteger } from '../units.ts';
 import {
   type FilterOptions,
+  STATE_FILTERS,
   addAllTopics,
   addFilters,
   checkScope,
@@ -20,7 +20,7 @@ import { plainColumns, printResults } from './search-results.ts';
 
 interface SearchOptions extends FilterOptions {
   readonly number: number;
-  readonly state?: MessageState | 'all';
+  readonly state?: StateFilter;
   readonly exact?: true;
 }
 
@@ -39,7 +39,7 @@ export function addSearchCommand(program: RrmqCommand): void {
     .choice(
       '--state <state>',
       'Only include this state; "all" omits completed messages (default: every state)',
-      [...allMessageStates, 'all'],
+      STATE_FILTERS,
     )
     .addOption(
       new Option(

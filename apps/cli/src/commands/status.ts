@@ -9,6 +9,7 @@ import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { parseDuration } from '../units.ts';
 import { hintFor, describeError } from '../hints.ts';
+import { fetchSummary } from './problems.ts';
 
 /** One row of `rrmq status`. */
 interface NodeRow {
@@ -55,6 +56,7 @@ export function addStatusCommand(program: RrmqCommand): void {
 Shows the nodes in --url and the other members of their cluster. A member that
 can only be reached through another node, for example behind a proxy, is shown
 as "indirect". Exits with code 4 if no node responds or no leader is reachable.
+On a terminal, the worst entries of \`rrmq problems\` follow the table.
 
 Examples:
   $ rrmq status
@@ -65,6 +67,8 @@ Examples:
     );
 }
 
+const hasLeader = (rows: readonly NodeRow[]): boolean => rows.some(({ role }) => role === 'Leader');
+
 async function showOnce(session: Session): Promise<void> {
   const { rows, errors, leader } = await poll(session);
   await session.output.records(rows, columns);
@@ -73,7 +77,7 @@ async function showOnce(session: Session): Promise<void> {
     const what = `No node is reachable. ${describeError(error)}`;
     throw new Failure(what, hintFor(error), exitCodes.unavailable);
   }
-  if (rows.some(({ role }) => role === 'Leader')) return;
+  if (hasLeader(rows)) return session.output.text(await fetchSummary(session));
   if (leader !== undefined) {
     const what = `The leader, node ${leader.id} at ${leader.url}, is not reachable from this machine.`;
     throw new Failure(
@@ -91,9 +95,11 @@ async function watch(session: Session, intervalMs: number): Promise<void> {
   const { output, io } = session;
   await repeatedly(io, intervalMs, async () => {
     const { rows } = await poll(session);
+    const summary = hasLeader(rows) ? await fetchSummary(session) : '';
     if (io.stop.aborted) return;
     await output.clear();
     await output.records(rows, columns);
+    await output.text(summary);
   });
 }
 

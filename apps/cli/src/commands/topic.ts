@@ -1,4 +1,10 @@
-import { type PauseOptions, RrmqError, type TopicInfo, type TopicSummary } from '@rrmq/client';
+import {
+  type Diagnosis,
+  type PauseOptions,
+  RrmqError,
+  type TopicInfo,
+  type TopicSummary,
+} from '@rrmq/client';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { topicArgument } from '../hints.ts';
@@ -9,6 +15,7 @@ import { type Column, field } from '../terminal/drawing.ts';
 import { warn } from '../terminal/text.ts';
 import { formatAge, formatBytes, formatCount } from '../units.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from './diagnosis.ts';
+import { fetchSummary, problemsText, tryProblems } from './problems.ts';
 import { type DestroyOptions, addPurge, confirm } from './purge.ts';
 import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './subscriptions.ts';
 import { addDelete } from './topic-delete.ts';
@@ -48,24 +55,29 @@ function addList(topic: RrmqCommand): void {
     .command('ls')
     .description('List topics with their message counts, oldest first')
     .details(`
-Rates are averages over the last minute. Piped output contains only the topic
-names. Use -o json or -o jsonl to get the counts, or \`rrmq top\` for a live view.
+Retrying messages are part of the delayed ones. Rates are averages over the last
+minute. Piped output contains only the topic names. Use -o json or -o jsonl to
+get the counts, or \`rrmq top\` for a live view.
 
 Examples:
   $ rrmq topic ls
   $ rrmq topic ls | grep ^order
   $ rrmq topic ls -o json | jq '.[] | select(.stats.dead > 0).name'`)
-    .runConnected(async ({ client, output, call }) => {
+    .runConnected(async (session) => {
+      const { client, output, call } = session;
       const rows: TopicSummary[] = [];
       for await (const each of client.topics.list(call)) rows.push(each);
       const hasWaiting = rows.some(({ stats }) => countIn(stats, 'waiting') > 0);
       const hasStored = rows.some(({ stats }) => sumStored(stats) - stats.bytes >= NOTABLE_BYTES);
+      const hasRetrying = rows.some(({ stats }) => stats.retrying !== undefined);
       const shown = columns
+        .filter(({ title }) => title !== 'retrying' || hasRetrying)
         .filter(({ title }) => title !== 'waiting' || hasWaiting)
         .filter(({ title }) => title !== 'stored' || hasStored);
       await output.records(rows, output.isTable ? shown : columns.slice(0, 1));
       if (rows.length === 0)
         await output.note('No topics yet. Create one with `rrmq topic create NAME`.');
+      await output.text(await fetchSummary(session));
     });
 }
 
@@ -86,6 +98,12 @@ const columns: readonly Column<TopicSummary>[] = [
   count('ready'),
   count('leased'),
   count('delayed'),
+  {
+    title: 'retrying',
+    text: ({ stats }) => String(stats.retrying ?? 0),
+    align: 'right',
+    color: ({ stats }) => stats.retrying !== undefined && 'yellow',
+  },
   count('waiting'),
   { ...count('dead'), color: ({ stats }) => stats.dead > 0 && 'red' },
   { title: 'bytes', text: ({ stats }) => formatBytes(stats.bytes), align: 'right' },
@@ -123,7 +141,7 @@ Examples:
       const subscriptions =
         info.settings.onCopied === undefined ? [] : await subscriptionsOf(session, name);
       const value = subscriptions.length === 0 ? info : { ...info, subscriptions };
-      const { io, client, output, call } = session;
+      const { client, output, call } = session;
       const diagnosis = await tryDiagnosis(client.topics.diagnose(name, call));
       await output.facts(
         { ...value, diagnosis },
@@ -135,9 +153,28 @@ Examples:
           ...(output.isTable ? [] : diagnosisFacts(diagnosis)),
         ],
       );
-      if (output.isTable) await output.text(diagnosisText(io, diagnosis));
+      if (output.isTable) await output.text(await healthText(session, name, diagnosis));
       await checkCopyTarget(session, info);
     });
+}
+
+/** The diagnoses that would only repeat or contradict a topic's problems. */
+const COVERED = new Set([
+  'none',
+  'paused',
+  'no-consumer',
+  'workers-busy',
+  'blocked-key',
+  'retry-backoff',
+]);
+
+async function healthText(session: Session, topic: string, diagnosis: Diagnosis | undefined) {
+  const list = await tryProblems(session, topic);
+  const problems = list instanceof RrmqError ? [] : list.problems;
+  const isCovered = problems.length > 0 && COVERED.has(diagnosis?.cause ?? 'none');
+  return (
+    problemsText(session.io, problems) + (isCovered ? '' : diagnosisText(session.io, diagnosis))
+  );
 }
 
 /** Warns if the `copyDeadTo` topic has been deleted. A token that may not see that topic gets no warning. */
@@ -180,6 +217,10 @@ function countFacts(info: TopicInfo, output: Output): Facts {
   return [
     ['created', createdAt ?? undefined],
     ['messages', `${ready} ready, ${leased} leased, ${delayed} delayed, ${dead} dead`],
+    [
+      'retrying',
+      stats.retrying === undefined ? undefined : `${stats.retrying} of the delayed messages`,
+    ],
     ['waiting', waiting > 0 ? `${waiting} for other steps of a flow` : undefined],
     ['completed', settings.retention && `${completed} (${formatBytes(completedBytes)})`],
     ['held back', heldBack > 0 && isLimited ? `${heldBack} ${held}` : undefined],

@@ -49,6 +49,7 @@ function addShow(schedule: RrmqCommand): void {
     .description('Show a schedule with its next ten and last ten runs')
     .details(`
 Past runs are listed newest first, each with the ID of the message it published.
+A table and JSON output also say how each job ended.
 
 Examples:
   $ rrmq schedule show nightly

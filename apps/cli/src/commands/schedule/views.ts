@@ -7,6 +7,20 @@ import { retryFacts, typedAttributeFacts } from '../message-views.ts';
 
 type Run = ScheduleInfo['runs'][number];
 
+/** The colors of the outcomes and job states that are not failures. */
+const RUN_COLORS: Readonly<Record<string, 'green' | 'yellow' | false>> = {
+  completed: 'green',
+  published: false,
+  ready: false,
+  delayed: false,
+  leased: false,
+  waiting: false,
+  unknown: false,
+  retrying: 'yellow',
+  removed: 'yellow',
+  skipped: 'yellow',
+};
+
 /** Returns the columns of a schedule list. The next run is a relative time in a table and a timestamp in plain output. */
 export function scheduleColumns(isTable: boolean): readonly Column<ScheduleSummary>[] {
   return [
@@ -23,11 +37,15 @@ export function scheduleColumns(isTable: boolean): readonly Column<ScheduleSumma
     },
     {
       title: 'last run',
-      text: ({ runs: [last] }) => last?.outcome ?? '-',
-      color: ({ runs: [last] }) =>
-        last?.outcome === 'skipped'
-          ? 'yellow'
-          : last !== undefined && last.outcome !== 'published' && 'red',
+      text: ({ runs: [last], failing }) => {
+        if (!isTable || last === undefined) return last?.outcome ?? '-';
+        const text = last.job?.state ?? last.outcome;
+        return failing && RUN_COLORS[text] !== undefined ? `${text} (failing)` : text;
+      },
+      color: ({ runs: [last], failing }) =>
+        failing
+          ? 'red'
+          : last !== undefined && (RUN_COLORS[last.job?.state ?? last.outcome] ?? 'red'),
     },
   ];
 }
@@ -51,6 +69,7 @@ export function showSchedule(output: Output, schedule: ScheduleInfo): Promise<vo
       ['catch up', schedule.catchUp ? 'yes' : 'no'],
       ['overlap', schedule.overlap],
       ['paused', `${paused ? 'yes' : 'no'}${schedule.pausedByRestore ? ' (by a restore)' : ''}`],
+      ['failing', schedule.failing ? 'yes' : undefined],
       ['created', schedule.createdAt],
       ...messageFacts(schedule.message),
       [
@@ -58,7 +77,10 @@ export function showSchedule(output: Output, schedule: ScheduleInfo): Promise<vo
         `${counts.published} published, ${counts.missed} missed, ${counts.refused} refused${skipped}`,
       ],
       ...times.map((time) => ['next', time] as const),
-      ...runs.map((run) => ['run', runText(run, output)] as const),
+      ...runs.flatMap((run): Facts => [
+        ['run', runText(run, output)],
+        ['  error', output.isTable ? run.job?.error : undefined],
+      ]),
     ],
   );
 }
@@ -105,14 +127,15 @@ function messageFacts(message: ScheduleInfo['message']): Facts {
   ];
 }
 
-/** Formats a run as `2030-01-31T01:30:00.000Z published 1-8`. */
-function runText({ scheduledAt, at, outcome, messageId }: Run, output: Output): string {
+/** Formats a run as `2030-01-31T01:30:00.000Z published 1-8`. A table adds what became of the job. */
+function runText({ scheduledAt, at, outcome, messageId, job }: Run, output: Output): string {
   const what = ['published', 'missed', 'skipped'].includes(outcome)
     ? outcome
     : `refused: ${outcome}`;
   const manual = output.wording({ table: '(manual)', plain: '(by hand)' });
   const parts = [scheduledAt ?? at, what, messageId, scheduledAt === null ? manual : null];
-  return parts.filter((part) => part !== null).join(' ');
+  const text = parts.filter((part) => part !== null).join(' ');
+  return output.isTable && job !== undefined ? `${text}, ${job.state}` : text;
 }
 
 /**

@@ -1,7 +1,8 @@
-import type { ClusterView, MemberView, TopicSummary } from '@rrmq/client';
+import type { ClusterView, MemberView, ProblemList, RrmqError, TopicSummary } from '@rrmq/client';
 import { type MessageState, countIn } from '../../message-content.ts';
 import { type MemberReport, matchesProtocol, reportsByNode } from '../../reports.ts';
 import type { Session } from '../../session.ts';
+import { tryProblems } from '../problems.ts';
 
 /** The state of the cluster at one moment. */
 export interface Sample {
@@ -11,6 +12,7 @@ export interface Sample {
   readonly topics: readonly TopicSample[];
   /** Whether the cluster has more topics than `topics` contains. */
   readonly isTruncated: boolean;
+  readonly problems: ProblemList | RrmqError;
 }
 
 export interface NodeSample {
@@ -32,7 +34,7 @@ export interface NodeSample {
 
 /** A topic's counters. `number` is the topic's unique ID, which changes if the topic is deleted and recreated. */
 export type TopicSample = Pick<TopicSummary, 'name' | 'number' | 'paused'> &
-  Readonly<Record<MessageState | 'published' | 'acked', number>>;
+  Readonly<Record<MessageState | 'retrying' | 'published' | 'acked', number>>;
 
 /** Maximum number of topics to fetch, so that polling once per second stays cheap. */
 const TOPICS_MAX = 2000;
@@ -43,13 +45,14 @@ const NODE_TIMEOUT_MS = 800;
 /** Fetches the member list and the topics from the leader, and then asks each node for its own state. */
 export async function takeSample(session: Session): Promise<Sample> {
   const { client, call } = session;
-  const [view, { topics, isTruncated }] = await Promise.all([
+  const [view, { topics, isTruncated }, problems] = await Promise.all([
     client.cluster.status(call),
     topicsOf(session),
+    tryProblems(session),
   ]);
   const reports = await fetchMemberStates(session, view);
   const nodes = view.members.map((member) => sampleNode(member, reports.get(member.id)));
-  return { atMs: performance.now(), nodes, topics, isTruncated };
+  return { atMs: performance.now(), nodes, topics, isTruncated, problems };
 }
 
 async function topicsOf({
@@ -61,7 +64,7 @@ async function topicsOf({
     if (topics.length === TOPICS_MAX) return { topics, isTruncated: true };
     const { stats } = topic;
     const [waiting, completed] = [countIn(stats, 'waiting'), countIn(stats, 'completed')];
-    topics.push({ ...topic, ...stats, waiting, completed });
+    topics.push({ ...topic, ...stats, retrying: stats.retrying ?? 0, waiting, completed });
   }
   return { topics, isTruncated: false };
 }

@@ -2,6 +2,7 @@ import type { MessageState } from '../../message-content.ts';
 import { type Column, field, gridLines, numeric, sparkline } from '../../terminal/drawing.ts';
 import { type Colors, truncate, onOneLine, widthOf } from '../../terminal/text.ts';
 import { formatBytes, formatCount, formatMs, formatInteger } from '../../units.ts';
+import { problemSummary } from '../problems.ts';
 import {
   type History,
   type NodeSample,
@@ -38,7 +39,8 @@ export function topScreen(history: History, frame: Frame): string[] {
   const foot = keys === undefined ? [] : ['', colors.dim(truncate(keys, columns))];
   if (last === undefined) return [...errors, ...foot];
   const nodes = gridLines(last.nodes, nodeColumns, { colors, width: columns });
-  const head = [summary(history, last, frame), ...errors, '', ...nodes, ''];
+  const problems = problemSummary(last.problems, frame);
+  const head = [summary(history, last, frame), ...errors, ...problems, '', ...nodes, ''];
   const space = rows === undefined ? undefined : Math.max(1, rows - head.length - foot.length);
   const lines = [...head, ...topicLines(history, last, { ...frame, rows: space }), ...foot];
   return rows === undefined ? lines : lines.slice(0, rows);
@@ -102,7 +104,7 @@ const COUNTS_WIDTH = 47;
 const NAME_WIDTH_MAX = 32;
 
 /** The states that get a column only while some topic has such messages. */
-const JOB_STATES = ['waiting', 'completed'] as const;
+const JOB_STATES = ['retrying', 'waiting', 'completed'] as const;
 
 function topicLines(history: History, last: Sample, frame: Frame): string[] {
   const { colors, columns, rows = Number.POSITIVE_INFINITY, offset } = frame;
@@ -143,11 +145,11 @@ function sortTopics(topics: readonly TopicSample[], history: History, order: Top
 function topicColumns(
   history: History,
   sparkWidth: number,
-  jobStates: readonly MessageState[],
+  jobStates: readonly (typeof JOB_STATES)[number][],
 ): Column<TopicSample>[] {
   const rate = (topic: TopicSample, kind: 'published' | 'acked'): string =>
     formatCount(rateOf(history, topic, kind));
-  const count = (title: MessageState): Column<TopicSample> => ({
+  const count = (title: MessageState | 'retrying'): Column<TopicSample> => ({
     title,
     text: (topic) => formatCount(topic[title]),
     align: 'right',

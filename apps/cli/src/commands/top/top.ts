@@ -14,11 +14,11 @@ export function addTopCommand(program: RrmqCommand): void {
     .description('Monitor nodes and topics live')
     .option('--interval <duration>', 'Refresh interval (default: 1s)', parseDuration, 1000)
     .details(`
-Shows the role, term, lag and free disk space of each node, and the message
-counts and rates of each topic. The last column charts the recent publish rate.
-Press q to quit, s to change the sort order, and the arrow keys to scroll. If
-the output is piped, the command waits one interval, prints the screen once and
-exits.
+Shows the worst problems, the role, term, lag and free disk space of each node,
+and the message counts and rates of each topic. The last column charts the
+recent publish rate. Press q to quit, s to change the sort order, and the arrow
+keys to scroll. If the output is piped, the command waits one interval, prints
+the screen once and exits.
 
 Examples:
   $ rrmq top
