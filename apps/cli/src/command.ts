@@ -141,7 +141,7 @@ function withResourceName(command: Command, error: unknown): unknown {
 }
 
 /** Returns the command as the user types it, such as `rrmq topic create`. */
-function pathOf(command: Command): string {
+export function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { CommanderError, Option } from 'commander';
-import { RrmqCommand, invocationOf } from './command.ts';
+import { RrmqCommand, invocationOf, pathOf } from './command.ts';
 import { addBackupCommands } from './commands/backup.ts';
 import { addBenchCommands } from './commands/bench/bench.ts';
 import { addCancelCommand } from './commands/cancel.ts';
@@ -36,6 +36,7 @@ import { type ExitCode, Failure, exitCodes, exitCodesHelp, toFailure } from './f
 import type { Invocation } from './hints.ts';
 import { type Io, OutputClosed, tryWrite } from './io.ts';
 import { outputFormats } from './output.ts';
+import { suggestCommand, suggestOption, suggestState } from './suggestions.ts';
 import { onOneLine, asSentence } from './terminal/text.ts';
 import { parseDuration } from './units.ts';
 
@@ -59,8 +60,8 @@ export async function run(args: readonly string[], io: Io, version: string): Pro
 interface HelpText {
   out: string;
   err: string;
-  /** The command that failed to parse, such as `rrmq topic create`. */
-  command: string;
+  /** The command that failed to parse. */
+  command?: Command;
   /** The parsed command line. Set just before the command runs. */
   invocation?: Invocation;
 }
@@ -74,7 +75,7 @@ const HELP_COLUMNS_MAX = 80;
  */
 const WRAP_COLUMNS_MIN = 20;
 
-const noHelp = (): HelpText => ({ out: '', err: '', command: 'rrmq' });
+const noHelp = (): HelpText => ({ out: '', err: '' });
 
 /** Builds the command tree. A tree can parse only one command line. */
 export function buildProgram(io: Io, version: string, help = noHelp()): Command {
@@ -120,7 +121,7 @@ export function buildProgram(io: Io, version: string, help = noHelp()): Command 
       'Forward proxy for requests to the cluster (default: HTTP_PROXY or HTTPS_PROXY if NODE_USE_ENV_PROXY is 1)',
     )
     .details(`${exitCodesHelp}\n\n${examples}`)
-    .showSuggestionAfterError()
+    .showSuggestionAfterError(false)
     .configureHelp({
       minWidthToWrap: WRAP_COLUMNS_MIN,
       optionDescription,
@@ -143,7 +144,7 @@ export function buildProgram(io: Io, version: string, help = noHelp()): Command 
       getOutHasColors: () => false,
     });
   addCommands(program);
-  rememberCommand(program, 'rrmq', help);
+  rememberCommand(program, help);
   return program;
 }
 
@@ -208,13 +209,13 @@ function optionDescription(option: Option): string {
   return notes.length === 0 ? text : `${text} (${notes.join('; ')})`;
 }
 
-/** Makes every command record its name when parsing fails, so that the error can point to the right help page. */
-function rememberCommand(command: Command, path: string, help: HelpText): void {
+/** Makes every command record itself when parsing fails, so that the error can point to the right help page. */
+function rememberCommand(command: Command, help: HelpText): void {
   command.exitOverride((error) => {
-    help.command = path;
+    help.command = command;
     throw error;
   });
-  for (const each of command.commands) rememberCommand(each, `${path} ${each.name()}`, help);
+  for (const each of command.commands) rememberCommand(each, help);
 }
 
 async function fail(io: Io, error: unknown, help: HelpText): Promise<ExitCode> {
@@ -236,16 +237,23 @@ async function endParsing(io: Io, error: CommanderError, help: HelpText): Promis
   if (error.code === 'commander.help') {
     await tryWrite(io.stderr, help.err);
   } else {
-    const [problem = '', ...suggestions] = error.message
-      .replace(/^error: /, '')
-      .split(/\n\((.*)\)$/);
-    const what = [asSentence(problem.replace(/^command-argument /, '')), ...suggestions]
-      .join(' ')
-      .trim()
-      .replaceAll('\n', ' ');
-    await report(io, [what], `Run \`${help.command} --help\` for usage.`);
+    const { command } = help;
+    const problem = asSentence(error.message.replace(/^error: (?:command-argument )?/, ''));
+    const what = [problem, command && suggest(command, error)].join(' ').trim();
+    const path = command === undefined ? 'rrmq' : pathOf(command);
+    await report(io, [what.replaceAll('\n', ' ')], `Run \`${path} --help\` for usage.`);
   }
   return exitCodes.usage;
+}
+
+/** Returns what the user may have meant by a word that `command` refused. Commander names the word only in its message. */
+function suggest(command: Command, { code, message }: CommanderError): string | undefined {
+  if (code === 'commander.unknownCommand') return suggestCommand(command, command.args);
+  const [, flag] = /^error: unknown option '(.*)'$/.exec(message) ?? [];
+  if (flag !== undefined) return suggestOption(command, flag);
+  const [, state] =
+    /^error: option '--state <state>' argument '(.*)' is invalid/.exec(message) ?? [];
+  return state === undefined ? undefined : suggestState(command, state);
 }
 
 /** Writes the error and its hint to standard error. Ignores write failures. */

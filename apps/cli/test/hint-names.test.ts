@@ -13,7 +13,8 @@ const read = (path: string): string => readFileSync(new URL(path, root), 'utf8')
 const lines = ['packages/http-server', 'packages/queue', 'packages/sqs', 'apps/node', 'apps/cli']
   .flatMap((folder) =>
     readdirSync(new URL(`${folder}/src`, root), { recursive: true, encoding: 'utf8' })
-      .filter((file) => file.endsWith('.ts'))
+      // The synonyms are the flags of other programs.
+      .filter((file) => file.endsWith('.ts') && file !== 'synonyms.ts')
       .flatMap((file) => read(`${folder}/src/${file}`).split('\n')),
   )
   .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));
@@ -35,7 +36,7 @@ function unknownWord(line: string): string | undefined {
   const flags = ['--help', ...flagsOf(program)];
   let command = program;
   for (const word of words) {
-    if (command.commands.length === 0 || !/^[a-z]+$/.test(word)) break;
+    if (command.commands.length === 0 || !/^[a-z][a-z-]*$/.test(word)) break;
     const next = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
     if (next === undefined) return word;
     command = next;

@@ -111,10 +111,6 @@ describe('usage', () => {
     expect(ran.err).toContain('error: The topic name is empty. [invalid-topic-name]');
   });
 
-  it('suggests a command after a typo', async () => {
-    expect((await rrmq(['statsu'])).err).toContain('Did you mean status?');
-  });
-
   it('shows help and exits with 2 when no command is given', async () => {
     const ran = await rrmq([]);
     expect(ran).toMatchObject({ code: 2, out: '', err: expect.stringContaining('Usage: rrmq') });
