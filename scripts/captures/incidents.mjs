@@ -110,7 +110,7 @@ export async function captureIncidents(url, page, pathFor) {
   await captureDownTo('incident-diagnosis', '[aria-label="Statistics"]');
   await page.goto(`${url}/ui/#/`);
   await page
-    .getByRole('region', { name: 'root cause' })
+    .getByRole('region', { name: 'Dead letters by root cause' })
     .screenshot({ path: pathFor('incident-causes') });
   await page.getByRole('button', { name: 'Redrive dead letters' }).click();
   await page.getByLabel('Failed since').fill('2h');

@@ -133,11 +133,14 @@ export async function read<Name extends V1EndpointName>(path: string, options: C
 }
 
 /**
- * Returns the query parameters for reading messages: a linearizable read normally, or a local read if the leader is
- * unavailable.
+ * Returns the query parameters for reading messages, which is a local read if the leader is unavailable. Only a read
+ * from the leader names the worker of a leased message.
  */
-export const freshnessOf = ({ isStale }: { readonly isStale: boolean }) => ({
-  consistency: isStale ? 'local' : 'linearizable',
+export const freshnessOf = (
+  { isStale }: { readonly isStale: boolean },
+  consistency: 'linearizable' | 'leader' = 'linearizable',
+) => ({
+  consistency: isStale ? 'local' : consistency,
   timeoutMs: 3000,
 });
 

@@ -1,4 +1,4 @@
-// Loads the workers, the chart history and diagnoses, which depend on the leader's memory.
+// Loads the problems, the workers, the chart history and diagnoses, which depend on the leader's memory.
 import { call } from './api.ts';
 
 /** The outcome of a request that a page can do without. */
@@ -26,3 +26,6 @@ export const fetchDiagnosis = (path: string, signal: AbortSignal) =>
 
 export const fetchWorkers = (topic: string | undefined, signal: AbortSignal) =>
   call<'listWorkers'>('workers', { query: { topic, timeoutMs: TIMEOUT_MS }, signal });
+
+export const fetchProblems = (topic: string | undefined, signal: AbortSignal) =>
+  attempt(call<'listProblems'>('problems', { query: { topic, timeoutMs: TIMEOUT_MS }, signal }));

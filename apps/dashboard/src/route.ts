@@ -9,6 +9,7 @@ export type Query = Readonly<
       | 'state'
       | 'sort'
       | 'reverse'
+      | 'order'
       | 'after'
       | 'topic'
       | 'step'

@@ -1,23 +1,33 @@
-// Redrive, replay, reject, delete and download actions for the selected messages or for all messages that match a filter.
+// The actions for the selected messages or for all messages that match a filter.
 import { useState } from 'preact/hooks';
 import { hasCode, request, topicPath } from '../api.ts';
 import { DownloadDialog, chunksOf } from '../components/download.tsx';
 import { may } from '../session.ts';
-import { ACTIONS, type Action, BulkDialog, type BulkProps } from './bulk-dialog.tsx';
+import { ACTIONS, type Action, BulkDialog, type BulkProps, narrowState } from './bulk-dialog.tsx';
 import { exportLineOf, fetchMessage } from './content.ts';
 
 interface Props extends BulkProps {
-  /** The states that the selected messages may be in. */
+  /** The states that the selected messages may be in. A delayed message is `retrying` or `scheduled`. */
   readonly states: readonly string[];
   readonly isDisabled?: boolean;
 }
 
 export function BulkActions({ states, isDisabled = false, ...props }: Props) {
   const { topic, chosen } = props;
-  const possible = states.filter((state) => chosen.state === 'all' || chosen.state === state);
+  const statesIn = (wanted: string) =>
+    states.filter(
+      (state) =>
+        wanted === 'all' ||
+        wanted === state ||
+        (wanted === 'delayed' && (state === 'retrying' || state === 'scheduled')),
+    );
+  const possible = statesIn(chosen.state);
   const applies = {
     redrive: possible.includes('dead'),
     replay: chosen.state === 'completed',
+    'run-now': statesIn(narrowState('run-now', chosen)).some(
+      (state) => state === 'retrying' || state === 'scheduled',
+    ),
     reject: possible.some((state) => state !== 'dead' && state !== 'completed'),
     delete: true,
   };
@@ -32,7 +42,7 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
     <div class="actions">
       {[...actions.filter((action) => applies[action]), 'download' as const].map((action) => (
         <button key={action} disabled={isDisabled} onClick={() => setOpen({ action, chosen })}>
-          {action === 'download' ? 'Download' : ACTIONS[action][0]}
+          {action === 'download' ? 'Download' : ACTIONS[action].label}
         </button>
       ))}
       {open?.action === 'download' && (

@@ -9,7 +9,7 @@ import { Problem, notify } from '../components/notices.tsx';
 import { formatCount, plural } from '../format.ts';
 import { noteChange } from '../polling.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
-import { countIn } from '../topics/warnings.ts';
+import { countIn } from '../topics/counts.ts';
 
 interface MessageSelection {
   readonly state: string;
@@ -27,27 +27,46 @@ export interface BulkProps {
   readonly onGone?: (() => void) | undefined;
 }
 
+/** A request reads `verb`, the jobs and `suffix`, as in "Run 3 messages now". */
 export const ACTIONS = {
-  redrive: [
-    'Redrive',
-    'Redrove',
-    'Redriven messages leave the dead-letter queue and run again. Their original IDs keep working, and their recorded steps are kept.',
-  ],
-  replay: [
-    'Replay',
-    'Replayed',
-    'A copy of each message is published with a new ID. The completed messages are kept.',
-  ],
-  reject: [
-    'Reject',
-    'Rejected',
-    'Rejected messages move to the dead-letter queue. Any active leases on them are canceled.',
-  ],
-  delete: [
-    'Delete',
-    'Deleted',
-    'Deleted messages cannot be recovered. Any active leases on them are canceled.',
-  ],
+  redrive: {
+    label: 'Redrive',
+    verb: 'Redrive',
+    suffix: '',
+    done: 'Redrove',
+    meaning:
+      'Redriven messages leave the dead-letter queue and run again. Their original IDs keep working, and their recorded steps are kept.',
+  },
+  replay: {
+    label: 'Replay',
+    verb: 'Replay',
+    suffix: '',
+    done: 'Replayed',
+    meaning: 'A copy of each message is published with a new ID. The completed messages are kept.',
+  },
+  'run-now': {
+    label: 'Run now',
+    verb: 'Run',
+    suffix: ' now',
+    done: 'Queued',
+    meaning:
+      'The messages become ready without waiting for the rest of their delay. They keep their failure counts, so fix the cause of any failures first.',
+  },
+  reject: {
+    label: 'Reject',
+    verb: 'Reject',
+    suffix: '',
+    done: 'Rejected',
+    meaning:
+      'Rejected messages move to the dead-letter queue. Any active leases on them are canceled.',
+  },
+  delete: {
+    label: 'Delete',
+    verb: 'Delete',
+    suffix: '',
+    done: 'Deleted',
+    meaning: 'Deleted messages cannot be recovered. Any active leases on them are canceled.',
+  },
 } as const;
 
 export type Action = keyof typeof ACTIONS;
@@ -66,7 +85,13 @@ function usePreview(topic: string, action: Action, chosen: MessageSelection): Pr
   const [preview, setPreview] = useState<Preview>({ count: 0, isComplete: false });
   useAsyncEffect(async (signal) => {
     const operation = { topic, isDryRun: true, body: { action, ...chosen } };
-    let mayUseStats = (chosen.search ?? chosen.ids) === undefined && action !== 'redrive';
+    // The dry run of a purge, which checks for a cascade below, cannot select a part of the delayed messages.
+    const isPurgeable = !['retrying', 'scheduled'].includes(chosen.state);
+    let mayUseStats =
+      (chosen.search ?? chosen.ids) === undefined &&
+      action !== 'redrive' &&
+      action !== 'run-now' &&
+      isPurgeable;
     try {
       for await (const counted of runBulk(operation, signal)) {
         const isComplete = counted.step.nextCursor === null;
@@ -124,15 +149,22 @@ function resultOf(action: Action, totals: BulkTotals): string {
   const waiting =
     blocked > 0 ? ` Skipped ${formatCount(blocked)} that must wait for another job.` : '';
   return withCascade(
-    `${ACTIONS[action][1]} ${plural(changed, 'message')}.${skipped}${waiting}`,
+    `${ACTIONS[action].done} ${plural(changed, 'message')}.${skipped}${waiting}`,
     totals,
   );
 }
 
+/** Returns the state that an action selects in a list of all states. Scheduled messages run early only if they are chosen. */
+export function narrowState(action: Action, { state, ids }: MessageSelection): string {
+  if (action === 'redrive') return 'dead';
+  if (action !== 'run-now' || state !== 'all') return state;
+  return ids === undefined ? 'retrying' : 'delayed';
+}
+
 export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) {
   const { topic, action, onGone, onClose } = props;
-  const [verb, past, meaning] = ACTIONS[action];
-  const chosen = action === 'redrive' ? { ...props.chosen, state: 'dead' } : props.chosen;
+  const { label, verb, suffix, done: past, meaning } = ACTIONS[action];
+  const chosen = { ...props.chosen, state: narrowState(action, props.chosen) };
   const [done, setDone] = useState<BulkProgress | undefined>(undefined);
   const lifetime = useLifetime();
   const preview = usePreview(topic, action, chosen);
@@ -160,8 +192,8 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
   };
   return (
     <Dialog
-      title={`${verb} ${describeSelection(chosen, preview)}?`}
-      action={verb}
+      title={`${verb} ${describeSelection(chosen, preview)}${suffix}?`}
+      action={label}
       isBlocked={!preview.isComplete || preview.count === 0}
       closeLabel={done ? 'Stop' : 'Cancel'}
       isDangerous={action === 'delete'}
@@ -198,18 +230,20 @@ function ActionFields({
       </Field>
     );
   }
-  if (action === 'reject') {
-    return (
-      <Field label="Reason" hint="Recorded in the history of each message.">
-        <input name="reason" autocomplete="off" />
-      </Field>
-    );
-  }
-  if (!hasDedupIds || chosen.state === 'completed') return null;
+  if (action === 'reject') return <ReasonField />;
+  if (action !== 'delete' || !hasDedupIds || chosen.state === 'completed') return null;
   return (
     <label class="check">
       <input type="checkbox" name="freeDedupId" /> Free deduplication IDs, so that they can be
       published again immediately
     </label>
+  );
+}
+
+export function ReasonField() {
+  return (
+    <Field label="Reason" hint="Recorded in the history of each message.">
+      <input name="reason" autocomplete="off" />
+    </Field>
   );
 }

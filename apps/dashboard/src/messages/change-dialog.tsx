@@ -8,14 +8,7 @@ import {
   durationOf,
   timeOf,
 } from '../components/fields.tsx';
-import {
-  Dialog,
-  type DialogProps,
-  DialogButton,
-  act,
-  numberOf,
-  textOf,
-} from '../components/forms.tsx';
+import { Dialog, type DialogProps, DialogButton, numberOf, textOf } from '../components/forms.tsx';
 import type { Message } from './content.ts';
 import {
   MessageFields,
@@ -33,20 +26,15 @@ interface Props {
 const patch = ({ topic, message }: Props, body: object | string) =>
   call<'patchMessage'>(messagePath(topic, message.id), { ...idempotent('PATCH'), body });
 
-/** Renders the edit buttons. Only ready and delayed messages can be edited. */
+/** Renders the edit button. Only ready and delayed messages can be edited. */
 export function ChangeActions(props: Props) {
   const { state } = props.message;
   if (state !== 'ready' && state !== 'delayed') return null;
-  const deliver = () =>
-    patch(props, { delayMs: 0 }).then(() => 'The message is ready for delivery.');
   return (
-    <>
-      <DialogButton
-        label="Edit"
-        dialog={(onClose) => <ChangeDialog {...props} onClose={onClose} />}
-      />
-      {state === 'delayed' && <button onClick={() => act(deliver)}>Deliver now</button>}
-    </>
+    <DialogButton
+      label="Edit"
+      dialog={(onClose) => <ChangeDialog {...props} onClose={onClose} />}
+    />
   );
 }
 

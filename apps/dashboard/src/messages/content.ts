@@ -38,9 +38,18 @@ function parseMessage(json: string): Message {
   };
 }
 
-/** Returns how long the last attempt of a completed message took. */
-export const runMsOf = ({ startedAt, completedAt }: Listed): number | undefined =>
-  startedAt && completedAt ? Date.parse(completedAt) - Date.parse(startedAt) : undefined;
+/** Returns the state of a message, and tells the two kinds of delayed messages apart. */
+export function stateOf({ state, retrying }: Pick<Listed, 'state' | 'retrying'>): string {
+  if (state !== 'delayed') return state;
+  return retrying ? 'retrying' : 'scheduled';
+}
+
+/** Returns how long the last attempt of a completed message took, or how long a leased message has run. */
+export function runMsOf({ state, startedAt, completedAt }: Listed): number | undefined {
+  if (startedAt === undefined) return undefined;
+  if (completedAt !== undefined) return Date.parse(completedAt) - Date.parse(startedAt);
+  return state === 'leased' ? Date.now() - Date.parse(startedAt) : undefined;
+}
 
 /**
  * Returns the ID for a lasting link to a message in its current topic. The original ID survives later redrives, but
@@ -71,7 +80,7 @@ export async function fetchMessage(
   signal: AbortSignal,
   isStale = false,
 ): Promise<Message> {
-  const query = freshnessOf({ isStale });
+  const query = freshnessOf({ isStale }, 'leader');
   const response = await request(messagePath(topic, id), { query, signal });
   return parseMessage(await response.text());
 }

@@ -5,7 +5,7 @@ import { formatAge, formatCount, formatDuration, plural } from '../format.ts';
 import { flowHref, topicHref } from '../route.ts';
 import { runMsOf } from './content.ts';
 import { firstLineOf } from './reason.tsx';
-import { useBlockers } from './use-lookups.ts';
+import { useBlockers } from './use-blockers.ts';
 import type { Loaded } from './use-message.ts';
 
 const DEAD_LETTER_REASONS = {
@@ -58,7 +58,7 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
       diagnosis?.cause === 'blocked-by-failure'
         ? 'This message is in the dead-letter queue.'
         : `This message is in the dead-letter queue because ${death && deathText(death.reason, message)}.`,
-    leased: `This message is leased to a consumer. The lease expires in ${state === 'leased' && formatAge(until)} unless the consumer settles the message or extends the lease.`,
+    leased: `${runningText(message)} The lease expires in ${state === 'leased' && formatAge(until)} unless the consumer settles the message or extends the lease.`,
     delayed: `This message is delayed for another ${state === 'delayed' && formatAge(until)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
     waiting: `This message is waiting for ${plural(message.waitingFor ?? 0, 'step')} of its flow`,
     completed: `This message was completed in ${formatDuration(runMsOf(message) ?? 0)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
@@ -86,6 +86,14 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
       )}
     </p>
   );
+}
+
+function runningText(message: Loaded['message']): string {
+  const ms = runMsOf(message);
+  const on = message.worker === undefined ? '' : ` on worker “${firstLineOf(message.worker)}”`;
+  return ms === undefined
+    ? `This message is leased to a consumer${on}.`
+    : `This message is leased, and has been running for ${formatDuration(ms)}${on}.`;
 }
 
 function keyConcurrencyText({ keys }: TopicBody['settings'], key: string): string {

@@ -9,13 +9,21 @@ import { type Query, go, messageHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { useStore } from '../store.ts';
 import { SettingsDialog } from '../topics/settings-dialog.tsx';
-import { countIn } from '../topics/warnings.ts';
+import { countIn } from '../topics/counts.ts';
 import { BulkActions } from './bulk-actions.tsx';
-import type { Listed } from './content.ts';
+import { type Listed, stateOf } from './content.ts';
 import { MessageTable } from './message-table.tsx';
 import { type Found, filterOf, useSearch } from './use-search.ts';
 
-const STATES = ['ready', 'leased', 'delayed', 'waiting', 'dead', 'completed'] as const;
+const STATES = [
+  'ready',
+  'leased',
+  'retrying',
+  'scheduled',
+  'waiting',
+  'dead',
+  'completed',
+] as const;
 
 const SEARCH_FIELDS = {
   anywhere: 'All fields',
@@ -61,7 +69,7 @@ export function MessageList({ topic, query }: Props) {
   useEffect(() => setIds([]), [query, useStore(changes)]);
   const { messages, cursor, isSearching, error } = found;
   const filter = filterOf(query);
-  const isHistory = filter.state === 'completed';
+  const isInPublishOrder = filter.state !== 'completed' && orderOf(query) === 'oldest';
   // The list does not reflect a search that was typed but not submitted, so it is unclear which messages the user means.
   const isAmbiguous = isSearchEdited && ids.length === 0;
   return (
@@ -80,7 +88,7 @@ export function MessageList({ topic, query }: Props) {
         <div class="toolbar">
           <progress
             aria-label="Search progress"
-            {...(!isHistory && { max: stats.published, value: Number(cursor) })}
+            {...(isInPublishOrder && { max: stats.published, value: Number(cursor) })}
           />
           <button onClick={found.stop}>Stop searching</button>
         </div>
@@ -93,6 +101,7 @@ export function MessageList({ topic, query }: Props) {
           states={statesOf(messages, ids, topic)}
           isDisabled={isAmbiguous}
         />
+        <Order topic={topic} query={query} />
       </div>
       {messages.length > 0 && (
         <MessageTable
@@ -111,14 +120,35 @@ export function MessageList({ topic, query }: Props) {
   );
 }
 
-function Pager({ topic: { name }, query, found }: Props & { readonly found: Found }) {
-  const { messages, cursor, isSearching } = found;
+const orderOf = ({ state, order }: Query): string =>
+  order ?? (state === 'completed' ? 'newest' : 'oldest');
+
+/** Describes the rows of the page, such as `50 of 271 messages`. */
+function countText({ topic, query }: Props, { messages, cursor, total }: Found): string {
+  const all =
+    query.search === undefined
+      ? { count: countIn(topic, query.state ?? 'all'), complete: true }
+      : total;
+  const isWhole = cursor === null && query.after === undefined;
+  if (isWhole || all === undefined || all.count < messages.length)
+    return plural(messages.length, 'message');
+  return `${messages.length} of ${all.complete ? '' : 'at least '}${plural(all.count, 'message')}`;
+}
+
+function Order({ topic: { name }, query }: Props) {
+  const order = orderOf(query) === 'oldest' ? 'newest' : 'oldest';
+  return <a href={topicHref(name, { ...query, order, after: undefined })}>Show {order} first</a>;
+}
+
+function Pager({ topic, query, found }: Props & { readonly found: Found }) {
+  const { name } = topic;
+  const { cursor, isSearching } = found;
   return (
     <nav class="pager" aria-label="Message pagination">
       <span class="muted" role="status">
         {isSearching
           ? 'Searching…'
-          : `Showing ${plural(messages.length, 'message')}, ${query.state === 'completed' ? 'newest' : 'oldest'} first. Viewing does not consume messages.`}
+          : `Showing ${countText({ topic, query }, found)}, ${orderOf(query)} first. Viewing does not consume messages.`}
       </span>
       <button class="quiet" onClick={noteChange}>
         Refresh
@@ -143,7 +173,7 @@ function scopeText(ids: readonly string[], { search, state }: Query, isAmbiguous
 /** Returns the states that the selected messages may be in. */
 function statesOf(messages: readonly Listed[], ids: readonly string[], topic: TopicBody): string[] {
   if (ids.length === 0) return STATES.filter((state) => countIn(topic, state) > 0);
-  return messages.filter(({ id }) => ids.includes(id)).map(({ state }) => state);
+  return messages.filter(({ id }) => ids.includes(id)).map(stateOf);
 }
 
 function States({ topic, query }: Props) {
@@ -154,13 +184,15 @@ function States({ topic, query }: Props) {
   const states = STATES.filter(
     (state) => state !== 'waiting' || current === state || countIn(topic, state) > 0,
   );
+  const isCurrent = (state: string) =>
+    current === state || (current === 'delayed' && (state === 'retrying' || state === 'scheduled'));
   return (
     <nav class="segments" aria-label="Filter by state">
       <a href={hrefOf()} aria-current={current === 'all'}>
         All
       </a>
       {states.map((state) => (
-        <a key={state} href={hrefOf(state)} aria-current={current === state}>
+        <a key={state} href={hrefOf(state)} aria-current={isCurrent(state)}>
           {state}{' '}
           {(state !== 'completed' || topic.settings.retention) && (
             <span class="muted">{formatCount(countIn(topic, state))}</span>
@@ -191,6 +223,7 @@ function SearchForm(props: Props & { readonly onEdit: (isEdited: boolean) => voi
     return go(
       topicHref(name, {
         state: query.state,
+        order: query.order,
         search,
         in: search === '' || where === 'anywhere' ? undefined : where,
       }),

@@ -16,14 +16,13 @@ import { StepTimeline } from '../steps/step-timeline.tsx';
 import { BodyView, JsonTree } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
 import { ChangeActions } from './change-dialog.tsx';
-import { type Message, runMsOf } from './content.ts';
+import { type Message, runMsOf, stateOf } from './content.ts';
 import { Explanation } from './explanation.tsx';
 import { History } from './message-history.tsx';
 import { Origin } from './origin.tsx';
 import { ProgressView } from './progress.tsx';
 import { PublishDialog } from './publish-dialog.tsx';
 import { describeOverrides } from './retry-fields.tsx';
-import { useHolders } from './use-lookups.ts';
 import { type Loaded, useMessage } from './use-message.ts';
 
 /** Shows one message. If the message is removed, its last known state stays visible. */
@@ -138,7 +137,7 @@ function MessageActions({ message, topic: { name }, isGone }: Loaded) {
         <BulkActions
           topic={name}
           chosen={{ ids: [id], state }}
-          states={[state]}
+          states={[stateOf(message)]}
           hasDedupIds={dedupId !== undefined}
           onGone={() => go(topicHref(name))}
         />
@@ -183,12 +182,10 @@ function Progress({ state, progressText }: Message) {
 }
 
 function Fields({ message, topic }: Loaded) {
-  const { id, state, key, failures, flow, startedAt, publishedAt, attributes } = message;
+  const { state, key, worker, failures, flow, startedAt, publishedAt, attributes } = message;
   const { name: jobName, ...otherAttributes } = attributes;
   const { maxFailures = topic.settings.maxFailures } = message;
   const { maxCrashes = topic.settings.maxCrashes, crashes } = message;
-  const holder = useHolders(topic, [message]).get(id);
-  const worker = state === 'leased' ? holder : message.worker;
   const runMs = runMsOf(message);
   const linkTo = (where: string, search: string, text: string) => (
     <a
@@ -203,7 +200,7 @@ function Fields({ message, topic }: Loaded) {
   );
   const fields = {
     Name: jobName === undefined ? undefined : linkTo('attribute', `name=${jobName}`, jobName),
-    State: <span class={`pill ${state}`}>{state}</span>,
+    State: <span class={`pill ${stateOf(message)}`}>{stateOf(message)}</span>,
     'Original ID': message.origin ? undefined : message.originalId,
     Flow: flow && (
       <a href={flowHref(flow.id, flow.step)}>
@@ -212,7 +209,8 @@ function Fields({ message, topic }: Loaded) {
     ),
     Worker: worker && <Name text={worker} />,
     'Wait time': startedAt && formatDuration(Date.parse(startedAt) - Date.parse(publishedAt)),
-    'Run time': runMs === undefined ? undefined : formatDuration(runMs),
+    [state === 'leased' ? 'Running for' : 'Run time']:
+      runMs === undefined ? undefined : formatDuration(runMs),
     Deliveries: message.deliveries,
     Failures: `${formatCount(failures)} ${maxFailures === null ? '(no limit)' : `of ${formatCount(maxFailures)}`}`,
     Crashes: maxCrashes ? `${formatCount(crashes ?? 0)} of ${formatCount(maxCrashes)}` : crashes,

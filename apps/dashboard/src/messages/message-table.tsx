@@ -4,14 +4,13 @@ import type { ComponentChildren } from 'preact';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatBytes, formatCount, formatDuration, plural } from '../format.ts';
 import { flowHref, messageHref } from '../route.ts';
-import { type Listed, lastingId, runMsOf } from './content.ts';
+import { type Listed, lastingId, runMsOf, stateOf } from './content.ts';
 import { Moment } from './moment.tsx';
 import { InlineProgress } from './progress.tsx';
 import { firstLineOf } from './reason.tsx';
-import { useBlockers, useHolders } from './use-lookups.ts';
+import { useBlockers } from './use-blockers.ts';
 
 interface Row extends Listed {
-  readonly holder?: string | undefined;
   readonly blockers?: FlowBody['steps'] | undefined;
 }
 
@@ -54,6 +53,11 @@ function blockersOf({ blockers = [], waitingFor = blockers.length }: Row): strin
   return `${names.join(', ')}${more > 0 ? ` and ${formatCount(more)} more` : ''}`;
 }
 
+function runTimeOf(row: Row): string | undefined {
+  const ms = runMsOf(row);
+  return ms === undefined ? undefined : formatDuration(ms);
+}
+
 const moment = (at: string | undefined) => at && <Moment at={at} />;
 const code = (text: string | undefined) => text && <code>{text}</code>;
 
@@ -62,7 +66,7 @@ const COLUMNS = {
     title: 'State',
     kind: 'fills',
     isSelfEvident: true,
-    cell: ({ state }) => <span class={`pill ${state}`}>{state}</span>,
+    cell: (row) => <span class={`pill ${stateOf(row)}`}>{stateOf(row)}</span>,
   },
   name: {
     title: 'Name',
@@ -103,21 +107,15 @@ const COLUMNS = {
   worker: {
     title: 'Worker',
     kind: 'clipped',
-    cell: ({ holder, worker = holder }) => worker && <bdi title={worker}>{worker}</bdi>,
+    cell: ({ worker }) => worker && <bdi title={worker}>{worker}</bdi>,
   },
   attempt: { title: 'Attempt', kind: 'number', cell: ({ failures }) => failures + 1 },
   failures: { title: 'Failures', kind: 'number', cell: ({ failures }) => failures || undefined },
   crashes: { title: 'Crashes', kind: 'number', cell: ({ crashes }) => crashes },
   lastFailure: { title: 'Last failure', kind: 'text', cell: lastFailureOf },
   reason: { title: 'Reason', kind: 'text', cell: deathReasonOf },
-  duration: {
-    title: 'Duration',
-    kind: 'number',
-    cell: (row) => {
-      const ms = runMsOf(row);
-      return ms === undefined ? undefined : formatDuration(ms);
-    },
-  },
+  duration: { title: 'Duration', kind: 'number', cell: runTimeOf },
+  running: { title: 'Running for', kind: 'number', cell: runTimeOf },
   published: { title: 'Published', cell: ({ publishedAt }) => moment(publishedAt) },
   due: { title: 'Due', cell: ({ until }) => moment(until) },
   lease: { title: 'Lease expires', cell: ({ until }) => until && `in ${formatAge(until)}` },
@@ -139,8 +137,10 @@ type ColumnNames = readonly (keyof typeof COLUMNS)[];
 const ANY_STATE: ColumnNames = ['state', 'body', 'lastFailure', 'key', 'published'];
 const BY_STATE: Readonly<Record<string, ColumnNames>> = {
   ready: ['body', 'lastFailure', 'key', 'priority', 'published'],
-  leased: ['body', 'progress', 'key', 'worker', 'attempt', 'lease'],
-  delayed: ['body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
+  leased: ['body', 'progress', 'key', 'worker', 'running', 'attempt', 'lease'],
+  delayed: ['state', 'body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
+  retrying: ['body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
+  scheduled: ['body', 'key', 'published', 'due'],
   waiting: ['body', 'blockers', 'step', 'published'],
   dead: ['body', 'reason', 'key', 'failures', 'crashes', 'died'],
   completed: ['body', 'result', 'duration', 'worker', 'completed'],
@@ -206,11 +206,9 @@ interface Props {
 }
 
 export function MessageTable({ topic, state, messages, ids, onChoose }: Props) {
-  const holders = useHolders(topic, state === 'leased' ? messages : []);
   const blockers = useBlockers(topic, state === 'waiting' ? messages : []);
   const rows = messages.map((each) => ({
     ...each,
-    holder: holders.get(each.id),
     blockers: blockers.get(each.id),
   }));
   const columns = filledColumns(BY_STATE[state] ?? ANY_STATE, rows);

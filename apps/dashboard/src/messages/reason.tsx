@@ -1,7 +1,7 @@
 // Renders failure reasons, which are untrusted text and often hold a stack trace.
 
 /** Escapes control characters other than tabs and line feeds, so that they can neither hide nor reorder text. */
-const printable = (text: string): string =>
+export const printable = (text: string): string =>
   text.replaceAll('\r\n', '\n').replaceAll(/[^\P{Cc}\t\n]|\p{Bidi_Control}/gu, (char) => {
     return `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   });

@@ -70,7 +70,7 @@ async function update(
     cursor: known.sequence - 1,
     limit: 1,
     preview: 1,
-    ...freshnessOf(topic),
+    ...freshnessOf(topic, 'leader'),
   };
   const [next] = (await fetchPage(name, query, signal)).messages;
   if (next?.id !== known.id) return undefined;

@@ -1,5 +1,7 @@
 import { useState } from 'preact/hooks';
-import { freshnessOf } from '../api.ts';
+import type { V1ReplyOf } from '@rrmq/contract';
+import { call, freshnessOf } from '../api.ts';
+import { attempt } from '../observations.ts';
 import { changes } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useStore, useAsyncEffect } from '../store.ts';
@@ -19,6 +21,8 @@ export interface Found {
   /** The position after the last message scanned, or `null` at the end of the topic. */
   readonly cursor: string | null;
   readonly isSearching: boolean;
+  /** The number of matches on all pages, if a search has several. */
+  readonly total?: V1ReplyOf<'countMessages'> | undefined;
   readonly error?: unknown;
 }
 
@@ -46,7 +50,8 @@ export function useSearch(
       try {
         for (let isSearching = true; isSearching;) {
           const range = { cursor: cursor ?? undefined, limit: PAGE_MESSAGES - messages.length };
-          const options = { preview: PREVIEW_BYTES, ...freshnessOf(topic) };
+          const freshness = freshnessOf(topic, query.state === 'leased' ? 'leader' : undefined);
+          const options = { preview: PREVIEW_BYTES, order: query.order, ...freshness };
           const page: Page = await fetchPage(
             topic.name,
             { ...filterOf(query), ...range, ...options },
@@ -57,6 +62,17 @@ export function useSearch(
           isSearching = cursor !== null && messages.length < PAGE_MESSAGES && !stopper.isStopped;
           setFound({ messages, cursor, isSearching, view });
         }
+        if (
+          query.search === undefined ||
+          stopper.isStopped ||
+          (cursor ?? query.after) === undefined
+        )
+          return;
+        const counting = { topic: topic.name, ...filterOf(query), ...freshnessOf(topic) };
+        const { value: total } = await attempt(
+          call<'countMessages'>('count', { query: counting, signal }),
+        );
+        if (!signal.aborted) setFound({ messages, cursor, isSearching: false, total, view });
       } catch (error) {
         if (!signal.aborted) setFound({ messages, cursor: null, isSearching: false, error, view });
       }

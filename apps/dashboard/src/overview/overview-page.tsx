@@ -5,35 +5,41 @@ import { HealthLink } from '../cluster/health.tsx';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import { usePoll } from '../polling.ts';
+import { ProblemList } from '../problems/problem-list.tsx';
 import { topicsHref } from '../route.ts';
-import { RedriveDialog } from '../search/redrive-dialog.tsx';
+import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
 import { may } from '../session.ts';
 import { CreateTopic } from '../topics/topic-actions.tsx';
 import { TopicTable } from '../topics/topic-table.tsx';
 import { workLine } from '../workers/workers-page.tsx';
 import { type CauseCache, type Overview, fetchOverview } from './overview.ts';
-import { DeadLetters, FailingSchedules, Unconsumed } from './panels.tsx';
+import { RootCauses } from './panels.tsx';
 
 export function OverviewPage() {
   const [cache] = useState<CauseCache>({});
   const { value: overview, error } = usePoll((signal) => fetchOverview(cache, signal), []);
-  // The dialog lives here, so that a failed poll cannot close it and stop the redrive.
-  const [isRedriving, setRedriving] = useState(false);
+  // The dialog lives here, so that a failed poll cannot close it and stop its change.
+  const [change, setChange] = useState<FilterChange | undefined>(undefined);
+  // A node or a schedule can have a problem even if there is no topic.
+  const isUnused = overview?.busiest.total === 0 && overview.problems.value?.total === 0;
   return (
     <>
       <div class="heading">
         <h1>Overview</h1>
         <HealthLink />
       </div>
-      <Problem error={error} />
+      {(overview === undefined || isUnused) && <Problem error={error} />}
       {overview?.busiest.isStale && <Stale />}
+      {overview && !isUnused && (
+        <ProblemList list={error === undefined ? overview.problems : { error }} />
+      )}
       {overview &&
         (overview.busiest.total === 0 ? (
-          <FirstSteps {...overview} />
+          <FirstSteps />
         ) : (
-          <Work {...overview} onRedrive={() => setRedriving(true)} />
+          <Work {...overview} onChange={setChange} />
         ))}
-      {isRedriving && <RedriveDialog query={{}} onClose={() => setRedriving(false)} />}
+      {change && <FilterDialog {...change} onClose={() => setChange(undefined)} />}
     </>
   );
 }
@@ -41,52 +47,38 @@ export function OverviewPage() {
 function Work({
   busiest,
   history,
-  dead,
-  unconsumed,
-  schedules,
+  problems,
+  causes,
   error,
-  onRedrive,
-}: Overview & { readonly onRedrive: () => void }) {
+  onChange,
+}: Overview & { readonly onChange: (change: FilterChange) => void }) {
   return (
     <>
       {error !== undefined && !busiest.isStale && (
         <p class="banner warn">Part of this page is unavailable. {messageOf(error)}</p>
       )}
       {history && <Charts history={history} />}
-      <div class="columns attention">
-        {dead && (
-          <DeadLetters dead={dead} total={history?.points.at(-1)?.dead} onRedrive={onRedrive} />
-        )}
-        <div>
-          {unconsumed && <Unconsumed {...unconsumed} />}
-          {schedules && <FailingSchedules {...schedules} />}
-        </div>
-      </div>
+      {causes && (
+        <RootCauses {...causes} deadTotal={history?.points.at(-1)?.dead} onChange={onChange} />
+      )}
       <section class="card flush panel" aria-labelledby="busiest">
         <header>
           <h2 id="busiest">Busiest topics</h2>
           <a href={topicsHref()}>{plural(busiest.total ?? 0, 'topic')}</a>
         </header>
-        <TopicTable topics={busiest.topics} />
+        <TopicTable topics={busiest.topics} problems={problems.value?.problems} />
       </section>
     </>
   );
 }
 
-function FirstSteps({ schedules }: Overview) {
-  // A schedule outlives its topic.
-  const failing = schedules && schedules.schedules.length > 0 && (
-    <FailingSchedules {...schedules} />
-  );
+function FirstSteps() {
   if (!may('manage', 'orders')) {
     return (
-      <>
-        <Empty title="Your token has access to no topics yet.">
-          <p>A topic appears here once it exists and matches one of the token's scopes.</p>
-          <CreateTopic />
-        </Empty>
-        {failing}
-      </>
+      <Empty title="Your token has access to no topics yet.">
+        <p>A topic appears here once it exists and matches one of the token's scopes.</p>
+        <CreateTopic />
+      </Empty>
     );
   }
   const steps = {
@@ -95,26 +87,23 @@ function FirstSteps({ schedules }: Overview) {
     'Start a worker': workLine(),
   };
   return (
-    <>
-      <section class="card first-steps" aria-labelledby="first-steps">
-        <h2 id="first-steps">Run your first job</h2>
-        <p class="muted">
-          This cluster has no topics yet. After these steps, this page shows your backlog,
-          throughput and failures.
-        </p>
-        <ol>
-          {Object.entries(steps).map(([title, line]) => (
-            <li key={title}>
-              <b>{title}</b>
-              <CommandLine line={line} />
-            </li>
-          ))}
-        </ol>
-        <div class="actions">
-          <CreateTopic />
-        </div>
-      </section>
-      {failing}
-    </>
+    <section class="card first-steps" aria-labelledby="first-steps">
+      <h2 id="first-steps">Run your first job</h2>
+      <p class="muted">
+        This cluster has no topics yet. After these steps, this page shows your backlog, throughput
+        and failures.
+      </p>
+      <ol>
+        {Object.entries(steps).map(([title, line]) => (
+          <li key={title}>
+            <b>{title}</b>
+            <CommandLine line={line} />
+          </li>
+        ))}
+      </ol>
+      <div class="actions">
+        <CreateTopic />
+      </div>
+    </section>
   );
 }

@@ -1,7 +1,7 @@
 // Loads the data of the overview page. The number of requests does not depend on the number of topics.
 import type { V1ReplyOf } from '@rrmq/contract';
 import { call, freshnessOf, read } from '../api.ts';
-import { attempt, fetchHistory } from '../observations.ts';
+import { attempt, fetchHistory, fetchProblems } from '../observations.ts';
 import { changes } from '../polling.ts';
 import { may } from '../session.ts';
 
@@ -10,24 +10,26 @@ type RootCauses = V1ReplyOf<'listRootCauses'>;
 /** Number of items in each panel. Every panel links to its full list. */
 export const PANEL_ITEMS = 6;
 
-/** Grouping reads every dead letter, so more than this many are regrouped only every `REGROUP_MS`. */
-const REGROUP_DEAD_MAX = 200;
+/** Grouping reads every dead letter and retrying job, so more than this many are regrouped only every `REGROUP_MS`. */
+const REGROUP_JOBS_MAX = 200;
 const REGROUP_MS = 15_000;
 
-/** The dead letters of one topic that share a reason. `reason` is missing if the reasons could not be read. */
-export interface DeadGroup extends Partial<RootCauses['causes'][number]> {
+/** The dead letters or retrying jobs of one topic that share a reason. `reason` is missing if the reasons could not be read. */
+export interface CauseGroup extends Partial<RootCauses['causes'][number]> {
   readonly topic: string;
   readonly count: number;
-  /** Whether some dead letters were not grouped, so that `count` may be too low. */
+  /** Whether some jobs were not grouped, so that `count` may be too low. */
   readonly isPartial: boolean;
 }
 
-export interface DeadSummary {
+export interface Causes {
   /** Number of topics that have dead letters. */
   readonly topics: number;
-  readonly groups: readonly DeadGroup[];
+  readonly groups: readonly CauseGroup[];
   /** Number of dead letters that failed because of another job. */
   readonly consequences: number;
+  /** The groups of retrying jobs, or `undefined` if their reasons could not be read. */
+  readonly retrying: readonly CauseGroup[] | undefined;
 }
 
 /** The root causes from the previous poll. */
@@ -39,29 +41,21 @@ export type Overview = Awaited<ReturnType<typeof fetchOverview>>;
 
 /** Loads everything on the page. A part that fails, for example because the leader runs an older release, is left out. */
 export async function fetchOverview(cache: CauseCache, signal: AbortSignal) {
-  const schedulesQuery = { filter: 'failing', limit: PANEL_ITEMS };
-  const [busiest, history, dead, unconsumed, schedules] = await Promise.all([
+  const [problems, busiest, history, causes] = await Promise.all([
+    fetchProblems(undefined, signal),
     fetchTopics({ sort: 'published' }, signal),
     attempt(fetchHistory(undefined, signal)),
-    attempt(fetchDead(cache, signal)),
-    attempt(fetchTopics({ sort: 'ready', filter: 'unconsumed' }, signal)),
-    attempt(read<'listSchedules'>('schedules', { query: schedulesQuery, signal })),
+    attempt(groupFailures(cache, signal)),
   ]);
-  return {
-    busiest,
-    history: history.value,
-    dead: dead.value,
-    unconsumed: unconsumed.value,
-    schedules: schedules.value,
-    error: history.error ?? dead.error ?? unconsumed.error ?? schedules.error,
-  };
+  const error = history.error ?? causes.error;
+  return { problems, busiest, history: history.value, causes: causes.value, error };
 }
 
 const fetchTopics = (query: { sort: string; filter?: string }, signal: AbortSignal) =>
   read<'listTopics'>('topics', { query: { ...query, limit: PANEL_ITEMS }, signal });
 
-/** Groups the dead letters by root cause. A topic whose reasons cannot be read is listed with only its count. */
-async function fetchDead(cache: CauseCache, signal: AbortSignal): Promise<DeadSummary> {
+/** Groups the dead letters and retrying jobs by root cause. A topic whose reasons cannot be read is listed with only its count. */
+async function groupFailures(cache: CauseCache, signal: AbortSignal): Promise<Causes> {
   const page = await fetchTopics({ sort: 'dead', filter: 'dead' }, signal);
   // The choice of topics may be a few seconds older than their counts.
   const topics = page.topics.filter(({ stats }) => stats.dead > 0);
@@ -77,6 +71,12 @@ async function fetchDead(cache: CauseCache, signal: AbortSignal): Promise<DeadSu
     topics: page.total ?? topics.length,
     groups: [...causes, ...unexplained],
     consequences: found?.consequences ?? 0,
+    retrying:
+      found &&
+      (found.retrying?.causes ?? []).map((cause) => ({
+        ...cause,
+        isPartial: !found.retrying?.complete,
+      })),
   };
 }
 
@@ -89,7 +89,7 @@ async function fetchCauses(
   const [{ latest }, change] = [cache, changes.value];
   if (
     latest?.change === change &&
-    latest.scanned > REGROUP_DEAD_MAX &&
+    latest.scanned + (latest.retrying?.scanned ?? 0) > REGROUP_JOBS_MAX &&
     performance.now() - latest.atMs < REGROUP_MS
   )
     return latest;

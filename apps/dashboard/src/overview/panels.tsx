@@ -1,85 +1,111 @@
-// The panels of the overview page that list what needs attention.
-import type { SchedulePage, TopicPage } from '@rrmq/contract';
+// The panels of the overview page that group failed jobs by root cause.
 import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatCount, plural } from '../format.ts';
 import { firstLineOf } from '../messages/reason.tsx';
-import { scheduleHref, schedulesHref, searchHref, topicHref, topicsHref } from '../route.ts';
-import { mayOpenSchedule } from '../schedules/schedule.tsx';
+import { searchHref, topicHref, topicsHref } from '../route.ts';
+import type { FilterChange } from '../search/filter-dialog.tsx';
 import { may } from '../session.ts';
-import { hasNoConsumers } from '../topics/warnings.ts';
-import { type DeadGroup, type DeadSummary, PANEL_ITEMS } from './overview.ts';
+import { type CauseGroup, type Causes, PANEL_ITEMS } from './overview.ts';
 
 interface PanelProps {
   readonly title: string;
+  readonly state: 'dead' | 'retrying';
+  readonly groups: readonly CauseGroup[];
   /** A link to the full list, if there is one. */
-  readonly more: { readonly href: string; readonly text: string } | false;
-  /** The text to show if there are no items. */
+  readonly more: ComponentChildren;
+  /** The text to show if there are no groups. */
   readonly allClear: string;
-  readonly footer?: ComponentChildren;
-  readonly children: readonly ComponentChildren[];
+  /** The button that retries all groups. */
+  readonly action: ComponentChildren;
 }
 
-function Panel({ title, more, allClear, footer, children }: PanelProps) {
+function Panel({ title, state, groups, more, allClear, action }: PanelProps) {
   const id = useId();
-  const isEmpty = children.length === 0;
+  const [shown, setShown] = useState(PANEL_ITEMS);
+  const hidden = groups.length - shown;
+  const isEmpty = groups.length === 0;
   return (
     <section class="card flush panel" aria-labelledby={id}>
       <header>
         <h2 id={id}>{title}</h2>
-        {!isEmpty && more && <a href={more.href}>{more.text}</a>}
+        {!isEmpty && more}
       </header>
-      {isEmpty ? <p class="all-clear">{allClear}</p> : <ul>{children}</ul>}
-      {!isEmpty && footer && <div class="pager">{footer}</div>}
+      {isEmpty ? (
+        <p class="all-clear">{allClear}</p>
+      ) : (
+        <ul>
+          {groups.slice(0, shown).map((group) => (
+            <Group key={`${group.topic}\n${group.reason}`} {...group} state={state} />
+          ))}
+        </ul>
+      )}
+      {!isEmpty && (hidden > 0 || may('manage')) && (
+        <div class="pager">
+          {hidden > 0 && (
+            <button class="quiet" onClick={() => setShown(Infinity)}>
+              Show {plural(hidden, 'more cause')}
+            </button>
+          )}
+          {may('manage') && action}
+        </div>
+      )}
     </section>
   );
 }
 
-interface DeadProps {
-  readonly dead: DeadSummary;
-  readonly total: number | undefined;
-  readonly onRedrive: () => void;
+interface Props extends Causes {
+  readonly deadTotal: number | undefined;
+  readonly onChange: (change: FilterChange) => void;
 }
 
-export function DeadLetters({ dead, total, onRedrive }: DeadProps) {
-  const [shown, setShown] = useState(PANEL_ITEMS);
-  const more = dead.groups.length - shown;
-  const footer = (more > 0 || may('manage')) && (
-    <>
-      {more > 0 && (
-        <button class="quiet" onClick={() => setShown(Infinity)}>
-          Show {plural(more, 'more cause')}
-        </button>
-      )}
-      {may('manage') && <button onClick={onRedrive}>Redrive dead letters</button>}
-    </>
-  );
-  const topics = plural(dead.topics, 'topic');
+export function RootCauses({ topics, groups, consequences, retrying, deadTotal, onChange }: Props) {
   return (
-    <Panel
-      title="Dead letters by root cause"
-      more={
-        dead.topics > 0 && {
-          href: topicsHref({ filter: 'dead', sort: 'dead' }),
-          text: total === undefined ? topics : `${formatCount(total)} in ${topics}`,
+    <div class="columns attention">
+      {retrying && (
+        <Panel
+          title="Retrying jobs by root cause"
+          state="retrying"
+          groups={retrying}
+          more={<a href={searchHref({ state: 'retrying', only: 'jobs' })}>All retrying jobs</a>}
+          allClear="No job is waiting for a retry."
+          action={
+            <button onClick={() => onChange({ action: 'run-now', query: { state: 'retrying' } })}>
+              Run retrying jobs now
+            </button>
+          }
+        />
+      )}
+      <Panel
+        title="Dead letters by root cause"
+        state="dead"
+        groups={groups}
+        more={
+          topics > 0 && (
+            <a href={topicsHref({ filter: 'dead', sort: 'dead' })}>
+              {deadTotal !== undefined && `${formatCount(deadTotal)} in `}
+              {plural(topics, 'topic')}
+            </a>
+          )
         }
-      }
-      allClear={
-        dead.consequences > 0
-          ? `No root cause is left. Other jobs still block ${plural(dead.consequences, 'dead letter')}.`
-          : 'There are no dead letters.'
-      }
-      footer={footer}
-    >
-      {dead.groups.slice(0, shown).map((group) => (
-        <DeadItem key={`${group.topic}\n${group.reason}`} {...group} />
-      ))}
-    </Panel>
+        allClear={
+          consequences > 0
+            ? `No root cause is left. Other jobs still block ${plural(consequences, 'dead letter')}.`
+            : 'There are no dead letters.'
+        }
+        action={
+          <button onClick={() => onChange({ action: 'redrive', query: {} })}>
+            Redrive dead letters
+          </button>
+        }
+      />
+    </div>
   );
 }
 
-function DeadItem({
+function Group({
+  state,
   topic,
   reason,
   count,
@@ -88,9 +114,9 @@ function DeadItem({
   parked = [],
   lastAt,
   isPartial,
-}: DeadGroup) {
-  const search = { topic, cause: reason, state: 'dead', only: 'jobs' };
-  const href = reason === undefined ? topicHref(topic, { state: 'dead' }) : searchHref(search);
+}: CauseGroup & Pick<PanelProps, 'state'>) {
+  const search = { topic, cause: reason, state, only: 'jobs' };
+  const href = reason === undefined ? topicHref(topic, { state }) : searchHref(search);
   const missing = may('receive', topic) ? 'Reasons unavailable' : 'Reasons need the receive scope';
   return (
     <li>
@@ -123,77 +149,10 @@ function DeadItem({
           </p>
         )}
       </div>
-      <span class="pill bad">
+      <span class={`pill ${state}`}>
         {formatCount(count)}
         {isPartial && '+'}
       </span>
     </li>
-  );
-}
-
-export function Unconsumed({ topics, total = 0 }: TopicPage) {
-  return (
-    <Panel
-      title="Topics with no consumer"
-      more={{
-        href: topicsHref({ filter: 'unconsumed', sort: 'ready' }),
-        text: plural(total, 'topic'),
-      }}
-      allClear="No topic is waiting for a consumer."
-    >
-      {topics.filter(hasNoConsumers).map(({ name, stats: { ready, oldestPublishedAt } }) => (
-        <li key={name}>
-          <div>
-            <a href={topicHref(name)} class="headline">
-              <Name text={name} />
-            </a>
-            {oldestPublishedAt !== null && (
-              <p class="muted">Oldest published {formatAge(oldestPublishedAt)} ago</p>
-            )}
-          </div>
-          <span class="pill warn">{formatCount(ready)} ready</span>
-        </li>
-      ))}
-    </Panel>
-  );
-}
-
-/** Explanations of the errors with which a topic can reject a scheduled message. */
-const OUTCOMES: Readonly<Record<string, string>> = {
-  'unknown-topic': 'topic missing',
-  'topic-full': 'topic full',
-  paused: 'topic paused',
-  'message-too-large': 'too large',
-};
-
-export function FailingSchedules({ schedules, nextCursor }: SchedulePage) {
-  const count = plural(schedules.length, 'schedule');
-  return (
-    <Panel
-      title="Failing schedules"
-      more={{
-        href: schedulesHref({ filter: 'failing' }),
-        text: nextCursor === null ? count : `More than ${count}`,
-      }}
-      allClear="No schedule failed its last run."
-    >
-      {schedules.map(({ name, topic, runs: [last] }) => (
-        <li key={name}>
-          <div>
-            <a
-              href={mayOpenSchedule(topic) ? scheduleHref(name) : schedulesHref({ topic })}
-              class="headline"
-            >
-              <Name text={name} />
-            </a>
-            <p class="muted">
-              <Name text={topic} />
-              {last && ` · failed ${formatAge(last.at)} ago`}
-            </p>
-          </div>
-          {last && <span class="pill bad">{OUTCOMES[last.outcome] ?? last.outcome}</span>}
-        </li>
-      ))}
-    </Panel>
   );
 }

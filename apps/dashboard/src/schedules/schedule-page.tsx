@@ -3,6 +3,7 @@ import { call, hasCode, idempotent, ifMatch, schedulePath } from '../api.ts';
 import { formatCount, formatExactDuration } from '../format.ts';
 import { BodyView } from '../messages/body-view.tsx';
 import { Moment } from '../messages/moment.tsx';
+import { firstLineOf } from '../messages/reason.tsx';
 import { describeOverrides } from '../messages/retry-fields.tsx';
 import { Dialog, type DialogProps, DialogButton, act } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
@@ -38,6 +39,9 @@ export function SchedulePage({ name }: { name: string }) {
       {schedule?.isStale && <Stale />}
       {schedule?.paused && (
         <p class="banner warn">This schedule is paused. It does not run until you resume it.</p>
+      )}
+      {schedule?.failing && (
+        <p class="banner bad">This schedule is failing. Its recent runs below show why.</p>
       )}
       {schedule && (
         <div class="columns">
@@ -207,16 +211,17 @@ function Runs({ topic, runs, counts }: Schedule) {
               </tr>
             </thead>
             <tbody>
-              {runs.map(({ scheduledAt, at, outcome, messageId }) => (
+              {runs.map(({ scheduledAt, at, outcome, messageId, job }) => (
                 <tr key={`${scheduledAt} ${at} ${messageId}`}>
                   <td>
-                    <Outcome outcome={outcome} />
+                    <Outcome outcome={outcome} {...(job && { job })} />
                   </td>
                   <td class="fills">
                     {messageId !== null && (
                       <>
                         {linkTo(messageId)}
                         {outcome === 'skipped' && <span class="muted"> was unfinished</span>}
+                        {job?.error !== undefined && <p class="reason">{firstLineOf(job.error)}</p>}
                       </>
                     )}
                   </td>

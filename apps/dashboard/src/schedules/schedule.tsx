@@ -51,15 +51,19 @@ export function Timing({
   );
 }
 
-const TONES: Readonly<Record<string, string>> = {
-  published: 'good',
-  missed: 'warn',
-  skipped: 'warn',
-};
+type Run = ScheduleBody['runs'][number];
 
-/** Shows the outcome of a run. Any value other than `published`, `missed` or `skipped` is an error code. */
-export function Outcome({ outcome }: { outcome: string }) {
-  return <span class={`pill ${TONES[outcome] ?? 'bad'}`}>{outcome}</span>;
+const TONES: Readonly<Record<string, string>> = { published: '', missed: 'warn', skipped: 'warn' };
+
+/**
+ * Shows what became of a run's job, or else the outcome of the run. Any outcome other than `published`, `missed` or
+ * `skipped` is an error code.
+ */
+export function Outcome({ outcome, job }: Pick<Run, 'outcome' | 'job'>) {
+  if (job === undefined) return <span class={`pill ${TONES[outcome] ?? 'bad'}`}>{outcome}</span>;
+  if (job.state === 'unknown') return <span class="pill">published, outcome unknown</span>;
+  // Only a job that has completed looks like a success.
+  return <span class={job.state === 'ready' ? 'pill' : `pill ${job.state}`}>{job.state}</span>;
 }
 
 /** Returns a formatter for `timeZone`, or `undefined` if the browser does not support that time zone. */

@@ -50,8 +50,8 @@ export function SchedulesPage({ query: { topic, filter, after } }: { query: Quer
       {page?.isStale && <Stale />}
       {filter === 'failing' && (
         <p class="banner">
-          This list shows only the schedules whose last run was rejected.{' '}
-          <a href={schedulesHref({ topic })}>Show all schedules</a>
+          This list shows only the schedules whose last run was rejected, or whose latest finished
+          job is dead. <a href={schedulesHref({ topic })}>Show all schedules</a>
         </p>
       )}
       {isEmpty && (
@@ -104,6 +104,7 @@ function Row(schedule: SchedulePage['schedules'][number]) {
     name,
     topic,
     paused,
+    failing,
     nextAt,
     runs: [last],
   } = schedule;
@@ -113,6 +114,7 @@ function Row(schedule: SchedulePage['schedules'][number]) {
       <th scope="row" class="name">
         {mayOpenSchedule(topic) ? <a href={scheduleHref(name)}>{title}</a> : title}
         {paused && <span class="pill warn">paused</span>}
+        {failing && <span class="pill bad">failing</span>}
         {may('manage', topic) && !mayOpenSchedule(topic) && (
           <div class="actions">
             <ManageButtons {...schedule} />

@@ -15,7 +15,16 @@ export const TEXT_FILTERS = [
   ['cause', 'Root cause'],
 ] as const;
 
-const STATES = ['ready', 'leased', 'delayed', 'waiting', 'dead', 'completed'];
+const STATES = [
+  'ready',
+  'leased',
+  'delayed',
+  'retrying',
+  'scheduled',
+  'waiting',
+  'dead',
+  'completed',
+];
 
 interface Props {
   readonly query: Query;

@@ -1,18 +1,43 @@
+import type { PeekedBody } from '@rrmq/contract';
 import { useEffect, useState } from 'preact/hooks';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { FlowTable } from '../flows/flows-page.tsx';
 import { plural } from '../format.ts';
+import { stateOf } from '../messages/content.ts';
 import { ResultTable } from '../messages/message-table.tsx';
 import { type Query, searchHref } from '../route.ts';
 import { may } from '../session.ts';
-import { RedriveDialog } from './redrive-dialog.tsx';
+import { type FilterChange, FilterDialog } from './filter-dialog.tsx';
 import { SearchFilters } from './search-filters.tsx';
 import { useResults } from './use-results.ts';
+
+/** Returns the changes that apply to some of the results, with the labels of their buttons. */
+function offersFor(query: Query, results: readonly PeekedBody[]) {
+  const states = new Set(results.filter(({ topic }) => may('manage', topic)).map(stateOf));
+  // Scheduled jobs run early only if the search asks for their state.
+  const { state = 'retrying' } = query;
+  const due = { ...query, state: state === 'all' ? 'retrying' : state };
+  const offers: [applies: boolean, label: string, FilterChange][] = [
+    [states.has('dead'), 'Redrive matching', { action: 'redrive', query }],
+    [
+      states.has(due.state) || (state === 'delayed' && states.size > 0),
+      'Run matching now',
+      { action: 'run-now', query: due },
+    ],
+    [
+      // A search for dead letters also finds the jobs that are ready in a dead-letter topic.
+      state !== 'dead' && [...states].some((each) => each !== 'dead' && each !== 'completed'),
+      'Reject matching',
+      { action: 'reject', query },
+    ],
+  ];
+  return offers.filter(([applies]) => applies).map(([, ...offer]) => offer);
+}
 
 export function SearchPage({ query }: { query: Query }) {
   const { messages, flows, cursor, isSearching, isStale, error, toggle } = useResults(query);
   const [isEdited, setEdited] = useState(false);
-  const [redriven, setRedriven] = useState<Query | undefined>(undefined);
+  const [change, setChange] = useState<FilterChange | undefined>(undefined);
   useEffect(() => setEdited(false), [query]);
   const isEmpty = messages.length + flows.length === 0;
   const counts = `${plural(messages.length, 'job')}${flows.length > 0 ? ` and ${plural(flows.length, 'flow')}` : ''}`;
@@ -34,11 +59,11 @@ export function SearchPage({ query }: { query: Query }) {
           {cursor !== null && (
             <button onClick={toggle}>{isSearching ? 'Stop searching' : 'Find more'}</button>
           )}
-          {messages.some(({ state, topic }) => state === 'dead' && may('manage', topic)) && (
-            <button disabled={isEdited} onClick={() => setRedriven(query)}>
-              Redrive matching
+          {offersFor(query, messages).map(([label, offer]) => (
+            <button key={label} disabled={isEdited} onClick={() => setChange(offer)}>
+              {label}
             </button>
-          )}
+          ))}
         </div>
         {messages.length > 0 && <ResultTable messages={messages} />}
         {flows.length > 0 && <FlowTable flows={flows} />}
@@ -51,7 +76,7 @@ export function SearchPage({ query }: { query: Query }) {
           </Empty>
         )}
       </section>
-      {redriven && <RedriveDialog query={redriven} onClose={() => setRedriven(undefined)} />}
+      {change && <FilterDialog {...change} onClose={() => setChange(undefined)} />}
     </>
   );
 }

@@ -7,7 +7,7 @@ import { plural } from '../format.ts';
 import { go, topicsHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';
 import { etagOf } from './settings-dialog.tsx';
-import { countIn } from './warnings.ts';
+import { countIn } from './counts.ts';
 
 interface Dependents {
   readonly schedules: readonly string[];

@@ -11,7 +11,7 @@ import { may } from '../session.ts';
 import { DeleteDialog } from './delete-dialog.tsx';
 import { MoveDialog } from './moves.tsx';
 import { SettingsDialog } from './settings-dialog.tsx';
-import { countIn } from './warnings.ts';
+import { countIn } from './counts.ts';
 
 type Props = DialogProps & { readonly topic: TopicBody };
 

@@ -8,8 +8,15 @@ import { DiagnosisBanner } from '../components/diagnosis.tsx';
 import { act } from '../components/forms.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { Name } from '../components/name.tsx';
-import { attempt, fetchDiagnosis, fetchHistory, fetchWorkers } from '../observations.ts';
+import {
+  attempt,
+  fetchDiagnosis,
+  fetchHistory,
+  fetchProblems,
+  fetchWorkers,
+} from '../observations.ts';
 import { usePoll } from '../polling.ts';
+import { ProblemList } from '../problems/problem-list.tsx';
 import { type Query, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
 import { TopicWorkers } from '../workers/workers-page.tsx';
@@ -17,26 +24,29 @@ import { Features } from './features.tsx';
 import { Limits } from './limits.tsx';
 import { LastMove, fetchLastMove } from './moves.tsx';
 import { Subscriptions, fetchSubscriptions } from './subscriptions.tsx';
+import { countIn } from './counts.ts';
 import { TopicActions } from './topic-actions.tsx';
-import { warningsBeside } from './warnings.ts';
 
 async function fetchTopic(name: string, signal: AbortSignal) {
   const topic = await read<'getTopic'>(topicPath(name), { signal });
   const copyTopic = topic.settings.copyDeadTo?.topic;
-  const [subscriptions, history, workers, diagnosis, move, copyTarget] = await Promise.all([
-    fetchSubscriptions(topic, signal),
-    topic.isStale ? undefined : attempt(fetchHistory(name, signal)),
-    topic.isStale ? undefined : attempt(fetchWorkers(name, signal)),
-    topic.isStale ? undefined : attempt(fetchDiagnosis(topicPath(name), signal)),
-    // A move task is running, or worth reporting as failed, only while the topic has ready messages.
-    topic.isStale || topic.stats.ready === 0 ? undefined : attempt(fetchLastMove(name, signal)),
-    copyTopic === undefined
-      ? undefined
-      : attempt(read<'getTopic'>(topicPath(copyTopic), { signal })),
-  ]);
+  const [subscriptions, problems, history, workers, diagnosis, move, copyTarget] =
+    await Promise.all([
+      fetchSubscriptions(topic, signal),
+      topic.isStale ? undefined : fetchProblems(name, signal),
+      topic.isStale ? undefined : attempt(fetchHistory(name, signal)),
+      topic.isStale ? undefined : attempt(fetchWorkers(name, signal)),
+      topic.isStale ? undefined : attempt(fetchDiagnosis(topicPath(name), signal)),
+      // A move task is running, or worth reporting as failed, only while the topic has ready messages.
+      topic.isStale || topic.stats.ready === 0 ? undefined : attempt(fetchLastMove(name, signal)),
+      copyTopic === undefined
+        ? undefined
+        : attempt(read<'getTopic'>(topicPath(copyTopic), { signal })),
+    ]);
   return {
     ...topic,
     subscriptions,
+    problems,
     history: history?.value,
     workers: workers?.value,
     diagnosis: diagnosis?.value,
@@ -60,12 +70,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
       {topic && !isGone && (
         <>
           {topic.isStale && <Stale />}
-          {topic.diagnosis && <DiagnosisBanner topic={name} diagnosis={topic.diagnosis} />}
-          {warningsBeside(topic.diagnosis, topic).map(({ text }) => (
-            <p key={text} class="banner warn">
-              {text}
-            </p>
-          ))}
+          <Health {...topic} />
           {topic.missingCopyTopic !== undefined && (
             <p class="banner bad">
               Dead letters are not being copied, because topic{' '}
@@ -100,6 +105,45 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
   );
 }
 
+/** The diagnoses that would only repeat or contradict a topic's problems. */
+const COVERED = new Set([
+  'none',
+  'paused',
+  'no-consumer',
+  'workers-busy',
+  'blocked-key',
+  'retry-backoff',
+]);
+
+function Health({
+  name,
+  paused,
+  problems = {},
+  diagnosis,
+}: Awaited<ReturnType<typeof fetchTopic>>) {
+  const found = problems.value?.problems ?? [];
+  const shown = found.length > 0 && COVERED.has(diagnosis?.cause ?? 'none') ? undefined : diagnosis;
+  const isListed = (side: string) => found.some(({ action }) => action === `resume-${side}`);
+  const diagnosed = shown?.cause === 'paused' && (paused.receiving ? 'receiving' : 'publishing');
+  const pauses = [
+    ['publishing', 'Publishing is paused, so new messages are rejected.'],
+    ['receiving', 'Receiving is paused, so no messages are delivered to consumers.'],
+  ] as const;
+  return (
+    <>
+      <ProblemList list={problems} topic={name} />
+      {shown && <DiagnosisBanner topic={name} diagnosis={shown} />}
+      {pauses
+        .filter(([side]) => paused[side] && side !== diagnosed && !isListed(side))
+        .map(([side, text]) => (
+          <p key={side} class="banner warn">
+            {text}
+          </p>
+        ))}
+    </>
+  );
+}
+
 function Stats(stats: TopicBody['stats']) {
   const { expired, overflow, purged } = stats.discarded;
   const { waitingMessages = 0, completedBytes = 0, flowBytes = 0 } = stats;
@@ -108,7 +152,8 @@ function Stats(stats: TopicBody['stats']) {
     Ready: formatCount(stats.ready),
     ...(stats.heldBack !== undefined && { 'Held back': formatCount(stats.heldBack) }),
     Leased: formatCount(stats.leased),
-    Delayed: formatCount(stats.delayed),
+    Retrying: formatCount(countIn({ stats }, 'retrying')),
+    Scheduled: formatCount(countIn({ stats }, 'scheduled')),
     ...(waitingMessages > 0 && { Waiting: formatCount(waitingMessages) }),
     Dead: formatCount(stats.dead),
     Oldest: stats.oldestPublishedAt === null ? '–' : formatAge(stats.oldestPublishedAt),

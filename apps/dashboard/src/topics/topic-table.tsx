@@ -1,8 +1,10 @@
 import type { TopicPage } from '@rrmq/contract';
+import type { ClusterProblem } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatCount, formatRate } from '../format.ts';
+import { labelOf, toneOf } from '../problems/problem-list.tsx';
 import { type Query, topicHref, topicsHref } from '../route.ts';
-import { countIn, warningsOf } from './warnings.ts';
+import { countIn } from './counts.ts';
 
 /** Titles of the sortable columns, keyed by the API's `sort` value. */
 export const COLUMNS = {
@@ -16,8 +18,16 @@ export const COLUMNS = {
   oldest: 'Oldest',
 };
 
-/** Lists topics. If the list's `query` is given, the column headers change its order. */
-export function TopicTable({ topics, query }: { topics: TopicPage['topics']; query?: Query }) {
+type Topic = TopicPage['topics'][number];
+
+interface Props {
+  readonly topics: readonly Topic[];
+  readonly problems: readonly ClusterProblem[] | undefined;
+  /** If the list's query is given, the column headers change its order. */
+  readonly query?: Query;
+}
+
+export function TopicTable({ topics, problems = [], query }: Props) {
   const hasFlows = topics.some((topic) => countIn(topic, 'waiting') > 0);
   return (
     <div class="scrolls" role="region" aria-label="Topic table" tabIndex={0}>
@@ -33,7 +43,12 @@ export function TopicTable({ topics, query }: { topics: TopicPage['topics']; que
         </thead>
         <tbody>
           {topics.map((topic) => (
-            <Row key={topic.number} topic={topic} hasFlows={hasFlows} />
+            <Row
+              key={topic.number}
+              topic={topic}
+              problems={problems.filter((each) => each.topic === topic.name)}
+              hasFlows={hasFlows}
+            />
           ))}
         </tbody>
       </table>
@@ -63,7 +78,43 @@ function SortHead({
   );
 }
 
-function Row({ topic, hasFlows }: { topic: TopicPage['topics'][number]; hasFlows: boolean }) {
+interface RowProps {
+  readonly topic: Topic;
+  readonly problems: readonly ClusterProblem[];
+}
+
+/** Marks a topic with its problems. A pause or a lack of consumers is a plain fact until the leader calls it a problem. */
+function Marks({ topic: { paused, stats }, problems }: RowProps) {
+  const has = (kind: ClusterProblem['kind']) => problems.some((each) => each.kind === kind);
+  const { ready, leased, waiting = 0, rates } = stats;
+  const isUnconsumed = ready > 0 && leased + waiting + rates.delivered === 0 && !paused.receiving;
+  const facts = [
+    paused.publishing && !has('topic-paused') && 'publishing paused',
+    paused.receiving && !has('topic-paused') && 'receiving paused',
+    isUnconsumed && !has('no-worker') && 'no consumers',
+  ];
+  return (
+    <>
+      {problems
+        .filter((each, index) => problems.findIndex(({ kind }) => kind === each.kind) === index)
+        .map((each) => (
+          <span key={each.kind} class={`pill ${toneOf(each)}`} title={each.error ?? each.summary}>
+            {labelOf(each)}
+          </span>
+        ))}
+      {facts.map(
+        (fact) =>
+          fact && (
+            <span key={fact} class="pill">
+              {fact}
+            </span>
+          ),
+      )}
+    </>
+  );
+}
+
+function Row({ topic, problems, hasFlows }: RowProps & { readonly hasFlows: boolean }) {
   const { name, stats } = topic;
   const countOf = (state: string) => {
     const count = countIn(topic, state);
@@ -76,15 +127,16 @@ function Row({ topic, hasFlows }: { topic: TopicPage['topics'][number]; hasFlows
         <a href={topicHref(name)}>
           <Name text={name} />
         </a>
-        {warningsOf(topic).map(({ label, text }) => (
-          <span key={label} class="pill warn" title={text}>
-            {label}
-          </span>
-        ))}
+        <Marks topic={topic} problems={problems} />
       </th>
       {(['ready', 'leased', 'delayed', 'dead'] as const).map((state) => (
         <td key={state} class={`number ${state}`} data-label={COLUMNS[state]}>
           {countOf(state)}
+          {state === 'delayed' && stats.retrying !== undefined && (
+            <a class="part" href={topicHref(name, { state: 'retrying' })}>
+              {formatCount(stats.retrying)} retrying
+            </a>
+          )}
         </td>
       ))}
       <td class="number" data-label={COLUMNS.published}>

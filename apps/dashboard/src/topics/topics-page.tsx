@@ -1,7 +1,8 @@
 import type { TopicPage } from '@rrmq/contract';
 import { curlLine, read } from '../api.ts';
 import { formatCount, plural } from '../format.ts';
-import { CommandLine, Empty, Problem, Stale } from '../components/notices.tsx';
+import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
+import { fetchProblems } from '../observations.ts';
 import { usePoll } from '../polling.ts';
 import { type Query, topicsHref } from '../route.ts';
 import { CreateTopic } from './topic-actions.tsx';
@@ -23,11 +24,16 @@ const SORTS = Object.entries(COLUMNS).map(
 export function TopicsPage({ query }: { query: Query }) {
   const { search, filter, sort = 'name', reverse, after } = query;
   const { value: page, error } = usePoll(
-    (signal) =>
-      read<'listTopics'>('topics', {
-        query: { search, filter, sort, reverse, cursor: after, limit: PAGE_TOPICS },
-        signal,
-      }),
+    async (signal) => {
+      const [topics, problems] = await Promise.all([
+        read<'listTopics'>('topics', {
+          query: { search, filter, sort, reverse, cursor: after, limit: PAGE_TOPICS },
+          signal,
+        }),
+        fetchProblems(undefined, signal),
+      ]);
+      return { ...topics, problems };
+    },
     [search, filter, sort, reverse, after],
   );
   // Use `replace`, so that typing does not add entries to the browser history.
@@ -63,10 +69,17 @@ export function TopicsPage({ query }: { query: Query }) {
       </div>
       <Problem error={error} />
       {page?.isStale && <Stale />}
+      {page?.problems.error !== undefined && !page.isStale && (
+        <p class="banner warn">Problems cannot be marked. {messageOf(page.problems.error)}</p>
+      )}
       {page?.total === 0 && <NoTopics {...query} />}
       {page !== undefined && page.total !== 0 && (
         <div class="card flush">
-          <TopicTable topics={page.topics} query={{ ...query, sort }} />
+          <TopicTable
+            topics={page.topics}
+            problems={page.problems.value?.problems}
+            query={{ ...query, sort }}
+          />
           <Pager page={page} query={query} />
         </div>
       )}

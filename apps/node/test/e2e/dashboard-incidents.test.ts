@@ -167,7 +167,7 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     );
     await withinThreeClicks(async () => {
       await tab.sees('blocks 4 other jobs');
-      expect(await region('root cause').getByRole('listitem').count()).toBe(1);
+      expect(await region('Dead letters by root cause').getByRole('listitem').count()).toBe(1);
       await tab.follow('Page * is unreadable');
       await tab.sees('Showing 2 jobs.');
     });
@@ -268,6 +268,10 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     await create(topic, settings);
     for (const key of keys) await publish(topic, { key });
     await stage(topic);
+    // On a slow machine, the cause can last long enough to become a problem, which replaces the diagnosis.
+    await tab.page.route('**/v1/problems?topic=*', (route) =>
+      route.fulfill({ json: { problems: [], total: 0 } }),
+    );
     await withinThreeClicks(async () => {
       await tab.follow('Topics');
       await tab.follow(topic);

@@ -59,7 +59,7 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.follow(/^\d+-1$/);
     await tab.sees('rrmq-schedule');
     await tab.follow('Schedules');
-    await tab.page.getByRole('row', { name: /paused reports 30 2 1 1 .* published/ }).waitFor();
+    await tab.page.getByRole('row', { name: /paused reports 30 2 1 1 .* ready/ }).waitFor();
     await tab.follow(MARKUP);
     await tab.press('Resume');
     await tab.sees('02:30 in Europe/Berlin');
@@ -126,7 +126,8 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.choose('Expiry', 'Never');
     await tab.confirm('Save');
     await tab.page.getByText('Will expire').waitFor({ state: 'detached' });
-    await tab.press('Deliver now');
+    await tab.press('Run now');
+    await tab.confirm('Run now');
     await tab.sees('This message is ready to be delivered.');
     await tab.press('Edit');
     await tab.enter({ Body: '{"order": 9007199254740993}', Attributes: '' });
@@ -143,7 +144,6 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.sees('is leased, dead-lettered or expired');
     expect(sent).toEqual([
       '{"priority":9,"ttlMs":null}',
-      '{"delayMs":0}',
       '{"body":{"order": 9007199254740993},"attributes":{}}',
       '{"deliverAt":"2020-01-01T00:00:00.000Z"}',
     ]);

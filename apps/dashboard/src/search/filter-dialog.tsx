@@ -1,14 +1,16 @@
+// The dialog that previews and changes the jobs that match a filter, in one topic or in all topics.
 import type { BulkProgress } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
 import { CascadeNotice, withCascade } from '../components/cascade.tsx';
 import { NumberField } from '../components/fields.tsx';
-import { Dialog, type DialogProps, Field, numberOf } from '../components/forms.tsx';
+import { Dialog, type DialogProps, Field, numberOf, textOf } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Problem, messageOf, notify } from '../components/notices.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { Time } from '../components/time.tsx';
 import { formatCount, plural } from '../format.ts';
+import { ACTIONS, ReasonField } from '../messages/bulk-dialog.tsx';
 import { noteChange, pause } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
@@ -16,6 +18,18 @@ import { TEXT_FILTERS } from './search-filters.tsx';
 import { TIME_EXAMPLES, type TimeRange, formatTimeInput, resolveRange } from './time-input.ts';
 
 const TYPING_PAUSE_MS = 300;
+
+export interface FilterChange {
+  readonly action: 'redrive' | 'run-now' | 'reject';
+  /** The filter. A redrive ignores its state. */
+  readonly query: Query;
+}
+
+const TITLES = {
+  redrive: 'Redrive dead letters',
+  'run-now': 'Run jobs now',
+  reject: 'Reject jobs',
+};
 
 type Typed = Record<keyof TimeRange, string>;
 
@@ -26,19 +40,21 @@ interface Preview {
   readonly error?: unknown;
 }
 
-function toOperation({ topic, search, since, until, reason, cause, key, attribute }: Query) {
+function toOperation({ action, query }: FilterChange, range?: TimeRange) {
+  const { topic, search, since, until, reason, cause, key, attribute } = { ...query, ...range };
   const filter = { since, until, reason, cause, key, attribute };
-  return { topic, body: { action: 'redrive', state: 'dead', search, filter } };
+  const state = action === 'redrive' ? 'dead' : (query.state ?? 'all');
+  return { topic, body: { action, state, search, filter } };
 }
 
-function usePreview(query: Query, typed: Typed): Preview {
+function usePreview(change: FilterChange, typed: Typed): Preview {
   const [preview, setPreview] = useState<Preview>({});
   useAsyncEffect(
     async (signal) => {
       await pause(TYPING_PAUSE_MS, signal);
       try {
-        const range = resolveRange(typed, query);
-        const operation = { ...toOperation({ ...query, ...range }), isDryRun: true };
+        const range = resolveRange(typed, change.query);
+        const operation = { ...toOperation(change, range), isDryRun: true };
         for await (const tally of runBulk(operation, signal)) setPreview({ typed, range, tally });
       } catch (error) {
         if (!signal.aborted) setPreview({ typed, error });
@@ -50,29 +66,33 @@ function usePreview(query: Query, typed: Typed): Preview {
   return preview.typed === typed ? preview : {};
 }
 
-function describeResult({ totals }: BulkProgress): string {
+function describeResult(action: FilterChange['action'], { totals }: BulkProgress): string {
   const topics = totals.topics.filter(({ changed }) => changed > 0).length;
   const skipped = totals.matched - totals.changed - totals.blocked;
-  const text = `Redrove ${plural(totals.changed, 'job')} in ${plural(topics, 'topic')}.`;
+  const text = `${ACTIONS[action].done} ${plural(totals.changed, 'job')} in ${plural(topics, 'topic')}.`;
   return withCascade(skipped > 0 ? `${text} Skipped ${formatCount(skipped)}.` : text, totals);
 }
 
-/** Redrives the dead letters that match `query`, in every topic that the user can manage. */
-export function RedriveDialog({ query, onClose }: DialogProps & { readonly query: Query }) {
+export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange) {
+  const { action, query } = change;
+  const { label, meaning, verb, suffix } = ACTIONS[action];
   const [typed, setTyped] = useState({
     since: formatTimeInput(query.since),
     until: formatTimeInput(query.until),
   });
-  const { range, tally: plan, error } = usePreview(query, typed);
+  const { range, tally: plan, error } = usePreview(change, typed);
   const [done, setDone] = useState<BulkProgress | undefined>(undefined);
   const lifetime = useLifetime();
   const total = plan?.step.nextCursor === null ? plan.totals.changed : 0;
   const submit = async (form: FormData) => {
     let tally = done ?? startAfter(plan);
     setDone(tally);
+    const { topic, body } = toOperation(change, range);
+    const reason = textOf(form, 'reason');
     const steps = runBulk(
       {
-        ...toOperation({ ...query, ...range }),
+        topic,
+        body: { ...body, ...(reason && { reason }) },
         ...continueFrom(tally),
         ratePerSecond: numberOf(form, 'rate'),
       },
@@ -80,17 +100,17 @@ export function RedriveDialog({ query, onClose }: DialogProps & { readonly query
     );
     try {
       for await (tally of steps) setDone(tally);
-      if (!lifetime.aborted) return describeResult(tally);
-      notify(`Stopped. ${describeResult(tally)}`);
+      if (!lifetime.aborted) return describeResult(action, tally);
+      notify(`Stopped. ${describeResult(action, tally)}`);
     } catch (failure) {
       if (!lifetime.aborted) throw failure;
-      notify(`Stopped. ${describeResult(tally)} ${messageOf(failure)}`, true);
+      notify(`Stopped. ${describeResult(action, tally)} ${messageOf(failure)}`, true);
     }
     noteChange();
     return undefined;
   };
-  const timeField = (name: keyof Typed, label: string, placeholder: string) => (
-    <Field label={label}>
+  const timeField = (name: keyof Typed, title: string, placeholder: string) => (
+    <Field label={title}>
       <input
         value={typed[name]}
         placeholder={placeholder}
@@ -103,35 +123,41 @@ export function RedriveDialog({ query, onClose }: DialogProps & { readonly query
   );
   return (
     <Dialog
-      title="Redrive dead letters"
-      action={total > 0 ? `Redrive ${plural(total, 'job')}` : 'Redrive'}
+      title={TITLES[action]}
+      action={total > 0 ? `${verb} ${plural(total, 'job')}${suffix}` : label}
       isBlocked={total === 0}
       closeLabel={done ? 'Stop' : 'Cancel'}
       submit={submit}
       onClose={onClose}
     >
+      {action !== 'redrive' && <p>{meaning}</p>}
       <div class="fields" hidden={done !== undefined}>
-        {timeField('since', 'Failed since', TIME_EXAMPLES)}
-        {timeField('until', 'Failed before', 'Now')}
-        <NumberField name="rate" label="Jobs per second" min={1} placeholder="No limit" />
+        {action === 'redrive' && timeField('since', 'Failed since', TIME_EXAMPLES)}
+        {action === 'redrive' && timeField('until', 'Failed before', 'Now')}
+        {action === 'reject' ? (
+          <ReasonField />
+        ) : (
+          <NumberField name="rate" label="Jobs per second" min={1} placeholder="No limit" />
+        )}
       </div>
-      {range && <Selection query={{ ...query, ...range }} />}
-      {error === undefined ? <Plan plan={plan} /> : <Problem error={error} />}
+      {range && <Selection action={action} query={{ ...query, ...range }} />}
+      {error === undefined ? <Plan action={action} plan={plan} /> : <Problem error={error} />}
       {done && (
         <>
           <progress aria-label="Progress" max={total} value={done.totals.changed} />
-          <p>{describeResult(done)} Keep this dialog open until the redrive finishes.</p>
+          <p>{describeResult(action, done)} Keep this dialog open until the operation finishes.</p>
         </>
       )}
     </Dialog>
   );
 }
 
-function Selection({ query }: { query: Query }) {
+function Selection({ action, query }: FilterChange) {
   const { topic = 'All topics that you can manage', since, until } = query;
   const fields = {
     ...Object.fromEntries(TEXT_FILTERS.map(([name, label]) => [label, query[name]])),
     Topic: topic,
+    State: action === 'redrive' ? undefined : (query.state ?? 'every unfinished state'),
     Since: since && <Time at={since} />,
     Before: until && <Time at={until} />,
   };
@@ -148,13 +174,14 @@ const REFUSALS = {
   'message-too-large': 'too large',
 };
 
-function Plan({ plan }: { plan: BulkProgress | undefined }) {
+function Plan({ action, plan }: Pick<FilterChange, 'action'> & { plan: BulkProgress | undefined }) {
+  const isRedrive = action === 'redrive';
   const isComplete = plan?.step.nextCursor === null;
   const { stranded = 0 } = plan?.totals ?? {};
   if (plan === undefined || plan.totals.topics.length === 0) {
     return (
       <p class="banner" role="status">
-        {isComplete ? 'No dead letters match.' : 'Counting…'}
+        {isComplete ? `No ${isRedrive ? 'dead letters' : 'jobs'} match.` : 'Counting…'}
       </p>
     );
   }
@@ -164,8 +191,8 @@ function Plan({ plan }: { plan: BulkProgress | undefined }) {
         <thead>
           <tr>
             <th>Topic</th>
-            <th class="number">Redrive</th>
-            <th class="number">Blocked</th>
+            <th class="number">{ACTIONS[action].label}</th>
+            {isRedrive && <th class="number">Blocked</th>}
           </tr>
         </thead>
         <tbody>
@@ -183,7 +210,7 @@ function Plan({ plan }: { plan: BulkProgress | undefined }) {
                   )}
                 </th>
                 <td class="number">{formatCount(changed)}</td>
-                <td class="number">{formatCount(blocked)}</td>
+                {isRedrive && <td class="number">{formatCount(blocked)}</td>}
               </tr>
             ))}
         </tbody>

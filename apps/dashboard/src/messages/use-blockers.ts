@@ -1,4 +1,4 @@
-// Loads the facts about messages that the message endpoints do not return.
+// Loads the dependencies of waiting messages, which the message endpoints do not return.
 import type { FlowBody, PeekedBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, flowPath, freshnessOf } from '../api.ts';
@@ -8,36 +8,6 @@ import { useAsyncEffect } from '../store.ts';
 interface Topic {
   readonly name: string;
   readonly isStale: boolean;
-}
-
-/**
- * Returns the name of the worker that holds each leased message, by message ID. Only the leader knows the holders, and
- * it lists at most 100 messages per worker, so a holder may be missing.
- */
-export function useHolders(
-  topic: Topic,
-  messages: readonly PeekedBody[],
-): ReadonlyMap<string, string> {
-  const [holders, setHolders] = useState(new Map<string, string>());
-  const leases = messages
-    .filter(({ state }) => state === 'leased')
-    .map(({ id, deliveries }) => `${id}/${deliveries}`);
-  useAsyncEffect(
-    async (signal) => {
-      if (leases.length === 0 || topic.isStale) return;
-      const { workers } = await call<'listWorkers'>('workers', {
-        query: { topic: topic.name },
-        signal,
-      }).catch(() => ({ workers: [] }));
-      if (signal.aborted) return;
-      const held = workers.flatMap(({ name, topics }) =>
-        topics.flatMap(({ ids }) => ids.map((id) => [id, name] as const)),
-      );
-      setHolders(new Map(held));
-    },
-    [leases.join(), topic.isStale],
-  );
-  return holders;
 }
 
 type Steps = FlowBody['steps'];
