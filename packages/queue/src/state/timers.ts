@@ -114,11 +114,12 @@ export class Delayed {
 
   /** The index for readers. Topics that are never listed or counted do not have one. */
   get index(): DelayIndex {
-    return (this.#index ??= new DelayIndex((after) => {
-      const row = this.#rows.after(u64Text(after));
-      const kind = row && classifyDelay(readDelayedRow(new ByteReader(row.value)));
-      return row && kind && { sequence: lastU64Of(row.key), kind };
-    }));
+    return (this.#index ??= new DelayIndex((after, countMax) =>
+      this.#rows.listAfter(u64Text(after), countMax).map(({ key, value }) => ({
+        sequence: lastU64Of(key),
+        kind: classifyDelay(readDelayedRow(new ByteReader(value))),
+      })),
+    ));
   }
 
   find(sequence: number): DelayedRow | undefined {

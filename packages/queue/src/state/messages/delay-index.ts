@@ -7,8 +7,8 @@ import { StoreCorrupt } from '../../store/store-map.ts';
 
 export type DelayKind = 'retrying' | 'scheduled' | 'waiting';
 
-/** Returns the first delayed message after a sequence. */
-type ReadNext = (after: number) => { sequence: number; kind: DelayKind } | undefined;
+/** Returns the first delayed messages after a sequence. Returns at least one if any exists. */
+type ReadNext = (after: number, countMax: number) => { sequence: number; kind: DelayKind }[];
 
 const createList = () => new SortedList<number>((a, b) => a - b);
 
@@ -38,10 +38,11 @@ export class DelayIndex {
 
   /** Indexes up to `count` more rows. */
   extend(count: number): void {
-    for (let left = count; left > 0 && !this.isComplete; left -= 1) {
-      const found = this.#readNext(this.#through);
-      this.#through = found?.sequence ?? Infinity;
-      if (found !== undefined) this.add(found.sequence, found.kind);
+    for (let left = count; left > 0 && !this.isComplete;) {
+      const found = this.#readNext(this.#through, left);
+      this.#through = found.at(-1)?.sequence ?? Infinity;
+      for (const { sequence, kind } of found) this.add(sequence, kind);
+      left -= found.length;
     }
   }
 }

@@ -223,22 +223,22 @@ export class Rows implements Flushable {
     }
   }
 
-  /** Returns the first row with `after < key < end`, and possibly a few rows that follow it. */
-  nextRows(after: string, end: string): Row[] {
-    const stored = this.#nextStored(after, end, NEXT_ROWS_MAX);
+  /** Returns the first row with `after < key < end`, and possibly following rows, up to `countMax` in total. */
+  nextRows(after: string, end: string, countMax = NEXT_ROWS_MAX): Row[] {
+    const stored = this.#nextStored(after, end, countMax);
     const last = stored.at(-1);
     const through = last === undefined ? end : `${last.key}\0`;
     const found: Row[] = [];
     let written = this.nextWritten(after, through);
     const addWritten = (before: string): void => {
-      while (written !== undefined && written.key < before && found.length < NEXT_ROWS_MAX) {
+      while (written !== undefined && written.key < before && found.length < countMax) {
         found.push(written);
         written = this.nextWritten(written.key, through);
       }
     };
     for (const row of stored) {
       addWritten(row.key);
-      if (found.length === NEXT_ROWS_MAX) return found;
+      if (found.length === countMax) return found;
       if (this.isClean(row.key)) found.push(row);
     }
     addWritten(through);
@@ -333,6 +333,11 @@ export class OrderedRows {
   /** Returns the first row whose suffix sorts after `suffix`. */
   after(suffix: string): Row | undefined {
     return this.#isEmpty ? undefined : this.#rows.next(this.prefix + suffix, this.#end);
+  }
+
+  /** Works like `after`, but returns up to `countMax` rows, which is much cheaper per row. */
+  listAfter(suffix: string, countMax: number): Row[] {
+    return this.#isEmpty ? [] : this.#rows.nextRows(this.prefix + suffix, this.#end, countMax);
   }
 
   get(suffix: string): Buffer | undefined {
