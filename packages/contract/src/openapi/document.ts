@@ -15,7 +15,8 @@ const tags: Readonly<Record<string, string>> = {
   Subscriptions: 'A subscription copies messages from one topic to another (fan-out).',
   Schedules:
     'A schedule publishes a message according to a cron expression, at a fixed interval, or once at a given time.',
-  Activity: 'See which workers are connected, and what happened in the last hour.',
+  Activity:
+    'See what is wrong now, which workers are connected, and what happened in the last hour.',
   Tokens: 'Client tokens control who can use the API.',
   Cluster: 'Inspect the cluster, change its membership and transfer leadership.',
   Backups: 'Save or restore all data in a cluster as a single stream.',

@@ -50,12 +50,12 @@ class StoredMessage(Generic[Body, Result]):
     reason: str | None
     """Why the job is a dead letter."""
     worker: str | None
-    """The name of the worker that completed the job."""
+    """The name of the worker that completed the job or is running it."""
     published_at: datetime
     until: datetime | None
     """The end of the current lease or delay."""
     started_at: datetime | None
-    """The start of the last attempt of a completed job."""
+    """The start of the latest attempt, if the node knows it."""
     finished_at: datetime | None
     """The time at which the job was completed or became a dead letter."""
     _fields: Json = field(repr=False)
