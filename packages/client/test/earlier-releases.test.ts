@@ -45,6 +45,7 @@ describe('on a cluster of an earlier release', () => {
     ],
     ['workers', (client) => client.workers()],
     ['counting jobs', (client) => client.jobs.count()],
+    ['the list of problems', (client) => client.problems()],
   ])('the error for %s asks for an upgrade', async (feature, call) => {
     await using node = await startEarlierNode();
     await using client = connect(node.url);

@@ -358,6 +358,17 @@ describe('the list of problems', () => {
     expect((await observe(t, MINUTE_MS, extend)).at(-1)).toMatchObject([{ kind: 'job-stuck' }]);
   });
 
+  it('keeps a problem of an unchanged topic, until its dead letters are 15 minutes old', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await publish(t, 5).then(() => failAll(t));
+    const counts = [];
+    for (let minutes = 1; minutes <= 17; minutes += 1) {
+      await t.advance(MINUTE_MS);
+      counts.push((await listProblems(t)).length);
+    }
+    expect(counts.join('')).toMatch(/^1{14,16}0+$/);
+  });
+
   it('shows a backlog that keeps growing', async () => {
     await using t = await JobCalls.start();
     const lists = await observe(t, 2 * MINUTE_MS, () => publish(t, 5).then(() => t.complete(1)));

@@ -1,5 +1,6 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { Call } from '../../call.ts';
+import { leadershipMoved } from '../../errors.ts';
 import { timeText } from '../../json/message-text.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
@@ -18,6 +19,8 @@ export async function listProblems(
   if (selected instanceof ErrorReply) return selected;
   const all = await source.list();
   const { grant, node } = call;
+  // The empty list of a former leader would look healthy.
+  if (node.group.status().role !== 'leader') return leadershipMoved(node);
   const visible = all.filter(({ fields: { topic } }) =>
     selected === undefined
       ? topic === undefined || grant.may('any-token', topic)

@@ -14,14 +14,19 @@ import { findStalls } from './stalled-topics.ts';
 /** Interval between checks while no client asks. The checks date the problems that the state has no time for. */
 const CHECK_MS = 10_000;
 
-/** A list is reused for at least this long, and longer if it took many reads. That keeps checks below about 5% of a core. */
+/** A list is reused for at least this long, and longer if it took many reads. That bounds the cost of frequent requests. */
 const REUSE_MS_MIN = 1000;
 const REUSE_MS_MAX = 30_000;
 const REUSE_MS_PER_SAMPLE = 20;
+const REUSE_MS_PER_TOPIC = 5;
+const REUSE_MS_PER_SCHEDULE = 0.5;
 const REUSE_MS_PER_LOOKUP = 0.2;
 
 /** How long a topic is sampled after a setback. An expired lease may show only once its job is delivered again. */
 const SETBACK_MS = 60_000;
+
+/** After this time without a change or a lease, a topic's findings are stable, and it is read only this often. */
+const DORMANT_MS = 65_000;
 
 /** How long a check runs before requests get their turn. */
 const SLICE_MS = 2;
@@ -40,9 +45,21 @@ interface Watched {
   setbacks: number;
   setbackAt: number;
   sample: readonly FailedJob[];
+  findings: readonly Finding[];
+  /** Log times of the check that saw the latest change or lease, and of the latest check that read the topic. */
+  changedAt: number;
+  readAt: number;
 }
 
-const UNSEEN = { hasChanged: true, setbacks: 0, setbackAt: -Infinity, sample: [] };
+const UNSEEN = {
+  hasChanged: true,
+  setbacks: 0,
+  setbackAt: -Infinity,
+  sample: [],
+  findings: [],
+  changedAt: 0,
+  readAt: 0,
+};
 
 /**
  * Decides what is wrong in the cluster. A check reads only the topics that have changed, and those in which something can
@@ -110,6 +127,8 @@ export class Problems {
     }
     this.#record(findings, now, isNewTerm);
     const costMs =
+      this.#due.size * REUSE_MS_PER_TOPIC +
+      this.#node.queue.schedules.size * REUSE_MS_PER_SCHEDULE +
       (this.#samples - samples) * REUSE_MS_PER_SAMPLE +
       (scheduledJobs.lookups - lookups) * REUSE_MS_PER_LOOKUP;
     const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
@@ -152,9 +171,10 @@ export class Problems {
     }
   }
 
-  #examine(number: number, now: number): Finding[] {
+  #examine(number: number, now: number): readonly Finding[] {
     const node = this.#node;
     const watched = this.#topics.get(number);
+    if (watched !== undefined && isDormant(watched, now)) return watched.findings;
     const topic = watched && node.queue.topic(watched.name);
     const stats = topic?.number === number ? node.queue.stats(topic.name) : undefined;
     if (watched === undefined || topic === undefined || stats === undefined) {
@@ -173,11 +193,12 @@ export class Problems {
       watched.sample = sampleFailures(examined, watched.sample);
       this.#samples += 1;
     }
-    watched.hasChanged = false;
+    if (watched.hasChanged || stats.leased > 0) watched.changedAt = now;
     const failing = findFailingJobs(examined, watched.sample);
     const stalls = findStalls(examined, failing.length > 0);
     if (stats.ready + stats.leased + failing.length + stalls.length === 0) this.#due.delete(number);
-    return [...failing, ...stalls];
+    Object.assign(watched, { hasChanged: false, readAt: now, findings: [...failing, ...stalls] });
+    return watched.findings;
   }
 
   #record(findings: readonly Finding[], now: number, isNewTerm: boolean): void {
@@ -198,6 +219,9 @@ export class Problems {
       .toSorted((a, b) => rankOf(a) - rankOf(b) || a.since - b.since);
   }
 }
+
+const isDormant = ({ hasChanged, changedAt, readAt }: Watched, now: number): boolean =>
+  !hasChanged && readAt - changedAt >= DORMANT_MS && now - readAt < DORMANT_MS;
 
 const rankOf = ({ fields: { kind, severity } }: Finding): number =>
   PROBLEM_KINDS.indexOf(kind) + (severity === 'critical' ? 0 : PROBLEM_KINDS.length);
