@@ -12,7 +12,6 @@ import {
   messageId,
 } from '@rrmq/queue';
 import { isRetrying, toWallTime } from '@rrmq/queue/internal';
-import type { Workers } from '../observations/workers.ts';
 import type { BodyPieces } from '../reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
 import { JSON_TYPE } from './content.ts';
@@ -56,7 +55,9 @@ type WrittenMessage = Message & { readonly encodedAttributes?: { toJson(): strin
 
 interface JsonTextOptions {
   /** Names the worker of a leased message. */
-  readonly workers?: Pick<Workers, 'holderOf'>;
+  readonly workers?: {
+    holderOf(topic: string, sequence: number, delivery: number): string | undefined;
+  };
   /** Safety margin that is subtracted from the lease expiry times reported to the client. Defaults to 0. */
   readonly reserveMs?: number;
   /** Whether the client supports `BYTES_CODING`. */
