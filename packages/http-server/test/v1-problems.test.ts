@@ -302,7 +302,7 @@ describe('the list of problems', () => {
     await publish(t, 1, named('export'));
     await hold(t);
     await putSchedule(t);
-    const lists = await observe(t, 3 * MINUTE_MS, async () => {
+    const lists = await observe(t, 90_000, async () => {
       await t.ok('POST', 'topics/orders/settle', {
         extend: [{ token: held.get(t) }],
         progress: [{ token: held.get(t), progress: 1 }],
@@ -371,7 +371,7 @@ describe('the list of problems', () => {
 
   it('shows a backlog that keeps growing', async () => {
     await using t = await JobCalls.start();
-    const lists = await observe(t, 2 * MINUTE_MS, () => publish(t, 5).then(() => t.complete(1)));
+    const lists = await observe(t, 70_000, () => publish(t, 5).then(() => t.complete(1)));
     expect(lists.at(-1)).toMatchObject([{ kind: 'backlog-growing' }]);
   });
 

@@ -39,7 +39,7 @@ interface Outcome {
 
 /**
  * Remembers how attempts have ended on this leader. The queue stores failures, but most successes leave no trace, and
- * only they can tell an outage from occasional retries.
+ * only they can distinguish an outage from occasional retries.
  */
 export class AttemptRates {
   readonly #topics = new Map<number, TopicAttempts>();

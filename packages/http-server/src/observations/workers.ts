@@ -66,7 +66,7 @@ interface Holding extends TokenRange {
   readonly deliveredAt: number | undefined;
   /** The `name` attribute, which is empty if the job has none, or `undefined` if this leader has not read it. */
   readonly name?: string;
-  /** Log time of the delivery, or of the latest progress, step or output. An extension is no sign of progress. */
+  /** Log time of the delivery, or of the latest progress, step or output. Extensions do not count as progress. */
   activeAt: number;
   unsettled: number;
 }

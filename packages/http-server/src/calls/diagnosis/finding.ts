@@ -10,7 +10,7 @@ export interface Finding {
   readonly fields: Fields;
   /** Replaces or adds fields for a token that may receive from all of `topics`. */
   readonly details?: { readonly topics: readonly string[]; readonly fields: Partial<Fields> };
-  /** Tells apart the findings of one kind in one topic. */
+  /** Distinguishes the findings of one kind in one topic. */
   readonly variant?: string | number | undefined;
   /** The log time at which it began. The default is the time at which the leader first found it. */
   readonly since?: number | undefined;
