@@ -194,7 +194,7 @@ describe('explaining a backlog', () => {
     ['blocked-key', {}, 'aaa', nack, '--delay 0s'],
     ['dominant-key', {}, 'aaa', lease, '--for-key a --key-concurrency 2'],
     ['key-rate-limit', { keys: { rate } }, 'aa', complete, '--key-rate 2/'],
-    ['retry-backoff', {}, 'a', nack, '--state delayed'],
+    ['retry-backoff', {}, 'a', nack, '--state retrying'],
     ['full-subscriber', {}, 'a', fillSubscriber, '$ rrmq topic show small'],
   ])('reports the cause %s', async (...[cause, settings, keys, stage, text]) => {
     const topic = await create(cause, settings);

@@ -95,7 +95,7 @@ describe('a schedule', () => {
       /^Schedule "life" resumed\. Next/,
     );
     expect((await real.run(words('ls --topic own'), onTerminal)).out).toMatch(
-      /\nlife +own +every 1d +in 2\dh \d+m +published\n$/,
+      /\nlife +own +every 1d +in 2\dh \d+m +ready\n$/,
     );
     expect((await real.run(words('delete life'))).out).toBe('life\n');
     expect((await real.run(words('ls --topic own -o json'))).out).toBe('[]\n');

@@ -60,15 +60,12 @@ export function problemsText(io: Io, problems: readonly ClusterProblem[]): strin
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** The list must not hold up the command that it is only a part of. */
-const TIMEOUT_MS = 2000;
-
 /** Resolves to the list, or to the error that prevents it. An earlier release has no list, which is not an error. */
 export const tryProblems = (
   { client, call }: Session,
   topic?: string,
 ): Promise<ProblemList | RrmqError> =>
-  client.problems({ ...call, topic, timeoutMs: TIMEOUT_MS }).catch((error: unknown) => {
+  client.problems({ ...call, topic }).catch((error: unknown) => {
     if (!(error instanceof RrmqError)) throw error;
     return error.code === 'member-outdated' ? { problems: [], total: 0 } : error;
   });

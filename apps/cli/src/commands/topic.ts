@@ -7,7 +7,7 @@ import {
 } from '@rrmq/client';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { topicArgument } from '../hints.ts';
+import { describeError, topicArgument } from '../hints.ts';
 import { type MessageState, countIn } from '../message-content.ts';
 import type { Facts, Output } from '../output.ts';
 import type { Session } from '../session.ts';
@@ -170,6 +170,7 @@ const COVERED = new Set([
 
 async function healthText(session: Session, topic: string, diagnosis: Diagnosis | undefined) {
   const list = await tryProblems(session, topic);
+  if (list instanceof RrmqError) warn(session.io, `Cannot list problems. ${describeError(list)}`);
   const problems = list instanceof RrmqError ? [] : list.problems;
   const isCovered = problems.length > 0 && COVERED.has(diagnosis?.cause ?? 'none');
   return (

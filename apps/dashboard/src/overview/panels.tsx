@@ -69,7 +69,7 @@ export function RootCauses({ topics, groups, consequences, retrying, deadTotal, 
           state="retrying"
           groups={retrying}
           more={<a href={searchHref({ state: 'retrying', only: 'jobs' })}>All retrying jobs</a>}
-          allClear="No job is waiting for a retry."
+          allClear={`No job ${may('receive', '*') ? '' : 'that you can read '}is waiting for a retry.`}
           action={
             <button onClick={() => onChange({ action: 'run-now', query: { state: 'retrying' } })}>
               Run retrying jobs now
