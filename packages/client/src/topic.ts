@@ -471,8 +471,6 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   ): AsyncGenerator<StoredMessage<Input, Result>, void, undefined> {
     checkOptions('peek()', options, OPTIONS.peek);
     const { state, search, after, cursor, limit = Infinity } = options;
-    if (!(limit >= 1 && Math.floor(limit) === limit))
-      throw new RangeError('limit must be a whole number of at least 1.');
     const isPaged = (options.limit ?? cursor) !== undefined;
     const usual = state === 'completed' ? 'newest' : 'oldest';
     const { order = isPaged ? usual : undefined } = options;
@@ -503,7 +501,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
           throw describeOlderNode('ordered lists');
         yield storedMessage<Input, Result>(message);
         left -= 1;
-        if (left === 0) return;
+        if (left < 1) return;
       }
   }
 

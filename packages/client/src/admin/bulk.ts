@@ -42,7 +42,7 @@ export interface BulkResult extends BulkTotals {
 
 export const RERUNS: Requirement = ['stepReruns', 'a redrive from a step'];
 
-type BulkAction = Pick<BulkBody, 'action' | 'state' | 'to' | 'fromStep' | 'reason'>;
+export type BulkAction = Pick<BulkBody, 'action' | 'state' | 'to' | 'fromStep' | 'reason'>;
 
 export const toRedriveAction = ({
   to,

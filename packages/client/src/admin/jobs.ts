@@ -4,7 +4,13 @@ import {
   PAGE_LIMIT_DEFAULT,
   type V1ReplyOf,
 } from '@rrmq/contract';
-import { type BulkOptions, type BulkResult, runBulk, toRedriveAction } from './bulk.ts';
+import {
+  type BulkAction,
+  type BulkOptions,
+  type BulkResult,
+  runBulk,
+  toRedriveAction,
+} from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './job-filter.ts';
@@ -129,15 +135,13 @@ export class JobsClient {
   async reject(options: RejectJobsOptions): Promise<BulkResult> {
     checkOptions('jobs.reject()', options, OPTIONS.rejectJobs);
     const { ids, state = ids && 'all', recordedReason: reason } = options;
-    if (state === undefined)
-      throw invalidCall('invalid-parameter', 'jobs.reject() requires the option "state" or "ids".');
     if (ids !== undefined && options.reason !== undefined && reason === undefined)
       throw invalidCall(
         'invalid-parameter',
-        'The option "reason" selects jobs by their last failure. Pass the reason for the rejection as "recordedReason".',
+        'The option "reason" is a filter. To store a reason, use "recordedReason".',
       );
-    const action = { action: 'reject', state, ...(reason !== undefined && { reason }) } as const;
-    return runBulk(this.#api, action, options);
+    // The request is refused if it has no state.
+    return runBulk(this.#api, { action: 'reject', state, reason } as BulkAction, options);
   }
 
   /** Permanently deletes the matching jobs. */

@@ -112,17 +112,13 @@ export async function explainOutdated(
 export const describeOlderNode = (usage: string): RrmqError =>
   invalidCall('member-outdated', `The node is too old for ${usage}. Upgrade all nodes first.`);
 
-/** Returns the part of a request that an earlier release has rejected. Its error lists the values that it accepts. */
+/** Returns the part of a request that an earlier release has rejected. */
 function findUnknownUsage({ name, query, body }: V1Request<V1EndpointName>, error: RrmqError) {
   if (error.code === 'unknown-path' && name === 'countMessages') return 'counting jobs';
-  if (error.message.includes('Unknown query parameter "order"')) return 'ordered lists';
-  const sent: Record<string, unknown> = { ...query, ...(body as object | undefined) };
-  const [field, list = ''] =
-    /\b(state|action)\b[^.]* must be (.*)/.exec(error.message)?.slice(1) ?? [];
-  const value = String(field && sent[field]);
-  const isUnknown =
-    /^(?:retrying|scheduled|run-now)$/.test(value) && !/retrying|run-now/.test(list);
-  return isUnknown ? `the ${field} "${value}"` : undefined;
+  if (error.message.includes('parameter "order"')) return 'ordered lists';
+  // The error lists the accepted states or actions, and a newer list continues after these values.
+  if (name === 'purgeTopic' || !/, (all|replay)[^,]/.test(`${error.message} `)) return undefined;
+  return /"(run-now|retrying|scheduled)"/.exec(JSON.stringify([body, query]))?.[0];
 }
 
 /** Sends a request like `ApiCaller.request`. `requirement` names the feature that the request uses, if any. */

@@ -41,7 +41,7 @@ describe('the SDK', () => {
       count: 5,
       complete: true,
     });
-    await expect(list('pages', { limit: 0 })).rejects.toThrow('limit must be');
+    await expect(list('pages', { limit: 0 })).rejects.toThrow('limit query parameter');
   });
 
   it('runs scheduled jobs now only if their state or their ID is given', async () => {
@@ -62,7 +62,7 @@ describe('the SDK', () => {
     await client.topics.put(topic);
     const { id } = await client.topic(topic).publish('running');
     const [job] = await client.topic(topic).receive();
-    await expect(client.jobs.reject({ topic })).rejects.toThrow('"state" or "ids"');
+    await expect(client.jobs.reject({ topic })).rejects.toThrow('state');
     await expect(client.jobs.reject({ topic, ids: [id], reason: 'by Ann' })).rejects.toThrow(
       'recordedReason',
     );
