@@ -245,7 +245,8 @@ function settleOne(
   const history = isLong ? withShortReasons(lease.history) : lease.history;
   if (action !== 'ack') {
     saveFirstDelivery(state, topic, lease);
-    const isUnused = action === 'release' && lease.prefetched && (item.delayMs ?? 0) === 0;
+    const isUnused =
+      action === 'release' && lease.prefetched && [undefined, 0].includes(item.delayMs);
     if (!isUnused) noteStart(state, lease);
   }
   topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs[action]);

@@ -3,6 +3,8 @@ import { crc32 } from 'node:zlib';
 import { has } from '@rrmq/contract/features';
 import { type ClockStep, logIndex, logTime } from '@rrmq/raft';
 import * as limits from '../limits.ts';
+import { typedCostOf } from '../message/job-fields.ts';
+import type { MessageState } from '../message/message.ts';
 import { QueueMachine } from '../queue-machine.ts';
 import type { PeekedMessage } from '../views/queue-view.ts';
 import { RunningHash } from '../results/state-hash.ts';
@@ -98,12 +100,10 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
   for (const topic of machine.topics()) {
     for (const { state, total, moved, failure } of (hasMoves && machine.moves(topic)) || [])
       hashText(hash, `${state} ${total} ${moved} ${failure}`);
-    for (const state of hasJobs ? STATES_OF_JOBS : STATES) {
+    for (const [state, pages] of readPages(machine, topic, hasJobs ? STATES_OF_JOBS : STATES)) {
       hash.add(STATES_OF_JOBS.indexOf(state));
-      let after: number | undefined = 0;
-      while (after !== undefined) {
-        const page = machine.peek(topic, { state, after, limit: limits.MESSAGES_PER_COMMAND_MAX });
-        for (const { message, deliveries, failures, history, until = 0 } of page?.messages ?? []) {
+      for (const page of pages) {
+        for (const { message, deliveries, failures, history, until = 0 } of page) {
           const { sequence, priority, expiresAt = 0, body, attributes } = message;
           const numbers = [
             sequence,
@@ -119,17 +119,53 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
           for (const { reason } of history)
             if (reason.length > limits.REASON_BYTES_MAX) hash.add(reason.length);
         }
-        if (hasJobs) hashText(hash, JSON.stringify(page?.messages.map(jobFieldsOf)));
-        if (hasMoves) hashText(hash, JSON.stringify(page?.messages.map(moveFieldsOf)));
-        if (has(machine, 'jobIdentity'))
-          hashText(hash, JSON.stringify(page?.messages.map(linksOf)));
+        if (hasJobs) hashText(hash, JSON.stringify(page.map(jobFieldsOf)));
+        if (hasMoves) hashText(hash, JSON.stringify(page.map(moveFieldsOf)));
+        if (has(machine, 'jobIdentity')) hashText(hash, JSON.stringify(page.map(linksOf)));
         if (has(machine, 'portableSteps'))
-          for (const { message } of page?.messages ?? [])
-            hash.add(message.job?.links?.publishedAt ?? 0);
-        after = page?.next;
+          for (const { message } of page) hash.add(message.job?.links?.publishedAt ?? 0);
       }
     }
   }
+}
+
+type Pages = (readonly PeekedMessage[])[];
+
+/** The states whose messages the first releases read to fill a page of another state. */
+const SCANNED_FOR: Partial<Record<MessageState, readonly MessageState[]>> = {
+  ready: ['ready', 'leased', 'delayed', 'waiting'],
+  delayed: ['delayed', 'waiting'],
+  waiting: ['delayed', 'waiting'],
+};
+
+/** Lists the messages by state. The recorded hashes depend on where a page ends, so the pages are those of the first releases. */
+function readPages(machine: QueueMachine, topic: string, states: readonly MessageState[]) {
+  const lists = new Map(states.map((state): [MessageState, Pages] => [state, []]));
+  for (const [state, pages] of lists) {
+    for (let after: number | undefined = 0; after !== undefined;) {
+      const page = machine.peek(topic, { state, after, limit: limits.MESSAGES_PER_COMMAND_MAX });
+      pages.push(page?.messages ?? []);
+      after = page?.next;
+    }
+  }
+  return Array.from(lists, ([state, pages]): [MessageState, Pages] => {
+    const scanned = SCANNED_FOR[state]?.flatMap((each) => lists.get(each)?.flat() ?? []);
+    return [state, scanned === undefined ? pages : splitIntoPages(scanned, state)];
+  });
+}
+
+function splitIntoPages(scanned: readonly PeekedMessage[], state: MessageState): Pages {
+  const pages: PeekedMessage[][] = [[]];
+  let [count, bytes] = [0, 0];
+  for (const peeked of scanned.toSorted((a, b) => a.message.sequence - b.message.sequence)) {
+    if (peeked.state === state) pages.at(-1)?.push(peeked);
+    count += 1;
+    bytes += peeked.message.body.length + typedCostOf(peeked.message.job);
+    if (count < limits.MESSAGES_PER_COMMAND_MAX && bytes < limits.RECEIVE_BYTES_MAX) continue;
+    pages.push([]);
+    [count, bytes] = [0, 0];
+  }
+  return pages;
 }
 
 const hashText = (hash: RunningHash, text = ''): void => hash.add(crc32(text));
