@@ -25,7 +25,19 @@ interface NodeView {
 }
 
 /** These fields depend on the responding node or on the time of the read. */
-const LOCAL_FIELDS = new Set(['rates', 'waiting', 'demand', 'heldBack']);
+const LOCAL_FIELDS = new Set([
+  'rates',
+  'waiting',
+  'demand',
+  'heldBack',
+  'retrying',
+  'job',
+  'failing',
+]);
+
+/** Leaves out the start and the worker of an attempt that has not completed, which each node only observes. */
+const withoutObservations = (message: PeekedBody): object =>
+  message.state === 'completed' ? message : { ...message, startedAt: undefined, worker: undefined };
 
 const replicated = (value: unknown): string =>
   JSON.stringify(value, (key, each: unknown) => (LOCAL_FIELDS.has(key) ? undefined : each));
@@ -67,7 +79,10 @@ async function readNode(api: Api, node: number, minIndex: number): Promise<NodeV
   others.push(...(await api.read('listFlows', from)).body.flows);
   const after = await api.read('listTopics', from);
   if (replicated(before.body) !== replicated(after.body)) return undefined;
-  const records = [...topics.flatMap(({ topic, messages }) => [topic, ...messages]), ...others];
+  const records = [
+    ...topics.flatMap(({ topic, messages }) => [topic, ...messages.map(withoutObservations)]),
+    ...others,
+  ];
   return {
     topics,
     records: new Set(records.map(replicated)),
@@ -83,10 +98,15 @@ function checkCounters({ history }: Era, { topic: { name, stats }, messages }: T
   const { expired, overflow, purged } = stats.discarded;
   const removed =
     stats.acked + stats.redriven + expired + overflow + purged + (stats.deadRemoved ?? 0);
+  const retrying = having('delayed').filter(
+    ({ failures, crashes = 0 }) => failures + crashes > 0,
+  ).length;
   const pairs = {
     ready: [stats.ready, having('ready').length],
     leased: [stats.leased, having('leased').length],
     delayed: [stats.delayed, having('delayed').length],
+    // A node omits this count until it has indexed the delayed messages.
+    retrying: [stats.retrying ?? retrying, retrying],
     waitingMessages: [stats.waitingMessages ?? 0, having('waiting').length],
     dead: [stats.dead, having('dead').length],
     completed: [stats.completed ?? 0, having('completed').length],
