@@ -31,7 +31,7 @@ interface Recipient {
   /** Called before a payload is sent to a wait. */
   onSend(wait: string, payload: string): void;
   /** Called when the cluster has accepted that payload. */
-  onAccepted(wait: string): void;
+  onAccepted?(wait: string): void;
 }
 
 /** Returns the signals of a block that need not wait for their calls. Those in a loop over a queue do wait. */
@@ -79,7 +79,7 @@ export class Sender {
     if (!this.#start(name)) return;
     await this.#job.sleep(delayMs);
     this.#job.onSend(name, `${name}-payload`);
-    if (await this.#deliver(name, `${name}-payload`)) this.#job.onAccepted(name);
+    if (await this.#deliver(name, `${name}-payload`)) this.#job.onAccepted?.(name);
   }
 
   /** Sends the signals of a queue in order, with duplicates and invalid payloads between them. */
@@ -100,7 +100,7 @@ export class Sender {
       if (first !== undefined && random.chance(0.5)) await this.#deliver(queue, 'repeat', first);
       if (random.chance(0.25)) await this.#deliver(queue, INVALID_PAYLOAD, `${wait}-invalid`);
       job.onSend(wait, `${wait}-payload`);
-      if (await this.#deliver(queue, `${wait}-payload`, wait)) job.onAccepted(wait);
+      if (await this.#deliver(queue, `${wait}-payload`, wait)) job.onAccepted?.(wait);
       first ??= wait;
     }
   }
