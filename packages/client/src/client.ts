@@ -3,7 +3,7 @@ import { BackupClient } from './admin/backup.ts';
 import { ApiCaller } from './transport/api-caller.ts';
 import type { CallScope } from './transport/call-scope.ts';
 import { EventStreams } from './waiting/event-streams.ts';
-import { describeOlderNode, requestWith } from './transport/feature-support.ts';
+import { requestWith } from './transport/feature-support.ts';
 import { LeaderLocator } from './transport/leader-locator.ts';
 import { Waits } from './waiting/waits.ts';
 import { isHttpMocked } from './platform/network.ts';
@@ -15,7 +15,7 @@ import { joinEmbeddedQueue } from './consuming/embedded-link.ts';
 import { type Isolation, isolation as sharedIsolation } from './consuming/isolation.ts';
 import { LeaseThread, type LeaseThreadPort } from './consuming/lease-thread.ts';
 import { bindMethods } from './common/bound-methods.ts';
-import { RrmqError, hasCode, invalidCall } from './common/error.ts';
+import { RrmqError, invalidCall } from './common/error.ts';
 import { isSendingOutput } from './output/output-batcher.ts';
 import { FlowsClient } from './admin/flows.ts';
 import { JobsClient } from './admin/jobs.ts';
@@ -220,11 +220,7 @@ export class RrmqClient {
   async problems(options: ObserveOptions = {}): Promise<ProblemList> {
     checkOptions('problems()', options, OPTIONS.observe);
     const request = { name: 'listProblems', query: { topic: topicName(options.topic) } } as const;
-    try {
-      return await this.#api.request(request, options);
-    } catch (error) {
-      throw hasCode(error, 'unknown-path') ? describeOlderNode('the list of problems') : error;
-    }
+    return requestWith(this.#api, 'the list of problems', request, options);
   }
 
   /** Returns up to 1,000 workers that the leader has seen recently. */

@@ -54,33 +54,14 @@ describe('on a cluster of an earlier release', () => {
     expect(error.message).toContain(feature);
   });
 
-  const STATES = 'must be one of ready, leased, delayed, dead, waiting, completed, all';
-  it.each<[string, (client: RrmqClient) => Promise<unknown>, string | undefined]>([
-    ['ordered lists', (client) => client.topic('t').peek({ limit: 1 }).next(), undefined],
-    [
-      'ordered lists',
-      (client) => client.topic('t').peek({ order: 'newest' }).next(),
-      'Unknown query parameter "order".',
-    ],
-    [
-      '"retrying"',
-      (client) => client.topic('t').peek({ state: 'retrying' }).next(),
-      `The state query parameter ${STATES}.`,
-    ],
-    [
-      '"run-now"',
-      (client) => client.jobs.runNow({ topic: 't' }),
-      'action must be one of delete, reject, redrive, replay',
-    ],
-  ])('a node that lacks %s is reported as too old', async (usage, call, detail) => {
-    await using node = await V1Node.startAlone((_, response) => {
-      if (detail === undefined) json(response, 200, { messages: [READY], nextCursor: null });
-      else problem(response, 'invalid-parameter', detail);
-    });
+  it('a node that ignores the order of a list is reported as too old', async () => {
+    await using node = await V1Node.startAlone((_, response) =>
+      json(response, 200, { messages: [READY], nextCursor: null }),
+    );
     await using client = connect(node.url);
-    const error = await errorOf(call(client));
+    const error = await errorOf(client.topic('t').peek({ limit: 1 }).next());
     expect(error).toMatchObject({ code: 'member-outdated', outcome: 'none' });
-    expect(error.message).toContain(usage);
+    expect(error.message).toContain('ordered lists');
   });
 
   it('waits take turns polling if the node has neither batches nor streams', async () => {

@@ -5,7 +5,6 @@ import {
   DEDUP_REFS,
   type Requirement,
   outdatedError,
-  requestWith,
   requireFeature,
 } from '../transport/feature-support.ts';
 import { invalidCall } from '../common/error.ts';
@@ -105,7 +104,11 @@ export async function runBulk(
       sentMs = performance.now();
       // The earliest releases reject `limit`, which a dry run and a full step can do without.
       const isOmitted = lacksLimit && (isDryRun || limit === MESSAGES_PER_CALL_MAX);
-      return sendStep(api, { ...body, cursor, limit: isOmitted ? undefined : limit }, options);
+      return sendStep(
+        api,
+        JSON.stringify({ ...body, cursor, limit: isOmitted ? undefined : limit }),
+        options,
+      );
     },
   });
   let result: BulkResult = { matched: 0, changed: 0, blocked: 0, topics: [] };
@@ -131,16 +134,16 @@ export function joinForgotten(
     : { forgottenSteps: [...(first ?? []), ...(second ?? [])] };
 }
 
-function sendStep(api: ApiCaller, body: object, options: BulkOptions): Promise<BulkStep> {
+function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<BulkStep> {
   const request = {
     query: dryRunQuery(options),
     headers: once(),
-    body: body as BulkBody,
+    text,
   };
   // A step is never aborted, so that the caller learns exactly how many jobs were changed.
   const call = { timeoutMs: options.timeoutMs };
   const topic = topicName(options.topic);
   return topic === undefined
-    ? requestWith(api, undefined, { ...request, name: 'changeAllTopics' }, call)
-    : requestWith(api, undefined, { ...request, name: 'changeMessages', params: { topic } }, call);
+    ? api.request({ ...request, name: 'changeAllTopics' }, call)
+    : api.request({ ...request, name: 'changeMessages', params: { topic } }, call);
 }

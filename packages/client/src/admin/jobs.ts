@@ -104,7 +104,7 @@ export class JobsClient {
   async count(options: CountOptions = {}): Promise<JobCount> {
     checkOptions('jobs.count()', options, OPTIONS.countJobs);
     const query = { ...buildQuery(options), state: options.state };
-    return requestWith(this.#api, undefined, { name: 'countMessages', query }, options);
+    return requestWith(this.#api, 'counting jobs', { name: 'countMessages', query }, options);
   }
 
   /** Groups the dead letters that failed by themselves and the retrying jobs by their error. */

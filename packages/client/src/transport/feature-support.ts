@@ -1,7 +1,7 @@
 /** Explains why a feature fails on a cluster of an earlier release, whose nodes report only an invalid request. */
 import type { V1EndpointName, V1ReplyOf } from '@rrmq/contract';
 import { FEATURES, type Feature, has } from '@rrmq/contract/features';
-import { RrmqError, type RrmqErrorCode, invalidCall } from '../common/error.ts';
+import { RrmqError, hasCode, type RrmqErrorCode, invalidCall } from '../common/error.ts';
 import { isDedupRef } from '../common/job-ref.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';
@@ -21,9 +21,6 @@ const REJECTIONS: ReadonlySet<string> = new Set<RrmqErrorCode>([
   'method-not-allowed',
   'unknown-path',
 ]);
-
-const isRejection = (error: unknown): error is RrmqError =>
-  error instanceof RrmqError && error.status !== undefined && REJECTIONS.has(error.code);
 
 /** The last version that each client's cluster reported. A cluster version never goes down. */
 const versions = new WeakMap<ApiCaller, number>();
@@ -105,26 +102,22 @@ export async function explainOutdated(
   error: unknown,
   options?: CallOptions,
 ): Promise<unknown> {
-  return (isRejection(error) ? await outdatedError(api, requirement, options) : undefined) ?? error;
+  const isRejection =
+    error instanceof RrmqError && error.status !== undefined && REJECTIONS.has(error.code);
+  return (isRejection ? await outdatedError(api, requirement, options) : undefined) ?? error;
 }
 
 /** Returns the error for something that a node of an earlier release lacks, but that needs no cluster version. */
 export const describeOlderNode = (usage: string): RrmqError =>
   invalidCall('member-outdated', `The node is too old for ${usage}. Upgrade all nodes first.`);
 
-/** Returns the part of a request that an earlier release has rejected. */
-function findUnknownUsage({ name, query, body }: V1Request<V1EndpointName>, error: RrmqError) {
-  if (error.code === 'unknown-path' && name === 'countMessages') return 'counting jobs';
-  if (error.message.includes('parameter "order"')) return 'ordered lists';
-  // The error lists the accepted states or actions, and a newer list continues after these values.
-  if (name === 'purgeTopic' || !/, (all|replay)[^,]/.test(`${error.message} `)) return undefined;
-  return /"(run-now|retrying|scheduled)"/.exec(JSON.stringify([body, query]))?.[0];
-}
-
-/** Sends a request like `ApiCaller.request`. `requirement` names the feature that the request uses, if any. */
+/**
+ * Sends a request like `ApiCaller.request`. `requirement` names the feature that the request uses, if any. A string describes
+ * an endpoint that earlier releases lack, but that needs no cluster version.
+ */
 export async function requestWith<Name extends V1EndpointName>(
   api: ApiCaller,
-  requirement: Requirement | undefined,
+  requirement: Requirement | string | undefined,
   request: V1Request<Name>,
   options: CallOptions,
 ): Promise<V1ReplyOf<Name>> {
@@ -134,11 +127,11 @@ export async function requestWith<Name extends V1EndpointName>(
     // An earlier release would report that the job does not exist.
     if (isDedupRef(request.params?.['id']) && error instanceof RrmqError && !error.retryable)
       throw (await outdatedError(api, DEDUP_REFS, options)) ?? error;
-    const usage = isRejection(error) ? findUnknownUsage(request, error) : undefined;
-    if (usage !== undefined) throw describeOlderNode(usage);
-    throw requirement === undefined
-      ? error
-      : await explainOutdated(api, requirement, error, options);
+    if (typeof requirement === 'object')
+      throw await explainOutdated(api, requirement, error, options);
+    throw requirement !== undefined && hasCode(error, 'unknown-path')
+      ? describeOlderNode(requirement)
+      : error;
   }
 }
 
