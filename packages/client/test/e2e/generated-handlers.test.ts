@@ -12,6 +12,9 @@ const SCRIPT = fileURLToPath(new URL('../support/generated-handlers/launch.mjs',
 
 const HANDLERS = 1000;
 
+/** The handlers of seeds 1 to 35. The next seed is swept, and some other seeds take eight times as long for that. */
+const FIRST_HANDLERS = 840;
+
 /** These seeds have shown a changed winner of a race, a repeated step or lost output. Their 208 handlers count toward the total. */
 const KNOWN = [20_869, 100_463, 101_009, 200_619, 300_060, 302_989, 500_830]
   .map((seed) => `--also=${seed}`)
@@ -40,7 +43,7 @@ describe(`${HANDLERS} generated handlers`, () => {
   let outcome: Outcome;
 
   beforeAll(async () => {
-    outcome = await run(`--seed=1 --handlers=${HANDLERS - 208} --swept=1 ${KNOWN}`);
+    outcome = await run(`--seed=1 --handlers=${FIRST_HANDLERS} --swept=1 ${KNOWN}`);
   });
 
   it('break no rule', () => {
