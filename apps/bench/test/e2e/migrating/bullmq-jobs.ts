@@ -134,10 +134,25 @@ export const JOBS: Scenarios<BullSide> = {
     },
     async rrmq(side) {
       await runAll(side, { good: {}, bad: {}, later: { delayMs: HOUR_MS } }, 1);
-      const { delayed, dead } = (await side.client.topics.get(side.name)).stats;
+      const delayed = await side.client.jobs.count({ topic: side.name, state: 'delayed' });
+      const dead = await side.client.jobs.count({ topic: side.name, state: 'dead' });
       const listed: Data[] = [];
-      for await (const { body } of side.topic.peek({ state: 'dead' })) listed.push(body);
-      return { delayed, failed: dead, listed };
+      for await (const { body } of side.topic.peek({ state: 'dead', order: 'newest', limit: 25 }))
+        listed.push(body);
+      return { delayed: delayed.count, failed: dead.count, listed };
+    },
+  },
+  'Promote delayed jobs': {
+    expected: ['later'],
+    async peer(side) {
+      await side.queue.add('job', { label: 'later' }, { delay: HOUR_MS });
+      await side.queue.promoteJobs();
+      return runAll(side, {});
+    },
+    async rrmq(side) {
+      await side.topic.publish({ label: 'later' }, { delayMs: HOUR_MS });
+      await side.client.jobs.runNow({ topic: side.name, state: 'delayed' });
+      return runAll(side, {});
     },
   },
   'Limit completed jobs': {
