@@ -5,6 +5,7 @@ import {
   type TopicInfo,
   type TopicSummary,
 } from '@rrmq/client';
+import { isCoveredByProblems } from '@rrmq/contract/internal';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { describeError, topicArgument } from '../hints.ts';
@@ -158,21 +159,11 @@ Examples:
     });
 }
 
-/** The diagnoses that would only repeat or contradict a topic's problems. */
-const COVERED = new Set([
-  'none',
-  'paused',
-  'no-consumer',
-  'workers-busy',
-  'blocked-key',
-  'retry-backoff',
-]);
-
 async function healthText(session: Session, topic: string, diagnosis: Diagnosis | undefined) {
   const list = await tryProblems(session, topic);
   if (list instanceof RrmqError) warn(session.io, `Cannot list problems. ${describeError(list)}`);
   const problems = list instanceof RrmqError ? [] : list.problems;
-  const isCovered = problems.length > 0 && COVERED.has(diagnosis?.cause ?? 'none');
+  const isCovered = problems.length > 0 && isCoveredByProblems(diagnosis?.cause);
   return (
     problemsText(session.io, problems) + (isCovered ? '' : diagnosisText(session.io, diagnosis))
   );

@@ -1,4 +1,5 @@
 import type { TopicBody } from '@rrmq/contract';
+import { isCoveredByProblems } from '@rrmq/contract/internal';
 import { call, hasCode, read, topicPath } from '../api.ts';
 import { Charts } from '../charts/charts.tsx';
 import { hasActivity } from '../charts/series.ts';
@@ -105,16 +106,6 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
   );
 }
 
-/** The diagnoses that would only repeat or contradict a topic's problems. */
-const COVERED = new Set([
-  'none',
-  'paused',
-  'no-consumer',
-  'workers-busy',
-  'blocked-key',
-  'retry-backoff',
-]);
-
 function Health({
   name,
   paused,
@@ -122,7 +113,7 @@ function Health({
   diagnosis,
 }: Awaited<ReturnType<typeof fetchTopic>>) {
   const found = problems.value?.problems ?? [];
-  const shown = found.length > 0 && COVERED.has(diagnosis?.cause ?? 'none') ? undefined : diagnosis;
+  const shown = found.length > 0 && isCoveredByProblems(diagnosis?.cause) ? undefined : diagnosis;
   const isListed = (side: string) => found.some(({ action }) => action === `resume-${side}`);
   const diagnosed = shown?.cause === 'paused' && (paused.receiving ? 'receiving' : 'publishing');
   const pauses = [

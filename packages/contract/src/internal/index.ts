@@ -13,6 +13,7 @@ export type { StepChangesBody } from '../calls/step-bodies.ts';
 export type { OutputEventBody, SupersededBody } from '../calls/output.ts';
 export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
 export { inheritBackoffCap } from '../topic-settings.ts';
+export { isCoveredByProblems } from '../covered-diagnoses.ts';
 export { FAST_ROUTES } from '../fast-routes.ts';
 export { RANKS_PER_ORDER } from '../limits.ts';
 export { type ClusterProblem, PROBLEM_KINDS } from '../calls/observations.ts';
