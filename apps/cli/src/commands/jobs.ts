@@ -77,7 +77,7 @@ function addRunNow(jobs: RrmqCommand): void {
     .description('End the delay of retrying or scheduled jobs')
     .choice(
       '--state <state>',
-      'Jobs to run; "delayed" means both other choices (default: retrying, or delayed with IDs)',
+      'Jobs to run; "delayed" includes both retrying and scheduled jobs (default: retrying, or delayed with IDs)',
       ['retrying', 'scheduled', 'delayed'],
     );
   addFilters(addAllTopics(command))

@@ -1,5 +1,5 @@
 /*
- * Tells retrying, scheduled and waiting messages apart without reading their rows. The index is not replicated or stored,
+ * Distinguishes retrying, scheduled and waiting messages without reading their rows. The index is not replicated or stored,
  * and no rule may read it. A node builds it for a topic when a reader first asks.
  */
 import { SortedList } from '../../collections/sorted-list.ts';
