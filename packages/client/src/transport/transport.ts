@@ -6,8 +6,8 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type SecureContext, createSecureContext } from 'node:tls';
 import { BYTES_CODING, headers as names, splitPayload } from '@rrmq/contract';
-import { FAST_ROUTES } from '@rrmq/contract/internal';
-import { type Got, type Request, type Response, RequestError, got } from 'got';
+import { FAST_ROUTES, HOLD } from '@rrmq/contract/internal';
+import type { Got, Request, Response } from 'got';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 import { type RequestReport, type Settings, TIMER_MS_MAX } from '../common/options.ts';
 import { decodeUtf8, encodeUtf8 } from '../platform/bytes.ts';
@@ -16,10 +16,12 @@ import { ConnectionPool, SOCKETS_MAX } from './connection-pool.ts';
 import {
   CONNECT_TIMEOUT_MS,
   type Exchange,
+  type Hold,
   IDLE_TIMEOUT_MS,
   type NoResponse,
 } from './connection.ts';
 import { lookup } from './dns-cache.ts';
+import { RequestError, got } from './got.late.ts';
 import { isHttpMocked } from '../platform/network.ts';
 import { type ProxyRouter, createProxyRouter } from '../platform/proxy-router.ts';
 import { type RawReply, readText } from './reply.ts';
@@ -50,12 +52,15 @@ const USER_AGENT = 'rrmq-client/4';
  */
 const IS_DENO = 'Deno' in globalThis;
 
+/** The calls that find the nodes and the leader. Every client starts with them, so they must not have to load got. */
+const PROBES: ReadonlySet<RawRequest['name']> = new Set(['status', 'getCluster']);
+
 /**
  * The calls that bypass got and `node:http`, which would take most of their CPU time. Bun and Deno have their own socket
  * implementations, so they use got for all calls. See docs/decisions/0033-sdk.md.
  */
 const HOT_CALLS: ReadonlySet<RawRequest['name']> = new Set(
-  IS_DENO || 'Bun' in globalThis ? [] : FAST_ROUTES,
+  IS_DENO || 'Bun' in globalThis ? [] : [...FAST_ROUTES, ...PROBES],
 );
 
 /** A request body. The chunks of an array are sent one after another, and must not change until the call ends. */
@@ -75,6 +80,8 @@ export interface RawRequest {
   readonly needsNewConnection?: boolean;
   /** Called when the response headers arrive. */
   readonly onHeaders?: (() => void) | undefined;
+  /** Asks the node to hold a receive request. Only the SDK's own connections can read interim responses. */
+  readonly hold?: Hold | undefined;
 }
 
 /** A sequence of byte chunks, such as a Node.js readable stream. */
@@ -96,9 +103,18 @@ interface Agents {
   readonly https: https.Agent;
 }
 
+/** What the other calls need to reach any node. */
+interface GotClient {
+  readonly send: Got;
+  readonly agents: Agents;
+  /** Request options for a connection that is used only once. */
+  readonly newConnection: { readonly agent: Agents };
+}
+
 /** What the hot calls need to reach one node. */
 interface Target {
-  readonly pool: ConnectionPool;
+  /** Probes have their own connections, because a node would look dead if they queued behind other calls. */
+  readonly pools: readonly [calls: ConnectionPool, probes: ConnectionPool];
   /** The path of the node's URL, without a trailing slash. */
   readonly prefix: string;
   /** The header lines that all requests share. */
@@ -118,10 +134,6 @@ type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'network' 
 export class Transport {
   /** Whether a follower can redirect this client instead of forwarding its requests. */
   readonly getsRedirects: boolean = true;
-  readonly #agents: Agents;
-  readonly #got: Got;
-  /** Request options for a connection that is used only once. */
-  readonly #newConnection: { readonly agent: Agents };
   readonly #settings: TransportSettings;
   /** Targets by node URL. Those without connections are dropped whenever another one is added. */
   readonly #targets = new Map<string, Target>();
@@ -129,36 +141,16 @@ export class Transport {
   readonly #routers: Readonly<Record<'pooled' | 'single', ProxyRouter>> | undefined;
   readonly #limiter = new RequestLimiter();
   #secureContext: SecureContext | undefined;
+  /** Created by the first call that needs it, because got is slow to load. */
+  #got: GotClient | undefined;
 
   constructor(settings: TransportSettings) {
-    const { token, network } = settings;
+    const { network } = settings;
     this.#settings = settings;
-    const agents = (keepAlive: boolean): Agents => {
-      // Each event stream keeps its own connection, so a limit would stall the streams beyond it.
-      const options = { keepAlive, maxSockets: keepAlive ? SOCKETS_MAX : Infinity };
-      return {
-        http: new http.Agent(options),
-        https: new https.Agent({ ...options, ...network.tls }),
-      };
-    };
     this.#routers = network.proxies && {
       pooled: createProxyRouter(network, true),
       single: createProxyRouter(network, false),
     };
-    this.#agents = agents(true);
-    this.#newConnection = { agent: agents(false) };
-    this.#got = got.extend({
-      agent: this.#agents,
-      dnsLookup: lookup,
-      retry: { limit: 0 },
-      throwHttpErrors: false,
-      followRedirect: false,
-      decompress: false,
-      headers: {
-        'user-agent': USER_AGENT,
-        ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
-      },
-    });
   }
 
   /**
@@ -195,11 +187,13 @@ export class Transport {
 
   /** Closes the connections that carry no request, either to one node or to all nodes. */
   discardIdle(only?: string): void {
-    for (const [url, { pool }] of this.#targets) if ((only ?? url) === url) pool.discardIdle();
+    for (const [url, { pools }] of this.#targets)
+      if ((only ?? url) === url) for (const pool of pools) pool.discardIdle();
     // An agent's key starts with the host and the port.
     const prefix = only === undefined ? '' : `${new URL(only).host.replaceAll(/[[\]]/g, '')}:`;
     const proxied = this.#routers?.pooled.agents.values() ?? [];
-    for (const { freeSockets } of [this.#agents.http, this.#agents.https, ...proxied]) {
+    const direct = this.#got === undefined ? [] : [this.#got.agents.http, this.#got.agents.https];
+    for (const { freeSockets } of [...direct, ...proxied]) {
       const sockets = Object.entries(freeSockets).flatMap(([key, free = []]) =>
         key.startsWith(prefix) ? free : [],
       );
@@ -210,17 +204,18 @@ export class Transport {
 
   /** Closes all connections except those of running downloads and uploads. */
   destroy(): void {
-    this.#agents.http.destroy();
-    this.#agents.https.destroy();
+    this.#got?.agents.http.destroy();
+    this.#got?.agents.https.destroy();
     this.#routers?.pooled.destroy();
-    for (const { pool } of this.#targets.values()) pool.destroy();
+    for (const { pools } of this.#targets.values()) for (const pool of pools) pool.destroy();
   }
 
   /** Starts a transfer on its own connection. */
   #openStream(url: string, { method, path, headers, body, signal }: StreamRequest): Request {
     const fullPath = new URL(url).pathname.replace(/\/$/, '') + path;
-    const stream = this.#got.stream(url + path, {
-      ...this.#newConnection,
+    const { send, newConnection } = (this.#got ??= createGotClient(this.#settings));
+    const stream = send.stream(url + path, {
+      ...newConnection,
       method,
       headers: { ...headers, ...this.#loginHeader(url) },
       signal,
@@ -250,12 +245,17 @@ export class Transport {
   ): Promise<RawReply | RrmqError> {
     if (scope.end !== undefined) return Promise.resolve(scope.endedUnsent());
     const target = this.#targets.get(url) ?? this.#addTarget(url);
-    const { chunks, isLarge } = serialize(request, target, this.#settings.logins.get(url));
+    const pool = target.pools[PROBES.has(request.name) ? 1 : 0];
+    const { logins, token } = this.#settings;
+    // A status request has no credentials of its own, but a gateway may require the token.
+    const bearer = request.name === 'status' && token !== undefined ? `Bearer ${token}` : undefined;
+    const { chunks, isLarge } = serialize(request, target, logins.get(url) ?? bearer);
     const transfer = scope.transfer(isLarge);
     return new Promise((resolve) => {
       const exchange: Exchange = {
         chunks,
         idleMs: this.#idleMs(request, isLarge),
+        hold: request.hold,
         onHeaders: () => {
           transfer.begin();
           request.onHeaders?.();
@@ -267,8 +267,8 @@ export class Transport {
           transfer.end();
         },
       };
-      const forget = scope.onEnd(() => target.pool.cancel(exchange));
-      target.pool.send(exchange);
+      const forget = scope.onEnd(() => pool.cancel(exchange));
+      pool.send(exchange);
     });
   }
 
@@ -277,14 +277,16 @@ export class Transport {
     const isTls = protocol === 'https:';
     const secureContext = (): SecureContext =>
       (this.#secureContext ??= createSecureContext(this.#settings.network.tls));
-    const pool = new ConnectionPool({
+    const origin = {
       host: hostname.replaceAll(/^\[|]$/g, ''),
       port: Number(port === '' ? (isTls ? 443 : 80) : port),
       secureContext: isTls ? secureContext : undefined,
-    });
+    };
+    const pools = [new ConnectionPool(origin), new ConnectionPool(origin)] as const;
     const headerLines = `host: ${host}\r\nuser-agent: ${USER_AGENT}\r\n`;
-    const target = { pool, prefix: pathname.replace(/\/$/, ''), headerLines };
-    for (const [other, each] of this.#targets) if (each.pool.isEmpty) this.#targets.delete(other);
+    const target = { pools, prefix: pathname.replace(/\/$/, ''), headerLines };
+    for (const [other, each] of this.#targets)
+      if (each.pools.every((pool) => pool.isEmpty)) this.#targets.delete(other);
     this.#targets.set(url, target);
     return target;
   }
@@ -317,7 +319,8 @@ export class Transport {
     const isSingle = request.needsNewConnection === true;
     const transfer = scope.transfer(isLarge);
     try {
-      const { statusCode, body, headers } = await this.#got(url, {
+      const { send, newConnection } = (this.#got ??= createGotClient(this.#settings));
+      const { statusCode, body, headers } = await send(url, {
         method,
         headers: {
           ...request.headers,
@@ -332,7 +335,7 @@ export class Transport {
           request.onHeaders?.();
         }),
         ...(sent === undefined ? {} : { body: sent }),
-        ...(isSingle || (IS_DENO && request.name === 'receive') ? this.#newConnection : {}),
+        ...(isSingle || (IS_DENO && request.name === 'receive') ? newConnection : {}),
         timeout: {
           lookup: CONNECT_TIMEOUT_MS,
           connect: CONNECT_TIMEOUT_MS,
@@ -349,6 +352,31 @@ export class Transport {
   }
 }
 
+function createGotClient({ token, network }: TransportSettings): GotClient {
+  const createAgents = (keepAlive: boolean): Agents => {
+    // Each event stream keeps its own connection, so a limit would stall the streams beyond it.
+    const options = { keepAlive, maxSockets: keepAlive ? SOCKETS_MAX : Infinity };
+    return {
+      http: new http.Agent(options),
+      https: new https.Agent({ ...options, ...network.tls }),
+    };
+  };
+  const agents = createAgents(true);
+  const send = got.extend({
+    agent: agents,
+    dnsLookup: lookup,
+    retry: { limit: 0 },
+    throwHttpErrors: false,
+    followRedirect: false,
+    decompress: false,
+    headers: {
+      'user-agent': USER_AGENT,
+      ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+    },
+  });
+  return { send, agents, newConnection: { agent: createAgents(false) } };
+}
+
 function awaitResponse(stream: Request): Promise<StreamResponse> {
   return new Promise((resolve, reject) => {
     stream.on('error', reject).once('response', ({ statusCode, headers }: Response) => {
@@ -362,13 +390,14 @@ function awaitResponse(stream: Request): Promise<StreamResponse> {
  * only header values that come from the application are the tokens and the worker name, which `parseOptions` checks.
  */
 function serialize(
-  { method, path, headers, body = '' }: RawRequest,
+  { method, path, headers, body = '', hold }: RawRequest,
   { prefix, headerLines }: Target,
   login: string | undefined,
 ): { readonly chunks: Exchange['chunks']; readonly isLarge: boolean } {
   let head = `${method} ${prefix}${path} HTTP/1.1\r\n${headerLines}`;
   const all = login === undefined ? headers : { ...headers, authorization: login };
   for (const name in all) head += `${name}: ${all[name]}\r\n`;
+  if (hold !== undefined) head += `connection: ${HOLD.option}\r\n`;
   if (typeof body === 'string' && body.length <= JOINED_CHARS_MAX) {
     const whole = `${head}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
     return { chunks: [whole], isLarge: false };

@@ -1,0 +1,1 @@
+export { RequestError, got } from 'got';
