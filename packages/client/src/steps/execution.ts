@@ -32,6 +32,9 @@ import { TurnScheduler } from './turn-scheduler.ts';
 /** The idle period on a topic with delivery limits, where an idle job's lease keeps other jobs waiting. */
 const LIMITED_IDLE_MS = 50;
 
+/** The idle period of a step function whose child may need the job's lease. It is long, because a resume repeats the function. */
+const NESTED_IDLE_MS = 5000;
+
 /** The limit for `StepJournal.idleMsMin`, which lengthens the idle period of a handler that is slow between its calls. */
 const IDLE_MS_MAX = 600_000;
 
@@ -335,10 +338,18 @@ export class Execution {
     this.#send(journal);
     if (hasWork) return undefined;
     if (survey.waiting.length > 0) this.#poll(journal, survey);
-    if (survey.running.length === 0) return this.#rest(journal, survey);
+    if (survey.running.length === 0 || this.#blocksChild(survey))
+      return this.#rest(journal, survey);
     // A stopping consumer waits for running step functions, unless they are all blocked by nested calls.
     const isStuck = this.#host.isStopping() && calls.listFinishing(survey).length === 0;
     return isStuck ? this.#handBack(0) : undefined;
+  }
+
+  /** Returns whether all running step functions only wait, and so keep the slot from a child in the job's own topic. */
+  #blocksChild(survey: Survey): boolean {
+    const isOwn = (call: StepCall): boolean => childOf(call)?.topic === this.#host.parts.topic;
+    const hasOwnChild = survey.waiting.some(isOwn) || survey.unsent.some(isOwn);
+    return hasOwnChild && this.#calls.listFinishing(survey).length === 0;
   }
 
   /** Starts step functions, or passes one result to the handler. Returns whether there is such work, even if it must wait. */
@@ -402,8 +413,9 @@ export class Execution {
   }
 
   /** Gives up the slot of a run that only waits, and suspends its job at the end of the idle period. */
-  #rest(journal: StepJournal, { waiting }: Survey): void {
+  #rest(journal: StepJournal, survey: Survey): void {
     if (this.#isSending) return;
+    const { waiting } = survey;
     const unsent = this.#recorder.unsentTopics;
     if (waiting.length + unsent.size === 0) {
       // The handler is working outside a step, which needs a slot like any other handler.
@@ -417,7 +429,7 @@ export class Execution {
       idle = this.#enterIdle();
       this.#host.leaveSlot();
     }
-    const idleMs = Math.max(this.#idleMsFor(waiting), journal.idleMsMin);
+    const idleMs = Math.max(this.#idleMsFor(survey), journal.idleMsMin);
     if (!idle.isEvicted && !this.#isDue(idle.sinceMs + idleMs)) return;
     const retryMs = idle.isEvicted ? undefined : this.#findRetry(waiting);
     // The run would have to resume the job right away, so it keeps its lease.
@@ -448,7 +460,8 @@ export class Execution {
 
   /** Returns whether a suspended run must resume its job now. If it must do so later, this schedules a turn. */
   #needsLease({ waiters, ending, retryMs }: Suspension): boolean {
-    if (this.#calls.hasUnmatched || waiters.length > 0 || ending !== undefined) return true;
+    const hasContinued = this.#calls.hasUnmatched || this.#recorder.hasFunctionUpdate;
+    if (hasContinued || waiters.length > 0 || ending !== undefined) return true;
     this.#turns.clearAlarm();
     if (retryMs === undefined || this.#host.isStopping() || this.#host.wasInterrupted())
       return false;
@@ -456,7 +469,7 @@ export class Execution {
   }
 
   /** Returns the idle period. It is 0 if a child cannot start until this job has given up its lease. */
-  #idleMsFor(waiting: readonly StepCall[]): number {
+  #idleMsFor({ running, waiting, unsent }: Survey): number {
     const { job, parts, options } = this.#host;
     const isLimited = this.#host.isLimited();
     const needsLease = (call: StepCall): boolean => {
@@ -464,6 +477,8 @@ export class Execution {
       const sharesKey = job.key !== undefined && child?.key === job.key;
       return child?.topic === parts.topic && (isLimited || sharesKey);
     };
+    if (running.length > 0)
+      return [...waiting, ...unsent].some(needsLease) ? NESTED_IDLE_MS : Infinity;
     if (waiting.some(needsLease)) return 0;
     return isLimited ? Math.min(options.idleMs, LIMITED_IDLE_MS) : options.idleMs;
   }
@@ -519,8 +534,11 @@ export class Execution {
     if (hasReturned && hasWork) return survey.isBusy ? undefined : this.wake();
     if (hasReturned && this.#recorder.unsentTopics.size > 0) {
       // Another run would repeat the step functions that are still running.
-      const keepsJob = calls.hasRunning && !this.#host.isStopping();
-      return keepsJob ? undefined : this.#handBack(BLOCKED_DELAY_MS);
+      if (!calls.hasRunning || this.#host.isStopping()) return this.#handBack(BLOCKED_DELAY_MS);
+      if (!this.#blocksChild(survey)) return undefined;
+      this.#host.leaveSlot();
+      const isDue = this.#isDue(sinceMs + this.#idleMsFor(survey));
+      return isDue ? this.#handBack(BLOCKED_DELAY_MS) : undefined;
     }
     const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
     if (!isWorking) return this.#finish(ending);

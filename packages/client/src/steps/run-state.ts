@@ -27,7 +27,7 @@ export type RunState =
   | Draining
   | Ended;
 
-/** The handler waits for the cluster and no step function is running, so the run has given up its slot. */
+/** The handler waits for the cluster and no step function can finish, so the run has given up its slot. */
 export interface Idle {
   readonly kind: 'idle';
   /** The start of the idle period. Each durable call starts a new one. */

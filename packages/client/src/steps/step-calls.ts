@@ -12,6 +12,7 @@ import {
   type Scope,
   type StepCall,
   advanceOf,
+  childOf,
   createScope,
   encodeContext,
   hasPolicy,
@@ -43,6 +44,8 @@ export interface Survey {
   readonly running: StepCall[];
   /** The calls that wait for the cluster: unfinished children, signals and sleeps, and backoffs. */
   readonly waiting: StepCall[];
+  /** The children that have not been published yet, for example because their topic is full. */
+  readonly unsent: StepCall[];
   /** The calls that depend on a missing call: those that are held back or blocked, and waits with an unknown place. */
   readonly stalled: StepCall[];
   /** The call with the earliest result that the handler may receive. */
@@ -253,6 +256,7 @@ export class StepCalls {
       startable: [],
       running: [],
       waiting: [],
+      unsent: [],
       stalled: [],
       next: undefined,
       isBusy: false,
@@ -266,6 +270,7 @@ export class StepCalls {
       if (step?.phase === 'due' && !this.differences.block(journal, call)) call.state = 'startable';
       if (call.state === 'blocked') survey.stalled.push(call);
       if (call.state === 'startable') survey.startable.push(call);
+      if (call.state === 'recording' && childOf(call) !== undefined) survey.unsent.push(call);
       if (call.state !== 'recorded') continue;
       if (step?.order === undefined || step.order > journal.lastOrder) {
         survey.waiting.push(call);
@@ -326,10 +331,11 @@ export class StepCalls {
     return call.resolve(value);
   }
 
-  /** Returns the running step functions that can finish, because none of their nested calls is waiting or stopped. */
-  listFinishing({ running, waiting }: Survey): StepCall[] {
+  /** Returns the running step functions that can finish, because none of their nested calls is waiting, unsent or stopped. */
+  listFinishing({ running, waiting, unsent }: Survey): StepCall[] {
     const stuck = new Set<StepCall>();
-    for (const call of [...waiting, ...[...this.#open].filter(({ state }) => state === 'stopped')])
+    const stopped = [...this.#open].filter(({ state }) => state === 'stopped');
+    for (const call of [...waiting, ...unsent, ...stopped])
       for (let { owner } = call.scope; owner !== undefined; { owner } = owner.scope)
         stuck.add(owner);
     return running.filter((call) => !stuck.has(call));

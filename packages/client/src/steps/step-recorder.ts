@@ -47,6 +47,11 @@ export class StepRecorder {
     return this.#marks.length > 0 || this.#updates.some((each) => this.#isSendable(each));
   }
 
+  /** Whether an update of a step function, such as its outcome, is queued. */
+  get hasFunctionUpdate(): boolean {
+    return this.#updates.some(({ kind }) => kind === 'run');
+  }
+
   get hasBarrier(): boolean {
     return this.#updates.some((each) => each.isBarrier === true && this.#isSendable(each));
   }

@@ -25,6 +25,8 @@ from .turns import Turns
 SLOT_SECONDS_MAX = 5.0
 # A lease counts toward a topic's delivery limits, so a job gives it up sooner there.
 LIMITED_IDLE_SECONDS = 0.05
+# The idle period of a function whose child may need the job's lease. A resume repeats that function.
+NESTED_IDLE_SECONDS = 5.0
 # A full worker starts no job until it can unwind a handler, so no handler is protected for longer than this.
 PROTECTED_SECONDS_MAX = 10.0
 # The longest idle period that a run asks for after it was suspended too early.
@@ -96,6 +98,8 @@ class Run:
         self._own_error: BaseException | None = None
         self._closed: asyncio.Future[None] | None = None
         self._drain_deadline = 0.0
+        # When a draining run gave up its slot.
+        self._left_slot_at = math.inf
 
     @property
     def has_failed(self) -> bool:
@@ -143,7 +147,12 @@ class Run:
             call.reply(Unwind())
         else:
             self._ledger.stop(call)
-            self._interrupt(error)
+            if self._is_away:
+                # The run needs its lease again before it can settle the job.
+                self._own_error = self._own_error or error
+                self._turns.schedule()
+            else:
+                self._interrupt(error)
 
     def refuse_signal(self, signal: Finished, reason: str) -> None:
         call = signal.call
@@ -199,7 +208,7 @@ class Run:
         self._lease_users += 1
         self._turns.schedule()
         try:
-            while self.state in (RunState.SUSPENDING, RunState.SUSPENDED, RunState.RESUMING):
+            while self._is_away:
                 await asyncio.sleep(RESUME_REVIEW_SECONDS)
             await request()
         finally:
@@ -216,6 +225,10 @@ class Run:
         if self.state is not RunState.ENDED:
             self._consumer.abandon(self.delivery)
             self._end()
+
+    @property
+    def _is_away(self) -> bool:
+        return self.state in (RunState.SUSPENDING, RunState.SUSPENDED, RunState.RESUMING)
 
     @property
     def _is_replaying(self) -> bool:
@@ -238,7 +251,7 @@ class Run:
 
     def _advance(self) -> None:
         ledger = self._ledger
-        if self._closed:
+        if self._closed or self._own_error:
             return self._start_draining()
         if not self._link.is_loaded:
             return self._link.start(self._load)
@@ -360,13 +373,22 @@ class Run:
         return ledger.has_busy_function or any(call.scope.is_in_function for call in due)
 
     def _is_only_waiting(self) -> bool:
-        return not (self._ledger.has(CallState.RUNNING) or self._needs_slot()) and self._is_settled()
+        keeps_slot = self._ledger.has(CallState.RUNNING) and not self._blocks_child()
+        return not (keeps_slot or self._needs_slot()) and self._is_settled()
+
+    def _blocks_child(self) -> bool:
+        """Returns whether all running functions only wait, while a child in the job's topic needs a slot."""
+        ledger, topic = self._ledger, self._consumer.codec.name
+        return (ledger.children[topic] > 0 or topic in ledger.list_refused()) and not self._is_working()
+
+    def _leave_slot(self) -> None:
+        self._consumer.yield_slot(self.delivery)
+        self._host.note_idle(self)
 
     def _wait_idly(self) -> None:
         if self.state is RunState.ACTIVE or self._slot_deadline < math.inf:
             self.state, self._idle_since, self._slot_deadline = RunState.IDLE, monotonic(), math.inf
-            self._consumer.yield_slot(self.delivery)
-            self._host.note_idle(self)
+            self._leave_slot()
         suspend_at = max(self._idle_since + self._choose_idle_seconds(), self._suspend_at)
         if self._lease_users or not self._turns.has_passed(suspend_at):
             return
@@ -382,6 +404,9 @@ class Run:
     def _choose_idle_seconds(self) -> float:
         is_limited = self._consumer.is_limited
         has_own_children = self._ledger.children[self._consumer.codec.name] > 0
+        if self._ledger.has(CallState.RUNNING) and not self._is_evicted:
+            needs_lease = is_limited or self._ledger.children_with_key
+            return max(NESTED_IDLE_SECONDS, self._idle_seconds_min) if needs_lease else math.inf
         if self._is_evicted or self._ledger.children_with_key or (is_limited and has_own_children):
             # Other handlers need the room, or a child may need the lease.
             return 0
@@ -424,7 +449,9 @@ class Run:
     def _stay_suspended(self) -> None:
         is_legacy = self._ledger.journal.is_legacy
         protected = min(max(self._handler.protected_seconds, self._idle_seconds_min), PROTECTED_SECONDS_MAX)
-        if self._closed or self._lease_users or self._ledger.has(CallState.NEW):
+        has_outcome = any(call.outcome for call in self._ledger.list_in(CallState.RECORDING))
+        has_continued = has_outcome or self._own_error or self._ledger.has(CallState.NEW)
+        if self._closed or self._lease_users or has_continued:
             self.state = RunState.RESUMING
             self._host.note_idle(self)
             self._link.start(self._resume)
@@ -484,6 +511,11 @@ class Run:
         if has_returned and ledger.list_refused():
             # Another run would repeat the functions that are still running.
             keeps_job = ledger.has(CallState.RUNNING) and not self._consumer.is_stopping
+            if keeps_job and self._blocks_child():
+                if self._left_slot_at == math.inf:
+                    self._left_slot_at = monotonic()
+                    self._leave_slot()
+                keeps_job = not self._turns.has_passed(self._left_slot_at + self._choose_idle_seconds())
             return None if keeps_job else self._interrupt(Snooze(REFUSED_SECONDS))
         # A job that has completed does not wait for its functions.
         if has_returned or is_late or not self._is_working():
