@@ -9,6 +9,9 @@ export const WAITING_MS_MAX = 500;
 /** Maximum factor by which the prefetch size grows from one receive request to the next. */
 const GROWTH_MAX = 8;
 
+/** After a surplus, each message that a handler takes lets the size grow by this much, which bounds further releases. */
+const REGROWTH = 0.25;
+
 /**
  * Adapts the number of messages to prefetch. The target is the smallest number that keeps the handlers busy, capped so
  * that no message waits longer than `WAITING_MS_MAX` for a handler. A size set by the user never changes.
@@ -16,6 +19,8 @@ const GROWTH_MAX = 8;
 export class PrefetchSize {
   readonly #isFixed: boolean;
   readonly #max: number;
+  /** The limit for growth. A surplus lowers it, because bursty handlers would otherwise fetch the same messages repeatedly. */
+  #ceiling = Infinity;
   /**
    * Number of messages to request at first. All handlers are idle at that point, so the number defaults to the
    * concurrency.
@@ -47,6 +52,7 @@ export class PrefetchSize {
 
   took(): void {
     this.#taken++;
+    this.#ceiling += REGROWTH;
   }
 
   /** Records that an idle handler found the buffer empty. */
@@ -54,7 +60,7 @@ export class PrefetchSize {
     if (this.#starvedMs !== undefined) return;
     this.#starvedMs = performance.now();
     const wasQuick = this.#starvedMs - this.#filledMs < WAITING_MS_MAX;
-    if (!this.#isFixed && wasQuick) this.#size = Math.max(this.#size, this.#lastReceived);
+    if (!this.#isFixed && wasQuick) this.#grow(this.#lastReceived);
   }
 
   /**
@@ -66,7 +72,7 @@ export class PrefetchSize {
     if (!this.#isFixed && tookMs > WAITING_MS_MAX) this.#size = Math.ceil(this.#size / 2);
     else if (!this.#isFixed && wasFull && lastedMs + 2 * tookMs < WAITING_MS_MAX) {
       const isQuick = (lastedMs + tookMs) * GROWTH_MAX < WAITING_MS_MAX;
-      this.#size = Math.min(this.#max, Math.max(1, this.#size * (isQuick ? GROWTH_MAX : 2)));
+      this.#grow(Math.max(1, this.#size * (isQuick ? GROWTH_MAX : 2)));
     }
     this.#starvedMs = undefined;
     this.#filledMs = performance.now();
@@ -87,6 +93,11 @@ export class PrefetchSize {
     const taken = this.#taken;
     if (this.#isFixed || this.#bufferedAtStart <= taken || waiting <= taken) return 0;
     this.#size = Math.min(this.#size, taken);
+    this.#ceiling = Math.max(taken, this.#first);
     return waiting - taken;
+  }
+
+  #grow(size: number): void {
+    this.#size = Math.max(this.#size, Math.min(size, this.#max, Math.floor(this.#ceiling)));
   }
 }

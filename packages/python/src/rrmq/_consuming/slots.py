@@ -1,5 +1,6 @@
 """Decides when each received job may run, and how many jobs are worth prefetching."""
 
+import math
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -13,6 +14,8 @@ from .._messages.delivery import Delivery
 PREFETCH_SECONDS = 0.2
 BUFFERED_SECONDS_MAX = 0.5
 PREFETCH_GROWTH = 8
+# After the worker has returned messages, each finished job lets it prefetch only this much more.
+PREFETCH_REGROWTH = 0.25
 
 
 class Controls(Protocol):
@@ -44,6 +47,8 @@ class Slots:
         self._mean_seconds = 0.0
         # The number of jobs in the mean. It starts again from 0 when the worker has prefetched too much.
         self._samples = 0
+        # Without this limit, a worker that stalls between bursts would fetch the same messages repeatedly.
+        self._ahead_max = math.inf
 
     @property
     def is_closed(self) -> bool:
@@ -58,7 +63,8 @@ class Slots:
     def count_wanted(self, *, may_prefetch: bool) -> int:
         """Returns how many jobs the worker should receive now."""
         useful = int(self._controls.concurrency * PREFETCH_SECONDS / max(self._mean_seconds, 1e-6))
-        ahead = min(useful, self._samples * PREFETCH_GROWTH, MESSAGES_PER_CALL_MAX) if may_prefetch else 0
+        allowed = int(min(self._samples * PREFETCH_GROWTH, self._ahead_max, MESSAGES_PER_CALL_MAX))
+        ahead = min(useful, allowed) if may_prefetch else 0
         surplus = len(self.buffer) - self.count_free()
         return 0 if self.is_closed or surplus > ahead // 2 else min(ahead - surplus, MESSAGES_PER_CALL_MAX)
 
@@ -89,6 +95,7 @@ class Slots:
             self.running.remove(delivery)
             seconds = monotonic() - delivery.started_at
             self._samples = min(self._samples + 1, MESSAGES_PER_CALL_MAX)
+            self._ahead_max += PREFETCH_REGROWTH
             self._mean_seconds += (seconds - self._mean_seconds) / self._samples
         self.fill()
 
@@ -113,7 +120,7 @@ class Slots:
         is_stale = self.buffer and now - self.buffer[0].confirmed_at > BUFFERED_SECONDS_MAX
         while len(self.buffer) > idle and (is_stale or controls.is_stopping or controls.is_paused):
             shed.append(self.buffer.pop())
-            self._samples = 0
+            self._samples, self._ahead_max = 0, controls.concurrency
         if controls.is_stopping:
             self._available.notify_all()
         return shed

@@ -1,0 +1,55 @@
+/** Lets one real worker drain a backlog in the worker simulator, and counts its traffic. */
+import type { Delivery } from '@rrmq/client';
+import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
+import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
+
+export interface Workload {
+  readonly jobs: number;
+  readonly concurrency: number;
+  /** The number of jobs that run at full speed between two stalls. Default: the worker never stalls. */
+  readonly burst?: number;
+  readonly stallsMax?: number;
+  readonly isDurable?: boolean;
+}
+
+export interface Traffic {
+  readonly deliveries: number;
+  readonly receives: number;
+}
+
+/** How long all handlers wait after a burst. */
+const STALL_MS = 1000;
+
+export function drain(workload: Workload): Promise<Traffic> {
+  const { jobs, concurrency, burst = Infinity, stallsMax = Infinity } = workload;
+  const simulation = new Simulation(1);
+  return simulation.run(async () => {
+    const cluster = await SimulatedCluster.start(simulation);
+    const operator = cluster.connect(simulation.main, {}).client;
+    await operator.topics.put('jobs', {});
+    await operator.topic('jobs').publishMany(Array.from({ length: jobs }, (_, body) => ({ body })));
+    const worker = new Process(simulation);
+    const { client, transport } = cluster.connect(worker, {});
+    const traffic = { deliveries: 0, receives: 0 };
+    transport.onTraffic = (stage, { name }) => {
+      if (stage === 'sent' && name === 'receive') traffic.receives++;
+    };
+    let started = 0;
+    let stalled: Promise<void> | undefined;
+    const handle = async (job: Delivery): Promise<void> => {
+      traffic.deliveries += job.deliveries;
+      if (++started % burst === 0 && started / burst <= stallsMax) stalled = worker.sleep(STALL_MS);
+      await (workload.isDurable === true ? job.step('work', () => stalled) : stalled);
+    };
+    await new Promise<void>((resolve) => {
+      let left = jobs;
+      const onCompleted = (): void => (--left === 0 ? resolve() : undefined);
+      worker.after(
+        0,
+        () => void client.topic('jobs').consume(handle, { concurrency, onCompleted }),
+      );
+    });
+    cluster.node.close();
+    return traffic;
+  });
+}
