@@ -8,6 +8,7 @@ import type { ServerProcess } from './cluster/server-process.ts';
 import { runEmbeddedStarts } from './embedded-start.ts';
 import { median, MIB, type Row, Samples, sum, times } from './figures.ts';
 import { flag, NODES_FLAG, NODES_MAX, type OptionsOf } from './flags.ts';
+import { runImports } from './import-start.ts';
 import { fillTopic, onConnections, topicRequest } from './load/leader-connection.ts';
 import { listFiles } from './machine/disk.ts';
 import { readUsage, watchUsage } from './machine/usage.ts';
@@ -28,9 +29,11 @@ export const IDLE_FLAGS = {
     .or(0),
   start: flag.counts('Only measure startup time, for these cluster sizes', NODES_MAX),
   embedded: flag.switch('Only measure the startup time of the embedded queue'),
+  import: flag.switch('Only measure the startup time of a process that imports the SDK or BullMQ'),
+  from: flag.path('With --import: path to a built checkout whose SDK is also measured'),
   runs: flag
     .count(
-      'Number of startups to time with --embedded, or with --start and the cluster size from --nodes',
+      'Number of startups to time with --embedded or --import, or with --start and the cluster size from --nodes',
       1000,
     )
     .or(10),
@@ -52,6 +55,7 @@ const SCHEDULE_CONCURRENCY = 100;
 /** Measures an idle cluster. Fails if the log grows, or if a long-polling receive request fails or returns messages. */
 export async function runIdle(run: Run, options: IdleOptions): Promise<void> {
   if (options.embedded) return runEmbeddedStarts(run, options.runs);
+  if (options.import) return runImports(run, options.runs, options.from);
   if (options.start) return runStarts(run, options.start, options);
   const { seconds, waiting, delayed, schedules, limitedKeys } = options;
   const cluster = await Cluster.start(run, options, ['idle', LONG_POLL_TOPIC]);

@@ -5,11 +5,18 @@ import { flag, namesOf, type OptionsOf } from './flags.ts';
 import type { Run } from './run.ts';
 
 const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
+const LIGHT = `${BULLMQ} --work light light-new --rounds 3 --seconds 6 --warm-up-seconds 6`;
+const IDLE = `${BULLMQ} --work idle --rounds 1 --seconds 10`;
 
 /** The command line for each table of the page. */
 const SECTIONS = {
-  real: `${BULLMQ} --work real --rounds 7 --seconds 2 --warm-up-seconds 15`,
+  real: `${BULLMQ} --peers bullmq-replicas --work real --rounds 7 --seconds 2 --warm-up-seconds 15`,
   'real-one-node': `${BULLMQ} --work real --rounds 7 --seconds 2 --warm-up-seconds 15 --nodes 1`,
+  light: LIGHT,
+  'light-one-node': `${LIGHT} --nodes 1`,
+  idle: IDLE,
+  'idle-one-node': `${IDLE} --nodes 1`,
+  import: 'idle --import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
   steps: 'steps --rounds 5 --warm-up-seconds 20',
   output: 'output',
@@ -25,7 +32,7 @@ const SECTIONS = {
 export const REPORT_FLAGS = {
   sections: flag.names('Sections to measure', namesOf(SECTIONS)).or(namesOf(SECTIONS)),
   from: flag.path(
-    'Path to a built checkout of another RRMQ commit, which compare and traffic also measure',
+    'Path to a built checkout of another RRMQ commit, which compare, idle, steps and traffic also measure',
   ),
 };
 
@@ -37,7 +44,8 @@ export async function runReport(
   for (const section of sections) {
     const line = SECTIONS[section];
     run.print(`## ${section}: pnpm bench ${line}`);
-    const before = from !== undefined && /^(?:compare|traffic) /.test(line) ? ['--from', from] : [];
+    const before =
+      from !== undefined && /^(?:compare|idle|steps|traffic) /.test(line) ? ['--from', from] : [];
     const args = [
       process.argv[1] ?? '',
       ...line.split(' '),

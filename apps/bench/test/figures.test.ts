@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { comparisonRows } from '../src/compare/compare.ts';
+import { comparisonRows } from '../src/compare/tables.ts';
 import { failoverRows } from '../src/compare/failover.ts';
 import {
   formatCell,
@@ -106,6 +106,7 @@ function measured(requests: number, more: Partial<LoadResult> = {}): Measurement
   const memory = { residentBytes: 100 * MIB, anonymousBytes: 60 * MIB };
   const processes = [1000, 400, 600].map((cpuMs) => ({
     cpuMs,
+    mainCpuMs: cpuMs,
     cpuPercent: cpuMs / 20,
     ...memory,
     diskWriteBytes: 0,

@@ -137,6 +137,29 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('compare counts the work of a light job, and measures idle consumers', async () => {
+    const json = join(folder, 'light.json');
+    const work = ['--peers=bullmq', '--work=idle,light,light-new', '--quiet-seconds=0', ...short];
+    const args = ['compare', ...work, `--directory=${data}`, `--json=${json}`];
+    const { code, output } = await run(args, undefined, { PATH: folder });
+    expect(output).toMatch(/^200 idle consumers +server CPU %.*\n.*\nRRMQ +\d/m);
+    expect(code).toBe(0);
+    const { tables } = JSON.parse(readFileSync(json, 'utf8')) as {
+      tables: { requests: number; entries: number; 'syncs per node': number[] }[][];
+    };
+    const counts = tables.slice(2).flat();
+    expect(counts).toHaveLength(2);
+    for (const { requests, entries, 'syncs per node': syncs } of counts)
+      expect(Math.min(requests, entries, ...syncs)).toBeGreaterThan(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
+  it('idle --import times the SDK and BullMQ', async () => {
+    const { code, output } = await run(['idle', '--import', '--runs=1', `--directory=${data}`]);
+    expect(output).toMatch(/^RRMQ +[\d,.]+ +1 .*\nBullMQ +\d/m);
+    expect(code).toBe(0);
+  });
+
   it('leader measures limit changes and long polls', async () => {
     const sizes = ['--keys=50', '--waiting=3', '--rounds=1', '--seconds=0.1', '--nodes=1'];
     const args = ['leader', '--cases=key-limits,long-polls', ...sizes, `--directory=${data}`];

@@ -29,10 +29,10 @@ export const NODE_PROGRAM = join(dirname(NODE_MANIFEST), 'bin', 'rrmq-node.js');
 const { v8Flags } = require(NODE_MANIFEST) as { readonly v8Flags: readonly string[] };
 
 /**
- * Environment variables for the nodes. Omits the user's `RRMQ_*` settings. Also omits extra CA certificates, because
+ * Environment variables for the nodes and other timed processes. Omits the user's `RRMQ_*` settings. Also omits extra CA certificates, because
  * loading them would dominate startup time.
  */
-const NODE_ENV = Object.fromEntries(
+export const NODE_ENV = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^(?:RRMQ_|NODE_EXTRA_CA_CERTS$)/.test(name)),
 );
 

@@ -1,18 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Row } from '../figures.ts';
 import { NODES_FLAG, type OptionsOf, flag, namesOf, parseCount } from '../flags.ts';
 import { displayLabel } from '../labels.ts';
-import {
-  checkRounds,
-  clientUsOf,
-  costCells,
-  latencyCells,
-  medianOf,
-  rateOf,
-  ratioOf,
-  type Rounds,
-  runRounds,
-} from '../load/measurement.ts';
+import { checkRounds, contender, runRounds } from '../load/measurement.ts';
 import { MESSAGE_KINDS, type MessageKind, messagesOf } from '../load/messages.ts';
 import { Worker } from '../load/worker.ts';
 import { WriteMeter, writtenRows } from '../machine/disk.ts';
@@ -20,7 +9,8 @@ import type { Run } from '../run.ts';
 import { compareFailovers } from './failover.ts';
 import { PEERS, type Peer, rrmqPeer, startPeer } from './peers.ts';
 import { TOPICS } from './system.ts';
-import { LATENCY_TABLE, type Running, WORKLOADS } from './workloads.ts';
+import { comparisonRows } from './tables.ts';
+import { type Running, WORKLOADS } from './workloads.ts';
 
 export const COMPARE_FLAGS = {
   messages: flag.names('Message kinds to test, in order', MESSAGE_KINDS).or(['orders']),
@@ -33,6 +23,7 @@ export const COMPARE_FLAGS = {
   work: flag
     .names('Workloads (see docs/internals/benchmarks.md)', namesOf(WORKLOADS))
     .or(['put', 'flow']),
+  dedupMs: flag.count('Deduplication window of real jobs, in milliseconds', 86_400_000).or(250),
   quietSeconds: flag
     .custom('Maximum wait for an idle machine before each measurement, in seconds', '<n>', (text) =>
       parseCount(text, 600, 0),
@@ -52,10 +43,9 @@ const DRAIN_SECONDS_MAX = 15;
 const LAST_WRITES_MS = 8000;
 
 export async function runCompare(run: Run, options: CompareOptions): Promise<void> {
-  const before =
-    options.from === undefined ? [] : [rrmqPeer('before', options.nodes, options.from)];
+  const before = options.from === undefined ? [] : [rrmqPeer('before', options)];
   const peers: Peer[] = [
-    rrmqPeer('RRMQ', options.nodes),
+    rrmqPeer('RRMQ', { ...options, from: undefined }),
     ...before,
     ...options.peers.map((name) => PEERS[name]),
   ];
@@ -67,7 +57,7 @@ export async function runCompare(run: Run, options: CompareOptions): Promise<voi
     if (system === undefined) continue;
     const written = new WriteMeter((await system.members(TOPICS.flow)).map(({ pid }) => pid));
     const worker = peer.client ? new Worker(run) : httpWorker;
-    running.push({ ...peer, ...system, httpWorker, worker, written });
+    running.push({ ...peer, ...system, run, httpWorker, worker, written });
   }
   const results = [];
   for (const kind of options.messages) results.push(await compareKind(run, running, kind, options));
@@ -86,23 +76,24 @@ async function compareKind(
   );
   const tables = [...new Set(entries.map(({ table }) => table))].map((title) => ({
     title,
-    rows: entries.filter(({ table }) => table === title).map(({ contender }) => contender),
+    rows: entries.filter(({ table }) => table === title).map((entry) => entry.contender),
+    tabulate: entries.find(({ table }) => table === title)?.tabulate ?? comparisonRows,
   }));
 
   const groups = tables.map(({ rows }) => rows);
-  await runRounds(run, groups, { ...options, rounds: 1, seconds: options.warmUpSeconds });
+  const warmUps = entries.flatMap(({ contender: { title, measure }, warmUp = measure }) =>
+    warmUp === 'none' ? [] : [[contender(title, warmUp)]],
+  );
+  await runRounds(run, warmUps, { ...options, rounds: 1, seconds: options.warmUpSeconds });
   for (const { written } of running) written.take();
   await runRounds(run, groups, options);
-  for (const { contender, drains } of entries)
-    if (drains) await contender.measure(DRAIN_SECONDS_MAX);
+  for (const entry of entries) if (entry.drains) await entry.contender.measure(DRAIN_SECONDS_MAX);
   if (works.includes('flow')) await delay(LAST_WRITES_MS);
 
   const { meanBytes } = messagesOf(kind);
   const written = running.map((each) => ({ title: each.title, ...each.written.take() }));
   run.print(`Message kind: ${kind}`);
-  for (const { title, rows } of tables) {
-    run.table(title === LATENCY_TABLE ? latencyRows(rows) : comparisonRows(title, rows, meanBytes));
-  }
+  for (const { title, rows, tabulate } of tables) run.table(tabulate(title, rows, meanBytes));
   const missing = works.flatMap((work) =>
     running.flatMap(({ title, lacks }) =>
       lacks?.[work] ? `${work}: n/a for ${displayLabel(title)}, because ${lacks[work]}.` : [],
@@ -110,31 +101,9 @@ async function compareKind(
   );
   if (missing.length > 0) run.print(missing.join('\n'));
   run.table(written.flatMap((each) => writtenRows(each.title, each)));
-  checkRounds(run, groups.flat());
+  checkRounds(
+    run,
+    entries.flatMap((entry) => (entry.isIdle ? [] : entry.contender)),
+  );
   return { messages: kind, meanBytes, tables, written };
-}
-
-/** Returns a row for each system. The `ratio` column is the median latency in that row divided by the first system's. */
-function latencyRows(all: readonly Rounds[]): Row[] {
-  return all.map((each) => ({
-    [LATENCY_TABLE]: each.title,
-    ratio: ratioOf(each, all[0] ?? each, ({ load }) => load.p50Ms),
-    ...latencyCells(each.measurements),
-  }));
-}
-
-/**
- * Returns a row for each system. The `ratio` column is the first system's throughput divided by the throughput in that
- * row.
- */
-export function comparisonRows(work: string, all: readonly Rounds[], meanBytes: number): Row[] {
-  return all.map((each) => ({
-    [work]: each.title,
-    ratio: ratioOf(all[0] ?? each, each),
-    'messages/s': medianOf(each.measurements, rateOf),
-    'MB/s': (medianOf(each.measurements, rateOf) * meanBytes) / 1e6,
-    'p50 ms': medianOf(each.measurements, ({ load }) => load.p50Ms),
-    'client µs': medianOf(each.measurements, clientUsOf),
-    ...costCells(each.measurements),
-  }));
 }

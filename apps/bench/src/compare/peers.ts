@@ -1,3 +1,4 @@
+import { ActivityMeter } from '../cluster/activity.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { displayLabel } from '../labels.ts';
 import type { ClientName } from '../load/client-load.ts';
@@ -22,6 +23,8 @@ export interface Peer {
   readonly http?: Record<string, (topic: string, body: Body) => HttpCall>;
   /** The client library to use. Absent for systems that have no way to consume messages. */
   readonly client?: ClientName;
+  /** Path to the built checkout that provides RRMQ's nodes and SDK, if that is not the current build. */
+  readonly from?: string | undefined;
   /** Explains why the system cannot run a workload, keyed by the workload's name. */
   readonly lacks?: Readonly<Record<string, string>>;
 }
@@ -38,21 +41,28 @@ const BROKER_LACKS = {
   workers: 'its client has no worker with a concurrency limit',
   history: 'it does not keep the results of jobs',
   real: 'it does not keep the results of jobs',
+  light: 'it does not keep the results of jobs',
+  'light-new': 'it does not keep the results of jobs',
   'round-trip': 'it does not keep the results of jobs',
   keyed: 'it cannot limit deliveries to one message per key',
 };
 
-/**
- * Returns the comparison entry for RRMQ. If `from` is set, the nodes run from the built checkout at that path, but the
- * client always comes from the current build.
- */
-export function rrmqPeer(title: string, nodes: number, from?: string): Peer {
+interface RrmqOptions {
+  readonly nodes: number;
+  readonly dedupMs: number;
+  readonly from?: string | undefined;
+}
+
+/** Returns the comparison entry for RRMQ. If `from` is set, the nodes and the SDK come from the built checkout at that path. */
+export function rrmqPeer(title: string, options: RrmqOptions): Peer {
+  const { nodes, from } = options;
   return {
     title,
     durability: nodes === 1 ? SYNCED_ALONE : syncedBy(nodes),
-    start: (run) => startRrmq(run, nodes, from),
+    start: (run) => startRrmq(run, options),
     http: { [`${title} PUT /message`]: putCall, [`${title} POST /v1/…/messages`]: v1Call },
     client: 'rrmq',
+    from,
   };
 }
 
@@ -90,16 +100,12 @@ export const PEERS = {
     client: 'redis',
     lacks: BROKER_LACKS,
   },
-  bullmq: {
-    title: 'BullMQ',
-    durability: SYNCED_ALONE,
-    start: async (run) => {
-      const redis = await (await import('./redis.ts')).startRedis(run);
-      return { ...redis, version: `${versionOf('bullmq')} on Redis ${redis.version}` };
-    },
-    client: 'bullmq',
-    lacks: { keyed: 'only the commercial BullMQ Pro has groups' },
-  },
+  bullmq: bullmqPeer('BullMQ', SYNCED_ALONE, 0),
+  'bullmq-replicas': bullmqPeer(
+    'BullMQ with replicas',
+    'confirms a message after the primary has synced it to disk, and its 2 replicas sync it later',
+    MEMBERS - 1,
+  ),
   'pg-boss': {
     title: 'pg-boss',
     durability: SYNCED_ALONE,
@@ -108,6 +114,8 @@ export const PEERS = {
     lacks: {
       'round-trip': 'it has no call that waits for a result',
       real: 'it has no progress reports',
+      light: 'its adapter does not run real jobs',
+      'light-new': 'its adapter does not run real jobs',
     },
   },
 } satisfies Record<string, Peer>;
@@ -131,14 +139,27 @@ export async function startPeer(run: Run, peer: Peer): Promise<System | undefine
   }
 }
 
-async function startRrmq(run: Run, nodes: number, from: string | undefined): Promise<System> {
-  const cluster = await Cluster.start(run, { nodes, from }, Object.values(TOPICS));
+async function startRrmq(run: Run, { nodes, from, dedupMs }: RrmqOptions): Promise<System> {
+  const activity = new ActivityMeter(run);
+  const cluster = await Cluster.start(run, { nodes, from, preload: activity.preload });
+  await cluster.createTopics([TOPICS.real], { dedupMs });
+  await cluster.createTopics(Object.values(TOPICS).filter((topic) => topic !== TOPICS.real));
   const members = () => cluster.untilCaughtUp().then(() => cluster.members());
   return {
     version: from === undefined ? versionOf('rrmq-node') : `from ${from}`,
     members,
-    openPublisher: openRrmq,
+    watchActivity: async () => activity.watch(await cluster.members()),
+    openPublisher: (target) => openRrmq({ ...target, from }),
   };
+}
+
+function bullmqPeer(title: string, durability: string, replicas: number): Peer {
+  const start = async (run: Run) => {
+    const redis = await (await import('./redis.ts')).startRedis(run, replicas);
+    return { ...redis, version: `${versionOf('bullmq')} on Redis ${redis.version}` };
+  };
+  const lacks = { keyed: 'only the commercial BullMQ Pro has groups' };
+  return { title, durability, start, client: 'bullmq', lacks };
 }
 
 function v1Call(topic: string, body: Body): HttpCall {

@@ -3,6 +3,7 @@ import { findFreePorts } from '../cluster/server-process.ts';
 import { encodeBody, messagesOf } from '../load/messages.ts';
 import type { ClientTarget, QueueClient } from '../load/queue-client.ts';
 import type { Run } from '../run.ts';
+import { poll } from '../waiting.ts';
 import {
   findProgram,
   readVersion,
@@ -19,26 +20,32 @@ const PUBLISHES = 2000;
 const READ_MESSAGES = 1000;
 const BLOCK_MS = 100;
 
-/**
- * Starts a single Redis server that syncs its log before it responds. Redis replicates asynchronously, so replicas
- * would not strengthen that guarantee.
- */
-export async function startRedis(run: Run): Promise<System> {
+/** Starts a Redis primary and its replicas, all of which sync every write. The primary does not wait for its replicas. */
+export async function startRedis(run: Run, replicas = 0): Promise<System> {
   const program = findProgram('redis-server');
-  const port = (await findFreePorts(1))[0]?.port ?? 0;
-  const name = 'redis';
-  const where = ['--bind', '127.0.0.1', '--port', String(port), '--dir', name];
+  const ports = (await findFreePorts(1 + replicas)).map((each) => each.port);
+  const [primaryPort = 0] = ports;
   const storing = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
-  const command = () => [program, ...where, ...storing];
-  const members = await startMembers(run, run.folder(name), [{ name, port, command }]);
-  const client = await connect(port);
+  const settings = ports.map((port, index) => {
+    const name = `redis-${index}`;
+    const where = ['--bind', '127.0.0.1', '--port', String(port), '--dir', name];
+    const role =
+      index === 0
+        ? ['--repl-diskless-sync-delay', '0']
+        : ['--replicaof', '127.0.0.1', String(primaryPort)];
+    return { name, port, command: () => [program, ...where, ...storing, ...role] };
+  });
+  const members = await startMembers(run, run.folder('redis'), settings);
+  const client = await connect(primaryPort);
+  const countReplicas = async () => (await client.info('replication')).split('=online').length - 1;
+  await poll('the Redis replicas', async () => (await countReplicas()) === replicas);
   for (const topic of [TOPICS.flow, TOPICS.jobs]) {
     await client.xGroupCreate(topic, topic, '0', { MKSTREAM: true });
   }
   await client.close();
   return {
     version: await readVersion(program),
-    members: () => waitForLeader(members, async () => name),
+    members: () => waitForLeader(members, async () => settings[0]?.name),
   };
 }
 

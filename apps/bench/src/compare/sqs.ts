@@ -7,7 +7,7 @@ import { messagesOf } from '../load/messages.ts';
 import { SqsQueue } from '../load/sqs-load.ts';
 import { watchUsage } from '../machine/usage.ts';
 import type { Run } from '../run.ts';
-import { comparisonRows } from './compare.ts';
+import { comparisonRows } from './tables.ts';
 import { startElasticMq } from './elasticmq.ts';
 import { startPeer } from './peers.ts';
 import type { System } from './system.ts';

@@ -1,16 +1,17 @@
 import { createRequire } from 'node:module';
 import type * as Dbos from '@dbos-inc/dbos-sdk';
-import { connect } from '@rrmq/client';
 import { Cluster } from '../cluster/cluster.ts';
 import { median, type Row, times } from '../figures.ts';
 import { flag, NODES_FLAG, type OptionsOf } from '../flags.ts';
 import { makeOrders, type Order } from '../load/orders.ts';
+import { loadConnect } from '../load/queue-client.ts';
 import type { Run } from '../run.ts';
 import { stopwatch, WAIT_MS_MAX } from '../waiting.ts';
 import { startPostgres } from './postgres.ts';
 
 export const STEPS_FLAGS = {
   nodes: NODES_FLAG,
+  from: flag.path('Path to a built checkout of another RRMQ commit to include in the comparison'),
   jobs: flag.counts('Numbers of concurrent ten-step jobs', 1000).or([1, 50]),
   lengths: flag.counts('Numbers of sequential steps in a long job', 1000).or([100, 1000]),
   rounds: flag.count('Number of rounds, after one round of warm-up', 100).or(3),
@@ -40,28 +41,37 @@ export async function runSteps(run: Run, options: Options): Promise<void> {
       await step(`step-${n}`, async () => orders[made++ % orders.length]);
   };
   const dbos = await startDbos(run, workflow);
-  const rrmq = await startRrmq(run, workflow, options);
-  for (const runJob of [dbos, rrmq]) await measureRate(runJob, WARM_UP_JOBS, options.warmUpSeconds);
-  /** Alternates between the systems, so that a change in the machine's load affects both. */
+  const rrmq = await startRrmq(run, workflow, { ...options, from: undefined });
+  const before = options.from === undefined ? undefined : await startRrmq(run, workflow, options);
+  const systems = before === undefined ? [rrmq, dbos] : [rrmq, dbos, before];
+  for (const runJob of systems) await measureRate(runJob, WARM_UP_JOBS, options.warmUpSeconds);
+  /** Alternates between the systems and their order, so that a change in the machine's load affects all of them. */
   const compare = async (measure: (runJob: RunJob) => Promise<number>) => {
-    const pairs: [number, number][] = [];
-    for (let round = 0; round <= options.rounds; round++)
-      pairs.push([await measure(rrmq), await measure(dbos)]);
-    pairs.shift();
+    const rounds: Map<RunJob, number>[] = [];
+    for (let round = 0; round <= options.rounds; round++) {
+      const figures = new Map<RunJob, number>();
+      for (const runJob of round % 2 === 0 ? systems : systems.toReversed())
+        figures.set(runJob, await measure(runJob));
+      if (round > 0) rounds.push(figures);
+    }
     return {
-      ours: median(pairs.map(([a]) => a)),
-      theirs: median(pairs.map(([, b]) => b)),
-      ratio: median(pairs.map(([a, b]) => a / b)),
+      figure: (runJob: RunJob) => median(rounds.map((each) => each.get(runJob) ?? NaN)),
+      ratio: (runJob: RunJob) =>
+        median(rounds.map((each) => (each.get(rrmq) ?? NaN) / (each.get(runJob) ?? NaN))),
     };
   };
 
   const rates: Row[] = [];
   for (const jobs of options.jobs) {
     run.progress(`Measuring ${jobs} concurrent jobs`);
-    const { ours, theirs, ratio } = await compare((runJob) =>
-      measureRate(runJob, jobs, options.seconds),
-    );
-    rates.push({ jobs, 'RRMQ steps/s': ours, 'DBOS steps/s': theirs, '× DBOS': ratio });
+    const { figure, ratio } = await compare((runJob) => measureRate(runJob, jobs, options.seconds));
+    rates.push({
+      jobs,
+      'RRMQ steps/s': figure(rrmq),
+      'DBOS steps/s': figure(dbos),
+      '× DBOS': ratio(dbos),
+      ...(before && { 'steps/s before': figure(before), '× before': ratio(before) }),
+    });
   }
   run.table(rates);
 
@@ -69,13 +79,20 @@ export async function runSteps(run: Run, options: Options): Promise<void> {
   let firstMs: number | undefined;
   for (const steps of options.lengths) {
     run.progress(`Measuring a job with ${steps} steps`);
-    const { ours, theirs } = await compare(async (runJob) => {
+    const { figure } = await compare(async (runJob) => {
       const elapsedMs = stopwatch();
       await runJob(steps);
       return elapsedMs();
     });
+    const ours = figure(rrmq);
     firstMs ??= ours;
-    durations.push({ steps, 'RRMQ ms': ours, '× first row': ours / firstMs, 'DBOS ms': theirs });
+    durations.push({
+      steps,
+      'RRMQ ms': ours,
+      '× first row': ours / firstMs,
+      'DBOS ms': figure(dbos),
+      ...(before && { 'ms before': figure(before) }),
+    });
   }
   run.table(durations);
 }
@@ -93,9 +110,13 @@ async function measureRate(runJob: RunJob, jobs: number, seconds: number): Promi
   return (steps * 1000) / elapsedMs();
 }
 
-async function startRrmq(run: Run, workflow: Workflow, { nodes, jobs }: Options): Promise<RunJob> {
-  const cluster = await Cluster.start(run, { nodes }, [TOPIC]);
-  const client = connect(cluster.urls);
+async function startRrmq(
+  run: Run,
+  workflow: Workflow,
+  { nodes, jobs, from }: Options,
+): Promise<RunJob> {
+  const cluster = await Cluster.start(run, { nodes, from }, [TOPIC]);
+  const client = (await loadConnect(from))(cluster.urls);
   run.defer(() => client.close());
   await client.topics.put(TOPIC, { maxFailures: 1, retention: { completedMs: 3_600_000 } });
   const topic = client.topic<number>(TOPIC);

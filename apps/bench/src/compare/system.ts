@@ -1,5 +1,6 @@
 import { accessSync, constants, mkdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import type { Activity } from '../cluster/activity.ts';
 import {
   leaderFirst,
   type Members,
@@ -16,6 +17,8 @@ export interface System {
   readonly version: string;
   /** Waits until all members are up and caught up, and returns them with the leader of `topic` first. */
   readonly members: (topic: string) => Promise<Members>;
+  /** Starts counting, and returns a function that reports each member's activity since then (RRMQ only). */
+  readonly watchActivity?: () => Promise<() => Promise<Activity[]>>;
   /** Opens a publisher that follows leader changes. Present only for systems that support failover. */
   readonly openPublisher?: (target: ClientTarget) => Promise<Publisher>;
 }
@@ -31,6 +34,7 @@ export const TOPICS = {
   keyed: 'keyed',
   history: 'history',
   real: 'real',
+  idle: 'idle',
 } as const;
 
 /** Number of members in each cluster. */

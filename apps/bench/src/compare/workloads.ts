@@ -1,17 +1,20 @@
 import type { ClientJob, ClientName } from '../load/client-load.ts';
-import { contender, type Contender, rateOf } from '../load/measurement.ts';
+import { contender, type Contender, type Measurement, rateOf } from '../load/measurement.ts';
 import { type MessageKind, messagesOf } from '../load/messages.ts';
 import { REAL_JOB } from '../load/queue-client.ts';
-import { clientFlow, type Worker } from '../load/worker.ts';
+import { clientFlow, Worker } from '../load/worker.ts';
 import { WriteMeter } from '../machine/disk.ts';
+import type { Run } from '../run.ts';
 import type { Peer } from './peers.ts';
 import { type System, TOPICS } from './system.ts';
+import { idleRows, latencyRows, lightRows, type Tabulate } from './tables.ts';
 
 /**
  * A running system and its load generators. `httpWorker` sends HTTP requests, and `worker` uses the system's client
  * library.
  */
 export interface Running extends Peer, System {
+  readonly run: Run;
   readonly httpWorker: Worker;
   readonly worker: Worker;
   readonly written: WriteMeter;
@@ -21,6 +24,12 @@ export interface Running extends Peer, System {
 export interface Entry {
   readonly table: string;
   readonly contender: Contender;
+  /** Defaults to a table of throughput. */
+  readonly tabulate?: Tabulate;
+  /** Defaults to the contender's own load. */
+  readonly warmUp?: Contender['measure'] | 'none';
+  /** Whether the contender sends no messages, so that a round without any is valid. */
+  readonly isIdle?: boolean;
   /** Whether the contender consumes what another one published, and must remove the leftovers at the end. */
   readonly drains?: boolean;
 }
@@ -28,11 +37,10 @@ export interface Entry {
 type Workload = (system: Running, kind: MessageKind) => Entry[];
 type ClientWorkload = (system: Running, kind: MessageKind, client: ClientName) => Entry[];
 
-export const LATENCY_TABLE = 'publish to handler';
-
 const CONNECTIONS = [64, 1];
 const CALLERS = [1, 32];
 const CONCURRENCIES = [1, 20];
+const IDLE_CONSUMERS = [0, 200];
 const KEYS = 10_000;
 
 /** Maximum number of bytes to publish in one measurement, which bounds run time and disk usage. */
@@ -54,9 +62,12 @@ const viaClient =
 
 /** The workloads in the order in which they run. `flow` is last, so that its late disk writes are still counted. */
 export const WORKLOADS = {
+  idle: viaClient(idleConsumersOf),
   put: (system, kind) => CONNECTIONS.flatMap((count) => putsOf(system, kind, count)),
   awaited: viaClient(awaitedOf),
   real: viaClient(realJobsOf),
+  light: viaClient(lightTrafficOf),
+  'light-new': viaClient(lightTrafficOnNewOf),
   'round-trip': viaClient(roundTripsOf),
   workers: viaClient((system, messages, client) =>
     workersOf(system, 'worker', { client, messages, topic: TOPICS.jobs }),
@@ -86,7 +97,10 @@ const membersOf = (system: Running, topic: string) =>
   system.members(topic).finally(() => system.written.begin());
 
 async function measure(system: Running, job: Omit<ClientJob, 'ports'>) {
-  return system.worker.measureClient(await membersOf(system, job.topic), job);
+  return system.worker.measureClient(await membersOf(system, job.topic), {
+    ...job,
+    from: system.from,
+  });
 }
 
 /** Returns an entry that runs a job until the time or the byte limit is reached. */
@@ -140,6 +154,55 @@ function realJobsOf(system: Running, messages: MessageKind, client: ClientName):
   ];
 }
 
+/** Measures real jobs at a low rate. Such a rate would take minutes to warm up a node, so the warm-up runs at full speed. */
+function lightTrafficOf(system: Running, messages: MessageKind, client: ClientName): Entry[] {
+  const job = { ...REAL_JOB, client, messages, topic: TOPICS.real, messagesMax: Infinity };
+  const run = (seconds: number) => measureLight(system, { ...job, seconds });
+  const warmUp = async (seconds: number) => {
+    await measure(system, { ...job, seconds });
+    return run(seconds / 2);
+  };
+  const table = 'light traffic';
+  return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUp }];
+}
+
+/** Measures real jobs at a low rate, on servers and a client process that are started for each round. */
+function lightTrafficOnNewOf(system: Running, messages: MessageKind, client: ClientName): Entry[] {
+  const job = { ...REAL_JOB, client, messages, topic: TOPICS.real, messagesMax: Infinity };
+  const run = (seconds: number) =>
+    system.run.withChildRun(async (child) => {
+      const worker = new Worker(child);
+      return measureLight(
+        { ...system, ...(await system.start(child)), worker },
+        { ...job, seconds },
+      );
+    });
+  const table = 'light traffic on new servers';
+  return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUp: 'none' }];
+}
+
+async function measureLight(system: Running, job: Omit<ClientJob, 'ports'>): Promise<Measurement> {
+  const members = await membersOf(system, job.topic);
+  const readActivity = await system.watchActivity?.();
+  const measured = await system.worker.measureClient(members, {
+    ...job,
+    work: 'light',
+    from: system.from,
+  });
+  return { ...measured, activity: await readActivity?.() };
+}
+
+/** Measures servers without traffic. The warm-up has no consumers, so that the first round shows the memory of an empty server. */
+function idleConsumersOf(system: Running, messages: MessageKind, client: ClientName): Entry[] {
+  const job = { client, work: 'idle', topic: TOPICS.idle, messages, concurrency: 1 } as const;
+  return IDLE_CONSUMERS.map((consumers) => ({
+    ...timed(system, counted(consumers, 'idle consumer'), { ...job, consumers }),
+    tabulate: idleRows,
+    ...(consumers > 0 && { warmUp: 'none' }),
+    isIdle: true,
+  }));
+}
+
 /** Measures callers that each publish a job and wait for its result. The worker has a client of its own. */
 function roundTripsOf(system: Running, messages: MessageKind, client: ClientName): Entry[] {
   const job = { client, messages, topic: TOPICS.history, keepsResults: true, connections: 2 };
@@ -183,7 +246,7 @@ function workersOf(
 /** Measures the time from `publish` until the handler of an idle worker starts. */
 function latencyOf(system: Running, messages: MessageKind, client: ClientName): Entry[] {
   const job = { client, work: 'latency', topic: TOPICS.jobs, messages, connections: 2 } as const;
-  return [timed(system, LATENCY_TABLE, job)];
+  return [{ ...timed(system, 'publish to handler', job), tabulate: latencyRows }];
 }
 
 /** Publishes at full speed through one client, and then consumes those messages. */
@@ -196,7 +259,7 @@ function flowOf(
   const flow = clientFlow({
     worker: system.worker,
     members: () => membersOf(system, job.topic),
-    job,
+    job: { ...job, from: system.from },
     written,
     bytesMax: MEASUREMENT_BYTES_MAX,
     consumeTimeFactor: CONSUME_TIME_FACTOR,

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { times } from '../figures.ts';
 import { stopwatch, WAIT_MS_MAX, within } from '../waiting.ts';
 import { type Caller, closedLoop, type LoadResult, openLoop, Tally } from './load-loop.ts';
@@ -31,6 +32,8 @@ export interface ClientJob extends ClientTarget {
    * - `latency`: occasional publishes to an idle consumer on the last client, timed until the handler starts.
    * - `round-trip`: `concurrency` callers that each publish a job and wait for its result from the last client.
    * - `end-to-end`: 32 callers that await their publishes while the last client's worker runs, until every job is acked.
+   * - `light`: like `end-to-end`, but with 50 publishes per second.
+   * - `idle`: `consumers` consumers on one client, which receive nothing.
    */
   readonly work:
     | 'put'
@@ -40,8 +43,11 @@ export interface ClientJob extends ClientTarget {
     | 'steady'
     | 'latency'
     | 'round-trip'
-    | 'end-to-end';
+    | 'end-to-end'
+    | 'light'
+    | 'idle';
   readonly connections?: number;
+  readonly consumers?: number;
   readonly seconds: number;
   /** The job ends early after this many messages. */
   readonly messagesMax: number;
@@ -52,13 +58,26 @@ const SINGLES = 20_000;
 
 const END_TO_END_CALLERS = 32;
 
+/** The `light` workload spaces its jobs evenly, so that they do not share requests or log entries. */
+const LIGHT_PACE = { perSecond: 50, spacing: 'constant' } as const;
+
+/**
+ * Time for idle consumers to connect and reach their usual rhythm. Their starts are spread over the first second, so
+ * that they do not poll in step.
+ */
+const IDLE_SETTLE_MS = 4000;
+
 /** The `latency` workload publishes slowly enough that no system builds a backlog. */
 const LATENCY_PACE = { perSecond: 100, spacing: 'poisson' } as const;
 /** Maximum number of unhandled messages in the `latency` workload, which allows for a latency of ten seconds. */
 const LATENCY_PENDING_MAX = 1000;
 
 /** Runs a job, and calls `onStart` once its clients are connected. */
-export async function loadByClient(job: ClientJob, onStart: () => void): Promise<LoadResult> {
+export async function loadByClient(
+  job: ClientJob,
+  onStart: () => void,
+  onEnd: () => void,
+): Promise<LoadResult> {
   const open = await CLIENTS[job.client]();
   const others = times((job.connections ?? 1) - 1, () => open(job));
   const clients = await Promise.all([open(job), ...others]);
@@ -66,6 +85,8 @@ export async function loadByClient(job: ClientJob, onStart: () => void): Promise
   const { bulk, publish } = client;
   const loop = (callers: readonly Caller[], messagesPerCall = 1) =>
     closedLoop(callers, { ...job, messagesPerCall });
+  const endToEnd = (load: (callers: readonly Caller[]) => Promise<LoadResult>) =>
+    measureEndToEnd(clients.at(-1) ?? client, () => load(times(END_TO_END_CALLERS, () => publish)));
   const workloads = {
     put: () => loop(clients.map((each) => each.publish)),
     bulk: () =>
@@ -79,7 +100,9 @@ export async function loadByClient(job: ClientJob, onStart: () => void): Promise
     steady: () => publishAndConsume(client, job),
     latency: () => measureLatency(client, clients.at(-1) ?? client, job.seconds),
     'round-trip': () => measureRoundTrips(client, clients.at(-1) ?? client, job),
-    'end-to-end': () => measureEndToEnd(client, clients.at(-1) ?? client, job),
+    'end-to-end': () => endToEnd(loop),
+    light: () => endToEnd((callers) => openLoop(callers, job.seconds, LIGHT_PACE)),
+    idle: () => holdConsumers(client, job, onStart, onEnd),
   };
   onStart();
   const result = await workloads[job.work]();
@@ -173,9 +196,8 @@ async function measureRoundTrips(
 
 /** Measures the time from the first publish to the last ack, so a backlog that the callers leave behind lowers the rate. */
 async function measureEndToEnd(
-  { publish }: QueueClient,
   worker: QueueClient,
-  job: ClientJob,
+  publishAll: () => Promise<LoadResult>,
 ): Promise<LoadResult> {
   const elapsedMs = stopwatch();
   const stop = new AbortController();
@@ -185,12 +207,36 @@ async function measureEndToEnd(
     if (handled >= published) stop.abort();
   };
   const consumed = worker.consume(countHandled, stop.signal);
-  const result = await closedLoop(
-    times(END_TO_END_CALLERS, () => publish),
-    job,
-  );
+  const result = await publishAll();
   published = result.requests;
   countHandled(0);
   await within(WAIT_MS_MAX, 'the last job', consumed);
   return { ...result, seconds: elapsedMs() / 1000 };
+}
+
+/** Keeps consumers waiting on an empty topic. The measurement excludes starting and stopping the consumers. */
+async function holdConsumers(
+  client: QueueClient,
+  { consumers = 0, seconds }: ClientJob,
+  onStart: () => void,
+  onEnd: () => void,
+): Promise<LoadResult> {
+  const stops = times(consumers, () => new AbortController());
+  const hold = async () => {
+    await delay(IDLE_SETTLE_MS);
+    onStart();
+    const tally = new Tally();
+    await delay(seconds * 1000);
+    onEnd();
+    // The parent process needs a moment to read the usage.
+    await delay(100);
+    for (const stop of stops) stop.abort();
+    return tally.result();
+  };
+  const consumed = stops.map(async ({ signal }, index) => {
+    await delay((index / stops.length) * 1000);
+    await client.consume(() => undefined, signal);
+  });
+  const [result] = await Promise.all([hold(), ...consumed]);
+  return result;
 }

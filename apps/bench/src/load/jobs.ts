@@ -14,7 +14,7 @@ const raftNode = () => import('../put/raft-node.ts');
 
 /**
  * The jobs that a worker process can run. A job may call `onStart` once it has finished setting up, to signal that
- * measurement should start.
+ * measurement should start, and `onEnd` to exclude its cleanup as well.
  */
 const JOBS = {
   serveEcho,
@@ -40,6 +40,7 @@ export type Jobs = typeof JOBS;
 
 export type WorkerMessage =
   | { readonly kind: 'started' }
+  | { readonly kind: 'ended' }
   | { readonly kind: 'done'; readonly result: unknown };
 
 /** Handles jobs from `Worker` in the child process. If a job throws, the process exits and the parent's call rejects. */
@@ -47,7 +48,11 @@ export function serveJobs(): void {
   const send = (message: WorkerMessage) => process.send?.(message);
   process.on('disconnect', () => process.exit());
   process.on('message', ([name, input]: [keyof Jobs, never]) => {
-    const working = JOBS[name](input, () => send({ kind: 'started' }));
+    const working = JOBS[name](
+      input,
+      () => send({ kind: 'started' }),
+      () => send({ kind: 'ended' }),
+    );
     void working.then((result) => send({ kind: 'done', result }));
   });
 }

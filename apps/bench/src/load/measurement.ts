@@ -1,3 +1,4 @@
+import type { Activity } from '../cluster/activity.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { median, type Row, sum } from '../figures.ts';
 import {
@@ -13,6 +14,8 @@ import { type LoadResult, perSecond } from './load-loop.ts';
 /** The result and resource usage of one period of load. */
 export interface Measurement extends UsageReport {
   readonly load: LoadResult;
+  /** The activity of each RRMQ node, if the workload counts it. */
+  readonly activity?: readonly Activity[] | undefined;
 }
 
 /** The measurements of one system or operation, one per round. */

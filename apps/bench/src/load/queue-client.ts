@@ -1,4 +1,6 @@
 import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { connect, type Delivery } from '@rrmq/client';
 import { urlOf } from '../cluster/server-process.ts';
 import { untilAborted } from '../waiting.ts';
@@ -10,6 +12,8 @@ import { createRandom } from './orders.ts';
 export interface ClientTarget {
   /** Ports of all members, with the leader first. */
   readonly ports: readonly number[];
+  /** Path to a built checkout whose SDK is used instead of this build's (RRMQ only). */
+  readonly from?: string | undefined;
   /** Name of the topic, queue, stream or key. */
   readonly topic: string;
   /** A message kind, or the size of identical text messages in bytes. */
@@ -98,6 +102,13 @@ export function randomKeys(count: number): () => string {
   return () => `customer-${random.upTo(count)}`;
 }
 
+/** Returns the SDK's `connect` function from the built checkout at `from`, or by default from this build. */
+export async function loadConnect(from: string | undefined): Promise<typeof connect> {
+  if (from === undefined) return connect;
+  const { href } = pathToFileURL(join(from, 'packages/client/dist/index.js'));
+  return ((await import(href)) as { readonly connect: typeof connect }).connect;
+}
+
 /** Opens an `@rrmq/client` adapter that publishes in batches and consumes with a handler. */
 export async function openRrmq(target: ClientTarget): Promise<QueueClient> {
   const { keys, attributes, dedup, jobName, retained } = target;
@@ -110,7 +121,7 @@ export async function openRrmq(target: ClientTarget): Promise<QueueClient> {
     ...(jobName ? { name: jobName } : {}),
     ...(dedup ? { dedupId: randomUUID() } : {}),
   });
-  const client = connect(target.ports.map(urlOf));
+  const client = (await loadConnect(target.from))(target.ports.map(urlOf));
   const topic = client.topic<Body>(target.topic);
   const settings = retained === undefined ? KEEP_ALL : { retention: { maxMessages: retained } };
   if (target.keepsResults) await client.topics.update(target.topic, settings);

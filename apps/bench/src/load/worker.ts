@@ -34,10 +34,12 @@ export class Worker {
     name: Name,
     input: Input<Name>,
     onStart?: () => void,
+    onEnd?: () => void,
   ): Promise<Output<Name>> {
     return new Promise((resolve, reject) => {
       const receive = (message: WorkerMessage) => {
         if (message.kind === 'started') return onStart?.();
+        if (message.kind === 'ended') return onEnd?.();
         this.#child.off('message', receive);
         resolve(message.result as Output<Name>);
       };
@@ -49,7 +51,7 @@ export class Worker {
     });
   }
 
-  /** Runs a job and measures the servers' resource usage from the moment the job calls `onStart`. */
+  /** Runs a job and measures the servers' resource usage from its `onStart` call until its `onEnd` call or its end. */
   async measure<Name extends keyof Jobs>(
     servers: readonly { readonly pid: number }[],
     name: Name,
@@ -57,8 +59,10 @@ export class Worker {
   ): Promise<UsageReport & { readonly load: Output<Name> }> {
     const pids = servers.map(({ pid }) => pid);
     let read = watchUsage(pids, this.pid);
-    const load = await this.call(name, input, () => (read = watchUsage(pids, this.pid)));
-    return { load, ...read() };
+    let usage: UsageReport | undefined;
+    const onStart = () => (read = watchUsage(pids, this.pid));
+    const load = await this.call(name, input, onStart, () => (usage = read()));
+    return { load, ...(usage ?? read()) };
   }
 
   /** Measures HTTP load against the leader. */

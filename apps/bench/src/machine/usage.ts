@@ -7,6 +7,8 @@ import { stopwatch } from '../waiting.ts';
 export interface Usage {
   /** User and system CPU time across all threads. */
   readonly cpuMs: number;
+  /** The main thread's part of `cpuMs`. */
+  readonly mainCpuMs: number;
   readonly residentBytes: number;
   /** Private resident memory, such as the heap and stacks. Excludes mapped files. */
   readonly anonymousBytes: number;
@@ -50,9 +52,11 @@ export function watchUsage(pids: readonly number[], loaderPid = process.pid): ()
     const used = before.map((earlier) => {
       const now = read(earlier.pid);
       const cpuMs = now.cpuMs - earlier.cpuMs;
+      const mainCpuMs = now.mainCpuMs - earlier.mainCpuMs;
       const diskWriteBytes = now.diskWriteBytes - earlier.diskWriteBytes;
       const writeCalls = now.writeCalls - earlier.writeCalls;
-      return { ...now, cpuMs, cpuPercent: cpuMs / onePercentMs, diskWriteBytes, writeCalls };
+      const cpuPercent = cpuMs / onePercentMs;
+      return { ...now, cpuMs, mainCpuMs, cpuPercent, diskWriteBytes, writeCalls };
     });
     return {
       processes: used.slice(0, pids.length),
@@ -77,6 +81,7 @@ export function readUsage(pid: number): Usage {
   const [status, io] = [readProc(`${pid}/status`), readProc(`${pid}/io`)];
   return {
     cpuMs: parseCpuMs(readProc(`${pid}/stat`)),
+    mainCpuMs: parseCpuMs(readProc(`${pid}/task/${pid}/stat`)),
     residentBytes: parseField(status, 'VmRSS') * 1024,
     anonymousBytes: parseField(status, 'RssAnon') * 1024,
     diskWriteBytes: parseField(io, 'write_bytes') - parseField(io, 'cancelled_write_bytes'),
@@ -101,6 +106,7 @@ function readFamilyUsage(pid: number): Usage {
       sum(family.map((usage, index) => (index > 0 ? usage[name] || 0 : usage[name])));
     return {
       cpuMs: total('cpuMs') + exitedCpuMs,
+      mainCpuMs: total('mainCpuMs') + exitedCpuMs,
       residentBytes: total('residentBytes'),
       anonymousBytes: total('anonymousBytes'),
       diskWriteBytes: total('diskWriteBytes'),

@@ -1,0 +1,43 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { NODE_ENV } from './cluster/cluster.ts';
+import { median, Samples } from './figures.ts';
+import { PACKAGE_DIRECTORY, type Run } from './run.ts';
+import { stopwatch } from './waiting.ts';
+
+const PRINT_CPU_MS =
+  'const { user, system } = process.cpuUsage(); console.log((user + system) / 1000);';
+
+/** Runs `idle --import`, which times processes that import one library and exit. The libraries take turns. */
+export async function runImports(run: Run, runs: number, from: string | undefined): Promise<void> {
+  const importing = (name: string, cwd = PACKAGE_DIRECTORY) => ({ code: `import '${name}';`, cwd });
+  const programs = Object.entries({
+    RRMQ: importing('@rrmq/client'),
+    ...(from === undefined ? {} : { before: importing('@rrmq/client', join(from, 'apps/bench')) }),
+    BullMQ: importing('bullmq'),
+    nothing: { code: '', cwd: PACKAGE_DIRECTORY },
+  });
+  const [tookMs, cpuMs] = [new Samples(), new Samples()];
+  for (let done = 0; done < runs; done++) {
+    run.progress(`Starting processes (${done + 1} of ${runs})`);
+    for (const [name, { code, cwd }] of programs) {
+      const args = ['--input-type=module', '--eval', code + PRINT_CPU_MS];
+      const elapsedMs = stopwatch();
+      const { stdout } = await promisify(execFile)(process.execPath, args, { cwd, env: NODE_ENV });
+      tookMs.add(name, elapsedMs());
+      cpuMs.add(name, Number(stdout));
+    }
+  }
+  const ratioOf = (samples: Samples, name: string) =>
+    median(samples.of('RRMQ').map((ms, index) => ms / (samples.of(name)[index] ?? NaN)));
+  run.table(
+    programs.map(([name]) => ({
+      'process that imports': name,
+      ms: median(tookMs.of(name)),
+      ratio: ratioOf(tookMs, name),
+      'CPU ms': median(cpuMs.of(name)),
+      'CPU ratio': ratioOf(cpuMs, name),
+    })),
+  );
+}
