@@ -526,7 +526,10 @@ export class Execution {
     if (this.#ending !== ending) return undefined;
     const survey = calls.survey(journal, !hasReturned);
     const offered = hasReturned ? { ...survey, next: undefined, stalled: [] } : survey;
-    const hasWork = ending.kind !== 'lost' && this.#serve(journal, offered);
+    // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has its own timeout.
+    const isTimed = ending.kind === 'threw' || ending.kind === 'lost';
+    const isOver = isTimed && this.#isDue(sinceMs + this.#host.options.drainMs);
+    const hasWork = ending.kind !== 'lost' && !isOver && this.#serve(journal, offered);
     if (ending.kind === 'handed-back') calls.differences.recordSequence(journal);
     this.#send(journal);
     if (this.#isSending) return undefined;
@@ -541,11 +544,7 @@ export class Execution {
       return isDue ? this.#handBack(BLOCKED_DELAY_MS) : undefined;
     }
     const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
-    if (!isWorking) return this.#finish(ending);
-    // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has its own timeout.
-    const isOver =
-      ending.kind !== 'handed-back' && this.#isDue(sinceMs + this.#host.options.drainMs);
-    return isOver ? this.#finish(ending) : undefined;
+    return isWorking && !isOver ? undefined : this.#finish(ending);
   }
 
   /** Ends the run and releases the job without counting a failure, so that another run continues it. */
