@@ -14,6 +14,7 @@ import { ScenarioRun } from '../../../../apps/node/test/support/handler-rules/sc
 import {
   ENGINES,
   type Engine,
+  type Scenario,
   listPlays,
   readScenarios,
 } from '../../../../apps/node/test/support/handler-rules/scenario.ts';
@@ -108,6 +109,15 @@ describe('the table of scenarios', () => {
   });
 });
 
+async function playInOwnQueue(engine: Engine, scenario: Scenario): Promise<string> {
+  await using queue = await startEmbedded();
+  await using client = connect(queue.url, { timeoutMs: PATIENCE_MS });
+  using host = new Host(engine, queue.url);
+  const advance = (ms: number): Promise<void> =>
+    queue.advance(ms, { waitForConsumers: false, timeoutMs: PATIENCE_MS });
+  return await new ScenarioRun(client, host, scenario, { advance }).play();
+}
+
 describe('a handler', () => {
   let queue: Awaited<ReturnType<typeof startEmbedded>>;
   let client: RrmqClient;
@@ -122,7 +132,11 @@ describe('a handler', () => {
     for (const { title, engine, scenario } of plays) {
       const host = hosts.get(engine) ?? new Host(engine, queue.url);
       hosts.set(engine, host);
-      const deviation = limit(() => new ScenarioRun(client, host, scenario).play());
+      const deviation = limit(() =>
+        scenario.queue === 'own'
+          ? playInOwnQueue(engine, scenario)
+          : new ScenarioRun(client, host, scenario).play(),
+      );
       deviations.set(title, deviation);
     }
     for (const { title, engine, scenario } of helperPlays) {

@@ -41,7 +41,7 @@ export async function playAcrossUpgrade(
             events.emit(title);
             await upgraded;
           };
-          const played = new ScenarioRun(client, host, scenario, upgrade).play();
+          const played = new ScenarioRun(client, host, scenario, { upgrade }).play();
           return {
             ready: Promise.race([arrived, played]),
             deviation: played.then((text) => text && `${title}\n${text}\n`),

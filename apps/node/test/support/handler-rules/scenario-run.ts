@@ -109,6 +109,12 @@ function splitDeploys([action, ...rest]: readonly Action[]): BasicAction[] {
   return [{ stop: 'finish' }, ...signals, { start: action.deploy }, ...later];
 }
 
+/** What only some tests can do to their cluster. */
+interface ClusterControl {
+  readonly upgrade?: () => Promise<void>;
+  readonly advance?: (ms: number) => Promise<void>;
+}
+
 export class ScenarioRun {
   readonly #client: RrmqClient;
   readonly #scenario: Scenario;
@@ -118,11 +124,20 @@ export class ScenarioRun {
   readonly #upgrade: (() => Promise<void>) | undefined;
   #lastStatus: JobStatus | undefined;
 
-  constructor(client: RrmqClient, host: Host, scenario: Scenario, upgrade?: () => Promise<void>) {
+  constructor(
+    client: RrmqClient,
+    host: Host,
+    scenario: Scenario,
+    { upgrade, advance }: ClusterControl = {},
+  ) {
     this.#upgrade = upgrade;
     this.#client = client;
     this.#scenario = scenario;
-    this.#workers = new ScenarioWorkers(host, scenario, this.#prefix);
+    this.#workers = new ScenarioWorkers(host, scenario, this.#prefix, async () => {
+      if (advance === undefined) return;
+      const { settings } = await client.topics.get(this.#topic('main'));
+      await advance(2 * settings.leaseMs);
+    });
   }
 
   /** Resolves to a description of the first deviation from the scenario, or to an empty string. */

@@ -25,12 +25,15 @@ export class ScenarioWorkers implements Disposable {
   readonly #host: Host;
   readonly #scenario: Scenario;
   readonly #prefix: string;
+  /** Lets the leases of a dead worker expire at once, if the scenario has its own queue. */
+  readonly #expireLeases: () => Promise<void>;
   readonly #openGates = new Set<string>();
   readonly #workers: Worker[] = [];
   #spec: WorkerSpec = {};
   #frozen: Worker | undefined;
 
-  constructor(host: Host, scenario: Scenario, prefix: string) {
+  constructor(host: Host, scenario: Scenario, prefix: string, expireLeases: () => Promise<void>) {
+    this.#expireLeases = expireLeases;
     this.#host = host;
     this.#scenario = scenario;
     this.#prefix = prefix;
@@ -58,7 +61,8 @@ export class ScenarioWorkers implements Disposable {
 
   async kill(): Promise<void> {
     await this.performAll({ kind: 'sync' });
-    this.#ownProcess()[Symbol.dispose]();
+    await this.#ownProcess().kill();
+    await this.#expireLeases();
   }
 
   freeze(): void {
@@ -108,7 +112,10 @@ export class ScenarioWorkers implements Disposable {
     const { release } = this.#spec;
     const isShared = this.#spec.process === undefined;
     // If the restart fails, the scenario's next command reports it.
-    const restart = (): void => void this.#add(url).catch(() => undefined);
+    const restart = (): void =>
+      void this.#expireLeases()
+        .then(() => this.#add(url))
+        .catch(() => undefined);
     const process = isShared ? this.#host.share(release) : this.#host.spawn(release, url, restart);
     const number = process.addWorker((effect) => this.effects.push(effect));
     this.#workers.push({ process, number, isShared });
@@ -116,7 +123,8 @@ export class ScenarioWorkers implements Disposable {
   }
 
   #describe(): WorkerSetup {
-    const lease = this.#spec.process === 'own' ? { leaseMs: SHORT_LEASE_MS } : {};
+    const awaitsExpiry = this.#spec.process === 'own' && this.#scenario.queue === undefined;
+    const lease = awaitsExpiry ? { leaseMs: SHORT_LEASE_MS } : {};
     const others = Object.entries(this.#scenario.topics).filter(
       ([, { consumed }]) => consumed ?? true,
     );

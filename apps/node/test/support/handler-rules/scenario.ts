@@ -192,6 +192,8 @@ const scenario = worker.extend({
   rules: z.array(z.string()).min(1),
   /** The engines that cannot express the scenario, each with the reason. */
   except: z.partialRecord(z.enum(ENGINES), z.string()).default({}),
+  /** Gives the scenario its own queue, whose clock jumps past the leases of a worker that has died. Leases can then be long. */
+  queue: z.literal('own').optional(),
   settings: settings.optional(),
   key: name.optional(),
   message: message.optional(),

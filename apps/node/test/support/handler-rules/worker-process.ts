@@ -1,5 +1,6 @@
 /** Starts the interpreters, and exchanges lines of JSON with them. One process can host the workers of many scenarios. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -105,6 +106,12 @@ export class WorkerProcess implements Disposable {
     const error = this.#done.get(id);
     if (error !== undefined)
       throw new Error(`The worker could not perform "${command.kind}": ${error}`);
+  }
+
+  async kill(): Promise<void> {
+    const closed = once(this.#child, 'close');
+    this[Symbol.dispose]();
+    await closed;
   }
 
   signal(name: 'SIGSTOP' | 'SIGCONT'): void {
