@@ -2,20 +2,11 @@
  * Builds the SDK three times: as an ES module and as CommonJS for Node.js, and as one ES module for browsers and edge
  * runtimes. See docs/decisions/0033-sdk.md.
  */
-import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { isBuiltin } from 'node:module';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
-import {
-  endpoints,
-  listSettingFeatures,
-  problemCodes,
-  problemSchema,
-  v1Endpoints,
-} from '../contract/src/index.ts';
-
-type Plugin = NonNullable<Options['esbuildPlugins']>[number];
+import { type Plugin, computedFiles, lateFiles, leanGot } from '../../tsup.plugins.ts';
 
 /** Uses `x.web.ts` wherever the source imports an `x.ts` that has such a counterpart. */
 const webFiles: Plugin = {
@@ -28,73 +19,52 @@ const webFiles: Plugin = {
   },
 };
 
-/**
- * Turns the `require` calls of got's CommonJS dependencies into imports. Those calls fail in an ES module, including
- * any ES module that an application bundles the SDK into.
- */
-const importedBuiltins: Plugin = {
-  name: 'imported built-in modules',
-  setup(build) {
-    build.onResolve({ filter: /^[\w:/]+$/ }, ({ path, kind }) =>
-      kind === 'require-call' && isBuiltin(path)
-        ? { path: path.replace('node:', ''), namespace: 'builtin' }
-        : undefined,
-    );
-    build.onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
-      contents: `import builtin from 'node:${path}'; module.exports = builtin;`,
-    }));
-  },
-};
+/** got must share this file with the SDK, because a copy would capture the timers after a test has faked them. */
+const TIMERS = './src/platform/timers.ts';
 
 /** Makes got use the SDK's timers, so that fake timers neither stall its requests nor fire its timeouts. */
 const realTimers: Plugin = {
   name: 'real timers',
   setup(build) {
-    const timers = JSON.stringify(resolve('src/platform/timers.ts'));
+    build.onResolve({ filter: /\/timers\.ts$/ }, () => ({ path: TIMERS, external: true }));
     build.onLoad({ filter: /[\\/]got[\\/]dist[\\/].*\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8').replaceAll(
         'process.nextTick(',
         'void Promise.resolve().then(',
       );
-      return { contents: `import { clearTimeout, setTimeout } from ${timers}; ${text}` };
+      return { contents: `import { clearTimeout, setTimeout } from '${TIMERS}'; ${text}` };
     });
   },
 };
 
-/** Defers a socket that got's HTTP/2 support creates on import, which Jest would report as an open handle. */
-const lateSocket: Plugin = {
-  name: 'late socket',
-  setup(build) {
-    build.onLoad({ filter: /[\\/]http2-wrapper[\\/].*[\\/]js-stream-socket\.js$/ }, ({ path }) => ({
-      contents: `
-        const load = (module) => { ${readFileSync(path, 'utf8')}; return module.exports; };
-        module.exports = function (stream) { return new (load({}))(stream); };`,
-    }));
-  },
-};
+/** The folders of the packages that the builds for Node.js contain. */
+const bundledFolders = new Set<string>();
 
-/** Writes the licenses of the bundled packages next to the bundle. */
-const licenses = (file: string): Plugin => ({
-  name: 'licenses',
+const listPackages: Plugin = {
+  name: 'list packages',
   setup(build) {
     build.initialOptions.metafile = true;
     build.onEnd(({ metafile }) => {
-      const folders = Object.keys(metafile?.inputs ?? {}).flatMap(
-        (input) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? [],
-      );
-      const texts = [...new Set(folders)].toSorted().map((folder) => {
-        const found = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
-        const { name, version, license } = JSON.parse(
-          readFileSync(join(folder, 'package.json'), 'utf8'),
-        ) as Record<string, string>;
-        const text = found === undefined ? '' : readFileSync(join(folder, found), 'utf8');
-        return `${name} ${version} (${license})\n\n${text}`;
-      });
-      mkdirSync(dirname(file), { recursive: true });
-      writeFileSync(file, texts.join('\n---\n\n'));
+      for (const input of Object.keys(metafile?.inputs ?? {})) {
+        const [folder] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? [];
+        if (folder !== undefined) bundledFolders.add(folder);
+      }
     });
   },
-});
+};
+
+/** Writes the licenses of the bundled packages next to the bundles. */
+async function writeLicenses(): Promise<void> {
+  const texts = [...bundledFolders].toSorted().map((folder) => {
+    const found = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
+    const { name, version, license } = JSON.parse(
+      readFileSync(join(folder, 'package.json'), 'utf8'),
+    ) as Record<string, string>;
+    const text = found === undefined ? '' : readFileSync(join(folder, found), 'utf8');
+    return `${name} ${version} (${license})\n\n${text}`;
+  });
+  await writeFile('dist/third-party-licenses.txt', texts.join('\n---\n\n'));
+}
 
 /** Writes the types for `require`. They refer to the ES module's types, and redeclare each exported value. */
 async function writeCommonJsTypes(): Promise<void> {
@@ -107,25 +77,6 @@ async function writeCommonJsTypes(): Promise<void> {
   ]);
   const text = [`import type * as sdk ${from}`, `export type * ${from}`, ...lines, ''].join('\n');
   await writeFile('dist/index.d.cts', text);
-}
-
-type Schema = Pick<typeof problemSchema, 'safeParse'>;
-
-const requiredFields = (schema: Schema): string[] => [
-  ...new Set(schema.safeParse({}).error?.issues.flatMap(({ path }) => path.map(String)[0] ?? [])),
-];
-
-/** Reduces endpoint definitions to the fields that `api-schemas.web.ts` reads. */
-function summarize(definitions: Readonly<Record<string, { readonly replies: object }>>): object {
-  const kept = new Set(['method', 'path', 'access', 'answeredBy']);
-  const summaries = Object.entries(definitions).map(([name, definition]) => {
-    const replies = Object.entries(definition.replies as Record<string, Schema | string>).flatMap(
-      ([status, schema]) => (typeof schema === 'string' ? [] : [[status, requiredFields(schema)]]),
-    );
-    const route = Object.entries(definition).filter(([field]) => kept.has(field));
-    return [name, Object.fromEntries([...route, ['replies', Object.fromEntries(replies)]])];
-  });
-  return Object.fromEntries(summaries) as object;
 }
 
 const common = {
@@ -143,24 +94,18 @@ const node = {
   entry: { index: 'src/index.ts' },
   platform: 'node',
   target: 'node20',
-} as const;
+  noExternal: [/^(?!node:)/],
+  esbuildPlugins: [
+    computedFiles,
+    lateFiles({ plugins: [leanGot, realTimers, listPackages], shared: [TIMERS] }),
+    listPackages,
+  ],
+} satisfies Options;
 
 export default defineConfig([
-  {
-    ...node,
-    format: ['esm'],
-    noExternal: ['got', 'eventsource-parser'],
-    sourcemap: true,
-    esbuildPlugins: [importedBuiltins, realTimers, lateSocket],
-  },
-  {
-    // Jest cannot `require` an ES module, so this build also contains `@rrmq/contract` and Zod.
-    ...node,
-    format: ['cjs'],
-    noExternal: [/^(?!node:)/],
-    esbuildPlugins: [realTimers, lateSocket, licenses('dist/third-party-licenses.txt')],
-    onSuccess: writeCommonJsTypes,
-  },
+  { ...node, format: ['esm'], sourcemap: true, onSuccess: writeLicenses },
+  // Jest cannot `require` an ES module.
+  { ...node, format: ['cjs'], onSuccess: writeCommonJsTypes },
   {
     ...common,
     entry: { web: 'src/index.ts' },
@@ -172,15 +117,6 @@ export default defineConfig([
     // publint overlooks a minified `export` and would mistake the file for CommonJS.
     banner: { js: 'export {};' },
     sourcemap: true,
-    define: {
-      API_SUMMARY: JSON.stringify({
-        routes: summarize(v1Endpoints),
-        rootRoutes: summarize(endpoints),
-        settingFeatures: listSettingFeatures(),
-        problemCodes: Object.keys(problemCodes),
-        problemFields: requiredFields(problemSchema),
-      }),
-    },
-    esbuildPlugins: [webFiles],
+    esbuildPlugins: [webFiles, computedFiles],
   },
 ]);

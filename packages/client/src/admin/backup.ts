@@ -1,11 +1,5 @@
 import { createHash } from 'node:crypto';
-import {
-  BackupDecoder,
-  type BackupHeader,
-  BackupMalformed,
-  type Restored,
-  type V1ReplyOf,
-} from '@rrmq/contract';
+import type { BackupHeader, Restored, V1ReplyOf } from '@rrmq/contract';
 import type { CallScope } from '../transport/call-scope.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { toReplayable } from './replayable-source.ts';
@@ -23,6 +17,7 @@ import { asSentence, RrmqError, invalidCall, plainCause, reasonOf } from '../com
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
+import { BackupDecoder, BackupMalformed } from '../common/schemas.late.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import { type BackupParts, restoreBackup } from './restore.ts';
 

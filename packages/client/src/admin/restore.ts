@@ -1,11 +1,6 @@
 // Uploads a backup, and uploads it again if the leader changes. The new leader skips the part that is already restored.
-import {
-  BACKUP_MEDIA_TYPE,
-  type Restored,
-  headers as headerNames,
-  parseBody,
-  restoredSchema,
-} from '@rrmq/contract';
+import { type Restored, headers as headerNames } from '@rrmq/contract';
+import { BACKUP_MEDIA_TYPE, parseBody, restoredSchema } from '../common/schemas.late.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { requireFeature } from '../transport/feature-support.ts';

@@ -1,71 +1,47 @@
-/**
- * The routes and validation of the HTTP API, taken from the Zod schemas in `@rrmq/contract`. The web build uses
- * `api-schemas.web.ts` instead of this file, because Zod and the schemas alone would exceed its size limit.
- */
+/** Validates the requests and responses of the HTTP API. The web build uses `api-schemas.web.ts` instead of this file. */
 import {
-  type Endpoint,
   type EndpointName,
-  type FieldFeature,
+  KEY_BYTES_MAX,
   type ParsedBody,
   type Problem,
+  TOPIC_NAME_BYTES_MAX,
   type V1BodyOf,
-  type V1Endpoint,
   type V1EndpointName,
-  endpoints,
-  listSettingFeatures,
+} from '@rrmq/contract';
+import { utf8Length } from '../platform/bytes.ts';
+import { problemShape, rootRoutes, routes } from './api-summary.computed.ts';
+import {
   newMessageSchema,
   parseBody,
-  problemSchema,
   scheduleNameSchema,
   topicNameSchema,
   v1Endpoints,
-} from '@rrmq/contract';
-
-export type Route = Pick<V1Endpoint, 'method' | 'path' | 'access' | 'answeredBy'>;
-export type RootRoute = Pick<Endpoint, 'method' | 'path'>;
+} from './schemas.late.ts';
+import { parseShape } from './shape.ts';
 
 export { isProblemCode } from '@rrmq/contract';
-
-export const routes: Readonly<Record<V1EndpointName, Route>> = v1Endpoints;
-export const rootRoutes: Readonly<Record<EndpointName, RootRoute>> = endpoints;
-export const settingFeatures: readonly FieldFeature[] = listSettingFeatures();
+export { rootRoutes, routes, settingFeatures } from './api-summary.computed.ts';
 
 /** Parses the JSON of a successful response. Returns `undefined` if the JSON is invalid. */
 export type ReplyParser = (json: unknown) => unknown;
 
-/** Returns the parser for a `/v1` response, or `undefined` if the endpoint has no JSON result with that status. */
-export function replyParser(name: V1EndpointName, status: number): ReplyParser | undefined {
-  const endpoint: V1Endpoint = v1Endpoints[name];
-  const schema = endpoint.replies[status];
-  if (typeof schema !== 'object') return undefined;
-  const parse: ReplyParser = (json) => schema.safeParse(json).data;
-  return DEFINITIONS.has(name) ? (json) => withUnknownFields(parse(json), json) : parse;
-}
-
 /** The responses that a client may edit and send back. They keep the settings that a later release adds. */
 const DEFINITIONS = new Set<V1EndpointName>(['getTopic', 'getSchedule', 'listSubscriptions']);
 
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null;
-
-/** Restores the fields of `json` that parsing has removed. */
-function withUnknownFields(parsed: unknown, json: unknown): unknown {
-  if (parsed === json || !isObject(parsed) || !isObject(json)) return parsed;
-  if (Array.isArray(parsed)) return parsed.map((item, at) => withUnknownFields(item, json[at]));
-  return Object.fromEntries([
-    ...Object.entries(parsed).map(([name, value]) => [name, withUnknownFields(value, json[name])]),
-    ...Object.entries(json).filter(([name]) => !Object.hasOwn(parsed, name)),
-  ]);
+/** Returns the parser for a `/v1` response, or `undefined` if the endpoint has no JSON result with that status. */
+export function replyParser(name: V1EndpointName, status: number): ReplyParser | undefined {
+  const shape = routes[name].replies[status];
+  return shape && ((json) => parseShape(shape, json, DEFINITIONS.has(name)));
 }
 
 /** Parses the JSON of a successful root API response. Returns `undefined` if the JSON is invalid. */
 export function parseRootBody(name: EndpointName, json: unknown): unknown {
-  const endpoint: Endpoint = endpoints[name];
-  return endpoint.replies[200]?.safeParse(json).data;
+  const shape = rootRoutes[name].replies[200];
+  return shape && parseShape(shape, json);
 }
 
 export const parseProblem = (json: unknown): Problem | undefined =>
-  problemSchema.safeParse(json).data;
+  parseShape(problemShape, json) as Problem | undefined;
 
 /** Validates a request body before it is sent. */
 export function parseRequest<
@@ -86,10 +62,18 @@ export function messageProblem(json: string): string | undefined {
   return parsed.ok ? undefined : parsed.text;
 }
 
+/** Accepts a valid name without its schema, which then has to be loaded only to describe an invalid one. */
+const isName = (name: unknown, bytesMax: number): boolean =>
+  typeof name === 'string' && name !== '' && name.isWellFormed() && utf8Length(name) <= bytesMax;
+
 /** Returns what is wrong with a topic name, such as "the topic name is empty", or `undefined` if the name is valid. */
 export const topicNameProblem = (name: unknown): string | undefined =>
-  topicNameSchema.safeParse(name).error?.issues[0]?.message;
+  isName(name, TOPIC_NAME_BYTES_MAX)
+    ? undefined
+    : topicNameSchema.safeParse(name).error?.issues[0]?.message;
 
 /** Returns what is wrong with a schedule name, such as "must not be empty", or `undefined` if the name is valid. */
 export const scheduleNameProblem = (name: unknown): string | undefined =>
-  scheduleNameSchema.safeParse(name).error?.issues[0]?.message;
+  isName(name, KEY_BYTES_MAX)
+    ? undefined
+    : scheduleNameSchema.safeParse(name).error?.issues[0]?.message;

@@ -4,7 +4,6 @@
  */
 import {
   type EndpointName,
-  type FieldFeature,
   KEY_BYTES_MAX,
   type ParsedBody,
   type Problem,
@@ -14,23 +13,11 @@ import {
   type V1EndpointName,
 } from '@rrmq/contract';
 import { utf8Length } from '../platform/bytes.ts';
-import type { ReplyParser, RootRoute, Route } from './api-schemas.ts';
+import type { ReplyParser } from './api-schemas.ts';
+import { problemCodes, problemFields, webRootRoutes, webRoutes } from './api-summary.computed.ts';
 
-/** The required fields of each successful JSON response, by HTTP status. */
-interface Replies {
-  readonly replies: Readonly<Record<number, readonly string[]>>;
-}
-
-/** A summary of `@rrmq/contract`, which `tsup.config.ts` computes and inserts. */
-declare const API_SUMMARY: {
-  readonly routes: Readonly<Record<V1EndpointName, Route & Replies>>;
-  readonly rootRoutes: Readonly<Record<EndpointName, RootRoute & Replies>>;
-  readonly settingFeatures: readonly FieldFeature[];
-  readonly problemCodes: readonly string[];
-  readonly problemFields: readonly string[];
-};
-
-export const { routes, rootRoutes, settingFeatures } = API_SUMMARY;
+export { settingFeatures } from './api-summary.computed.ts';
+export { webRootRoutes as rootRoutes, webRoutes as routes };
 
 function withFields(json: unknown, fields: readonly string[]): unknown {
   const isObject = typeof json === 'object' && json !== null;
@@ -38,18 +25,17 @@ function withFields(json: unknown, fields: readonly string[]): unknown {
 }
 
 export function replyParser(name: V1EndpointName, status: number): ReplyParser | undefined {
-  const fields = routes[name].replies[status];
+  const fields = webRoutes[name].replies[status];
   return fields && ((json) => withFields(json, fields));
 }
 
 export const parseRootBody = (name: EndpointName, json: unknown): unknown =>
-  withFields(json, rootRoutes[name].replies[200] ?? []);
+  withFields(json, webRootRoutes[name].replies[200] ?? []);
 
-export const isProblemCode = (code: string): code is ProblemCode =>
-  API_SUMMARY.problemCodes.includes(code);
+export const isProblemCode = (code: string): code is ProblemCode => problemCodes.includes(code);
 
 export const parseProblem = (json: unknown): Problem | undefined =>
-  withFields(json, API_SUMMARY.problemFields) as Problem | undefined;
+  withFields(json, problemFields) as Problem | undefined;
 
 export function parseRequest<
   Name extends

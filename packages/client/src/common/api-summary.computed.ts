@@ -1,0 +1,96 @@
+/** What the SDK needs to know about the contract's endpoints. Builds contain only the results, and so need no Zod. */
+import {
+  type Endpoint,
+  type EndpointName,
+  type FieldFeature,
+  type V1Endpoint,
+  type V1EndpointName,
+  endpoints,
+  listSettingFeatures,
+  problemCodes as problems,
+  problemSchema,
+  v1Endpoints,
+} from '@rrmq/contract';
+import type { Shape } from './shape.ts';
+
+type Route = Pick<V1Endpoint, 'method' | 'path' | 'access' | 'answeredBy'>;
+
+/** The route of each endpoint, and a description of each of its JSON responses by HTTP status. */
+type Routes<Name extends string, Reply> = Readonly<
+  Record<Name, Route & { readonly replies: Readonly<Record<number, Reply>> }>
+>;
+
+type Schema = Endpoint['replies'][number];
+
+/** The part of a Zod schema's definition that decides its shape. */
+interface Definition {
+  readonly type: string;
+  readonly format?: string;
+  readonly shape?: Readonly<Record<string, Schema>>;
+  readonly catchall?: Schema;
+  readonly innerType?: Schema;
+  readonly element?: Schema;
+  readonly options?: readonly Schema[];
+  readonly values?: readonly unknown[];
+  readonly entries?: object;
+}
+
+/**
+ * Converts a response schema. Bounds and custom rules are left to the node.
+ * @throws {Error} for a schema that changes its value, such as one with a default.
+ */
+function toShape(schema: Schema): Shape {
+  const { type, format, shape, catchall, innerType, element, options, values, entries } =
+    schema.def as Definition;
+  if (shape !== undefined) {
+    const fields = Object.entries(shape).map(([name, field]) =>
+      field.type === 'optional'
+        ? ([name, toShape(field), true] as const)
+        : ([name, toShape(field)] as const),
+    );
+    return catchall?.type === 'unknown' ? { fields, isOpen: true } : { fields };
+  }
+  if (type === 'optional' && innerType !== undefined) return toShape(innerType);
+  if (type === 'nullable' && innerType !== undefined)
+    return { anyOf: [toShape(innerType), { values: [null] }] };
+  if (element !== undefined) return { items: toShape(element) };
+  if (options !== undefined) return { anyOf: options.map(toShape) };
+  if (values !== undefined) return { values };
+  if (entries !== undefined) return { values: Object.values(entries) };
+  if (type === 'string') return format === 'datetime' ? 'time' : 'string';
+  if (type === 'number') return 'isInt' in schema && schema.isInt === true ? 'integer' : 'number';
+  if (type === 'custom') return 'record';
+  if (type === 'boolean' || type === 'unknown') return type;
+  throw new Error(`The SDK cannot check a response with a Zod schema of the type "${type}".`);
+}
+
+function listRequired(schema: Schema): string[] {
+  const shape = toShape(schema);
+  const fields = typeof shape === 'object' && 'fields' in shape ? shape.fields : [];
+  return fields.flatMap(([name, , isOptional]) => (isOptional ? [] : [name]));
+}
+
+function summarize<Name extends string, Reply>(
+  definitions: Readonly<Record<Name, Route & Pick<V1Endpoint, 'replies'>>>,
+  describe: (schema: Schema) => Reply,
+): Routes<Name, Reply> {
+  const summaries = (Object.keys(definitions) as Name[]).map((name) => {
+    const { method, path, access, answeredBy, replies } = definitions[name];
+    const described = Object.entries(replies).flatMap(([status, schema]) =>
+      typeof schema === 'string' ? [] : [[status, describe(schema)] as const],
+    );
+    return [name, { method, path, access, answeredBy, replies: Object.fromEntries(described) }];
+  });
+  return Object.fromEntries(summaries) as Routes<Name, Reply>;
+}
+
+export const settingFeatures: readonly FieldFeature[] = listSettingFeatures();
+export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toShape);
+export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);
+export const problemShape: Shape = toShape(problemSchema);
+
+// The web build has room only for the names of the required fields and of the error codes.
+export const webRoutes: Routes<V1EndpointName, string[]> = summarize(v1Endpoints, listRequired);
+export const webRootRoutes: Routes<EndpointName, string[]> = summarize(endpoints, listRequired);
+export const problemFields: readonly string[] = listRequired(problemSchema);
+export const problemCodes: readonly string[] = Object.keys(problems);

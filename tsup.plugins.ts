@@ -1,0 +1,125 @@
+/** The esbuild plugins that make the SDK and the CLI start quickly. See docs/decisions/0033-sdk.md. */
+import { basename, relative, resolve } from 'node:path';
+import { compileFunction } from 'node:vm';
+import type { Options } from 'tsup';
+
+export type Plugin = NonNullable<Options['esbuildPlugins']>[number];
+type PluginBuild = Parameters<Plugin['setup']>[0];
+
+/** Bundles a file with its own copy of everything that it imports, as the body of a CommonJS module. */
+async function bundleAlone(build: PluginBuild, path: string, plugins: Plugin[]): Promise<string> {
+  const { outputFiles } = await build.esbuild.build({
+    entryPoints: [path],
+    bundle: true,
+    write: false,
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20',
+    conditions: ['@rrmq/source'],
+    minify: true,
+    plugins,
+  });
+  return outputFiles.map(({ text }) => text).join('');
+}
+
+async function listExports(build: PluginBuild, path: string): Promise<string[]> {
+  const options = { entryPoints: [path], format: 'esm' as const, write: false };
+  const { metafile } = await build.esbuild.build({ ...options, metafile: true });
+  return Object.values(metafile.outputs).flatMap(({ exports }) => exports);
+}
+
+function evaluate(code: string): Readonly<Record<string, unknown>> {
+  const module = { exports: {} };
+  const require = (name: string): unknown => process.getBuiltinModule(name);
+  Reflect.apply(compileFunction(code, ['module', 'require']), undefined, [module, require]);
+  return module.exports;
+}
+
+/** Runs each `x.computed.ts` during the build, and replaces it with the values that it exports, which must be JSON. */
+export const computedFiles: Plugin = {
+  name: 'computed files',
+  setup(build) {
+    build.onLoad({ filter: /\.computed\.ts$/ }, async ({ path }) => {
+      const lines = Object.entries(evaluate(await bundleAlone(build, path, []))).map(
+        ([name, value]) =>
+          `export const ${name} = /* @__PURE__ */ JSON.parse(${JSON.stringify(JSON.stringify(value))});`,
+      );
+      return { contents: lines.join('\n') };
+    });
+  },
+};
+
+/** Returns a CommonJS module whose getters evaluate `expression` when the first of them is read. */
+const defer = (names: readonly string[], expression: string): string => `
+  let loaded;
+  const load = () => (loaded ??= ${expression});
+  for (const name of ${JSON.stringify(names)}) {
+    Object.defineProperty(exports, name, { enumerable: true, get: () => load()[name] });
+  }`;
+
+/**
+ * Runs a CommonJS module that is given as a string. `Function` keeps the code in the caller's context, which matters in
+ * Jest. The fallback is for `--disallow-code-generation-from-strings`.
+ */
+const RUN_MODULE = `
+  function runModule(code, shared) {
+    const module = {};
+    let run;
+    try {
+      run = new Function('module', 'require', code);
+    } catch {
+      run = process.getBuiltinModule('node:vm').compileFunction(code, ['module', 'require']);
+    }
+    run(module, (name) => shared[name] ?? process.getBuiltinModule(name));
+    return module.exports;
+  }`;
+
+/** The modules of Node.js that are slow to load and that not every program needs. */
+const SLOW_BUILTINS =
+  /^node:(?:child_process|crypto|dns|https?|readline\/promises|stream\/promises|tls|worker_threads)$/;
+
+interface LateOptions {
+  /** The plugins that build a late file. */
+  readonly plugins: Plugin[];
+  /** The files that those plugins mark as external, so that a late file shares them with the main bundle. */
+  readonly shared?: readonly string[];
+}
+
+/**
+ * Loads each `x.late.ts`, and each slow module of Node.js, when one of its exports is first used. A late file gets its
+ * own copy of everything that it imports. It is embedded as a string, because V8 would spend time on skipping code, and
+ * a separate file might be missing from a bundled application.
+ */
+export const lateFiles = ({ plugins, shared = [] }: LateOptions): Plugin => ({
+  name: 'late files',
+  setup(build) {
+    build.onResolve({ filter: /\.late\.ts$/ }, ({ path, resolveDir }) => ({
+      path: relative('.', resolve(resolveDir, path)),
+      namespace: 'late',
+    }));
+    build.onLoad({ filter: /./, namespace: 'late' }, async ({ path }) => {
+      const code = `${await bundleAlone(build, path, plugins)}//# sourceURL=rrmq:${basename(path)}`;
+      const modules = shared.map((file) => `'${file}': require('${file}')`).join();
+      const expression = `runModule(${JSON.stringify(code)}, { ${modules} })`;
+      const contents = RUN_MODULE + defer(await listExports(build, path), expression);
+      return { contents, resolveDir: resolve('.') };
+    });
+    build.onResolve({ filter: SLOW_BUILTINS }, ({ path }) => ({ path, namespace: 'late-builtin' }));
+    build.onLoad({ filter: /./, namespace: 'late-builtin' }, ({ path }) => {
+      const names = Object.keys(process.getBuiltinModule(path) ?? {});
+      return { contents: defer(names, `process.getBuiltinModule('${path}')`) };
+    });
+  },
+});
+
+/** Leaves out the parts of got that only its `http2`, `cache`, `dnsCache` and `decompress` options need. */
+export const leanGot: Plugin = {
+  name: 'lean got',
+  setup(build) {
+    const filter = /^(?:http2-wrapper|cacheable-request|cacheable-lookup|decompress-response)$/;
+    build.onResolve({ filter }, ({ path }) => ({ path, namespace: 'unused' }));
+    build.onLoad({ filter: /./, namespace: 'unused' }, () => ({
+      contents: 'export default {}; export class CacheError extends Error {}',
+    }));
+  },
+};
