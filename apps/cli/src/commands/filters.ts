@@ -1,11 +1,11 @@
 // The filters of every command that lists, exports, redrives or deletes messages.
 import type { JobFilter } from '@rrmq/client';
-import { allMessageStates } from '@rrmq/contract';
 import { type PastTime, resolveRangeEnd } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import type { Io } from '../io.ts';
+import { allMessageStates } from '../names.computed.ts';
 import { formatInstant, parseTimeBound } from '../time-bounds.ts';
 import { parseKey } from './topic-limits.ts';
 

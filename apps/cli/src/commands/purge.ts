@@ -1,11 +1,12 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import type { JobFilter, TopicInfo } from '@rrmq/client';
-import { type Cascading, allMessageStates } from '@rrmq/contract';
+import type { Cascading } from '@rrmq/contract';
 import { type RrmqCommand, defined, isEmpty } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { type Io, pause } from '../io.ts';
 import { type MessageState, countIn, formatMessages } from '../message-content.ts';
+import { allMessageStates } from '../names.computed.ts';
 import type { Session } from '../session.ts';
 import { Progress, countingTo } from '../terminal/progress.ts';
 import { onOneLine } from '../terminal/text.ts';

@@ -1,5 +1,4 @@
 import { type FollowUp, RawJson, type SettleRequest, type Settlement } from '@rrmq/client';
-import { parseBody, settleBodySchema, tokenSchema } from '@rrmq/contract';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
@@ -7,6 +6,7 @@ import { topicArgument } from '../hints.ts';
 import type { Io } from '../io.ts';
 import { jsonTextOf } from '../job-values.ts';
 import { isJson } from '../message-content.ts';
+import { parseBody, settleBodySchema, tokenSchema } from '../schemas.late.ts';
 import type { Session } from '../session.ts';
 import { capitalize } from '../terminal/text.ts';
 import { formatQuantity, parseDelay, parseDurationWithin, parseLongDuration } from '../units.ts';

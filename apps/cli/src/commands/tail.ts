@@ -1,5 +1,4 @@
 import type { StoredMessage, Topic } from '@rrmq/client';
-import { messageStates } from '@rrmq/contract';
 import type { RrmqCommand } from '../command.ts';
 import { repeatedly, write } from '../io.ts';
 import {
@@ -9,6 +8,7 @@ import {
   recordOf,
   recordText,
 } from '../message-content.ts';
+import { messageStates } from '../names.computed.ts';
 import type { Session } from '../session.ts';
 import { formatQuantity, parseDuration, parseInteger } from '../units.ts';
 

@@ -6,7 +6,7 @@ import {
   type Subscription,
   type TopicInfo,
 } from '@rrmq/client';
-import { v1Endpoints } from '@rrmq/contract';
+import { v1Endpoints } from '../../schemas.late.ts';
 import type { Session } from '../../session.ts';
 import { scheduleFields, subscriptionFields, topicFields } from './canonical.ts';
 import { type Identity, type Resource, type Resources, isFields, labelOf } from './resources.ts';

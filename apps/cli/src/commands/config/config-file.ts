@@ -1,5 +1,5 @@
-import { scheduleNameSchema, topicNameSchema, v1Endpoints } from '@rrmq/contract';
 import { isJson } from '../../message-content.ts';
+import { scheduleNameSchema, topicNameSchema, v1Endpoints } from '../../schemas.late.ts';
 import { asSentence } from '../../terminal/text.ts';
 import { JSON_TYPE, scheduleFields, subscriptionFields, topicFields } from './canonical.ts';
 import { type Entry, entryOf, jsonOf, offsetAt, parseFile, plainOf } from './document.ts';

@@ -1,4 +1,5 @@
-import { type JsonSchema, openApiDocument } from '@rrmq/contract/openapi';
+import type { JsonSchema } from '@rrmq/contract/openapi';
+import { openApiDocument } from '../../schemas.late.ts';
 import type { Kind } from './resources.ts';
 
 const { schemas } = openApiDocument('').components;

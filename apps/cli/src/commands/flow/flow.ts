@@ -6,11 +6,12 @@ import {
   type PublishFlowOptions,
   RrmqError,
 } from '@rrmq/client';
-import { flowStates, parseBody, publishFlowBodySchema } from '@rrmq/contract';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { Failure } from '../../failure.ts';
 import { idArgument, topicArgument } from '../../hints.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
+import { flowStates } from '../../names.computed.ts';
+import { parseBody, publishFlowBodySchema } from '../../schemas.late.ts';
 import type { Context, Session } from '../../session.ts';
 import { field } from '../../terminal/drawing.ts';
 import { onOneLine, warn } from '../../terminal/text.ts';

@@ -1,12 +1,13 @@
 import { createHmac } from 'node:crypto';
 import { escape } from 'node:querystring';
 import { type Delivery, createEnvProxyRequest } from '@rrmq/client';
-import { type PlainResponse, type RequestFunction, TimeoutError, got } from 'got';
+import type { PlainResponse, RequestFunction } from 'got';
 import { Failure, usageFailure } from '../../failure.ts';
 import { reasonOf, toBytes } from '../../io.ts';
 import { formatDuration } from '../../units.ts';
 import type { Attempt, Outcome, WorkerControl } from '../../worker.ts';
 import type { Target } from './credentials.ts';
+import { TimeoutError, got } from './got.late.ts';
 import { OverloadDetector } from './overload.ts';
 import { type WebhookResponse, outcomeOf } from './responses.ts';
 import type { WebhookIds } from './webhook-ids.ts';

@@ -1,16 +1,10 @@
 // Parses the lines of `rrmq publish --messages`, which come from an export or from `-o jsonl`.
 import type { NewMessage } from '@rrmq/client';
-import {
-  BODY_BYTES_MAX,
-  TTL_MS_MAX,
-  compactJson,
-  deliverySchema,
-  peekedSchema,
-  propertySource,
-} from '@rrmq/contract';
+import { BODY_BYTES_MAX, TTL_MS_MAX, compactJson, propertySource } from '@rrmq/contract';
 import { Failure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { jsonOf } from '../../message-content.ts';
+import { messageFields } from '../../names.computed.ts';
 import { warn } from '../../terminal/text.ts';
 import { parseTime } from '../../units.ts';
 import { ONE_PER_LINE_HINT, findDuplicateField } from './input.ts';
@@ -36,13 +30,7 @@ const COPIED = [
 ];
 
 /** The fields that exports and `-o jsonl` write. Any other field goes to the SDK, which rejects it or warns about it. */
-const EXPORTED: ReadonlySet<string> = new Set([
-  ...Object.keys(peekedSchema.shape),
-  ...Object.keys(deliverySchema.shape),
-  'bodyText',
-  'steps',
-  'diagnosis',
-]);
+const EXPORTED: ReadonlySet<string> = new Set([...messageFields, 'bodyText', 'steps', 'diagnosis']);
 
 const JSON_TYPE = 'application/json';
 

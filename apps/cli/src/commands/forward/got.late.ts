@@ -1,0 +1,1 @@
+export { TimeoutError, got } from 'got';

@@ -1,0 +1,9 @@
+import { type Options, defineConfig } from 'tsup';
+import shared from '../../tsup.config.ts';
+import { computedFiles, lateFiles, leanGot } from '../../tsup.plugins.ts';
+
+export default defineConfig({
+  ...(shared as Options),
+  removeNodeProtocol: false, // `lateFiles` matches on the `node:` prefix.
+  esbuildPlugins: [computedFiles, lateFiles({ plugins: [leanGot] })],
+});
