@@ -102,10 +102,10 @@ export class Raft {
   /**
    * Starts a linearizable read, which a follower forwards to its leader. Returns `undefined` if the read was accepted.
    * An accepted read appears exactly once in `Ready.reads` or `Ready.readRefusals`, no later than the next role change
-   * or election timeout.
+   * or election timeout. On a leader, a passive read waits for the next heartbeat round instead of starting one.
    */
-  read(id: ReadId): ReadRefusal | undefined {
-    return read(this.#core, id);
+  read(id: ReadId, isPassive = false): ReadRefusal | undefined {
+    return read(this.#core, id, isPassive);
   }
 
   /**

@@ -19,9 +19,9 @@ const FORWARDED_MAX = 1_000;
  * Starts a read. Returns `undefined` if the read was accepted. The result then appears in `Ready.reads` or
  * `Ready.readRefusals`.
  */
-export function read(core: CoreState, id: ReadId): ReadRefusal | undefined {
+export function read(core: CoreState, id: ReadId, isPassive: boolean): ReadRefusal | undefined {
   const { role } = core;
-  if (role.kind === 'leader') return enqueueRead(core, role, { id });
+  if (role.kind === 'leader') return enqueueRead(core, role, { id, isPassive });
   if (role.kind !== 'follower' || role.leader === NO_NODE) return 'not-leader';
   return forward(core, role, id);
 }

@@ -221,6 +221,8 @@ export interface ReadRequest {
   readonly id: ReadId;
   /** The ID and incarnation of the follower that forwarded the read. Absent for local reads. */
   readonly origin?: Pick<Envelope, 'from' | 'incarnation'>;
+  /** Whether the read waits for the next periodic heartbeat round, instead of starting a round. */
+  readonly isPassive?: boolean;
 }
 
 interface WaitingRead extends ReadRequest {
@@ -233,6 +235,8 @@ interface PendingRead extends WaitingRead {
   /** The heartbeat round that a quorum must acknowledge. */
   readonly round: number;
 }
+
+const isActive = ({ isPassive }: ReadRequest): boolean => isPassive !== true;
 
 /**
  * Reads waiting for a quorum to confirm leadership (ReadIndex, §8 and thesis §6.4). Reads trigger one heartbeat round
@@ -252,7 +256,7 @@ export class PendingReads {
 
   /** Whether a new heartbeat round should be started for the waiting reads. */
   get wantsRound(): boolean {
-    return this.#waiting.length > 0 && this.#inRound.length === 0;
+    return this.#waiting.some(isActive) && !this.#inRound.some(isActive);
   }
 
   /** Assigns the waiting reads to `round`. That round can confirm the reads because it is sent after they arrived. */

@@ -120,9 +120,10 @@ export interface Group<Result> {
   /**
    * Performs a linearizable read barrier (ReadIndex, §8). `done` is called exactly once, asynchronously. On success,
    * the local state machine includes every entry committed before this call. A follower gets the read index from its
-   * leader.
+   * leader. If `slackMs` is at least the heartbeat interval, a leader sends no extra messages for the read, and confirms
+   * it with its next periodic heartbeats.
    */
-  read(done: (outcome: ReadOutcome) => void): void;
+  read(done: (outcome: ReadOutcome) => void, slackMs?: number): void;
   status(): GroupStatus;
   /** Approximately how long a proposal currently takes to commit. It is 0 unless this node is the leader. */
   readonly commitMs?: number;

@@ -164,9 +164,11 @@ export class RaftNode<Result> implements Group<Result> {
     this.#schedule();
   }
 
-  read(done: (outcome: ReadOutcome) => void): void {
-    this.#reads.request(done);
-    this.#schedule();
+  read(done: (outcome: ReadOutcome) => void, slackMs = 0): void {
+    const isPassive =
+      slackMs >= this.#settings.heartbeatMs && this.#core.role === 'leader' && !this.#stopped;
+    this.#reads.request(done, isPassive);
+    if (!isPassive) this.#schedule();
   }
 
   status(): GroupStatus {
@@ -241,6 +243,8 @@ export class RaftNode<Result> implements Group<Result> {
     const gapMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
     core.setLastWriteMs(this.#log.lastWriteMs);
+    // Passive reads come before the tick, so that they can join the heartbeat round that the tick starts.
+    this.#reads.offerPassive((id) => core.read(id, true));
     core.tick({ monotonicMs: nowMs, wallMs: clock.wallMs() });
     if (gapMs >= electionTimeoutMinMs) this.#emit({ kind: 'stalled', gapMs });
     this.#watchRole();

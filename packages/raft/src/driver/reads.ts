@@ -3,6 +3,7 @@ import type { ReadId } from '../core/rpc.ts';
 import type { ReadOutcome, RefusalReason } from './group.ts';
 
 type Done = (outcome: ReadOutcome) => void;
+type Submit = (id: ReadId) => RefusalReason | undefined;
 
 /**
  * Maximum time that a confirmed read waits to be served. This keeps reads from accumulating behind a stalled state
@@ -15,7 +16,8 @@ const APPLY_MS_MAX = 10_000;
  * to be applied.
  */
 export class Reads {
-  #requested: Done[] = [];
+  readonly #requested: Done[] = [];
+  readonly #requestedPassive: Done[] = [];
   readonly #unconfirmed = new Map<ReadId, Done>();
   /** Confirmed reads, oldest first. */
   #confirmed: { index: LogIndex; done: Done; sinceMs: number }[] = [];
@@ -27,20 +29,28 @@ export class Reads {
     return this.#count;
   }
 
-  request(done: Done): void {
+  request(done: Done, isPassive = false): void {
     this.#count += 1;
-    this.#requested.push((outcome) => {
+    (isPassive ? this.#requestedPassive : this.#requested).push((outcome) => {
       this.#count -= 1;
       done(outcome);
     });
   }
 
   /** Submits all newly requested reads to the core as a single request. */
-  offer(nowMs: number, read: (id: ReadId) => RefusalReason | undefined): void {
+  offer(nowMs: number, read: Submit): void {
     this.#expire(nowMs);
-    if (this.#requested.length === 0) return;
-    const requested = this.#requested;
-    this.#requested = [];
+    this.#submit(this.#requested, read);
+  }
+
+  /** Does the same for the reads that can wait for the next heartbeat round. */
+  offerPassive(read: Submit): void {
+    this.#submit(this.#requestedPassive, read);
+  }
+
+  #submit(queued: Done[], read: Submit): void {
+    if (queued.length === 0) return;
+    const requested = queued.splice(0);
     this.#lastId += 1;
     const id = this.#lastId;
     const refusal = read(id);
@@ -70,8 +80,8 @@ export class Reads {
   }
 
   refuseAll(reason: RefusalReason): void {
-    const dones = [...this.#requested, ...this.#confirmed.map(({ done }) => done)];
-    this.#requested = [];
+    const requested = [...this.#requested.splice(0), ...this.#requestedPassive.splice(0)];
+    const dones = [...requested, ...this.#confirmed.map(({ done }) => done)];
     this.#confirmed = [];
     for (const done of dones) done({ kind: 'refused', reason });
     for (const id of this.#unconfirmed.keys()) this.refused(id, reason);

@@ -48,6 +48,29 @@ describe('reads', () => {
     expect(network.sentOf('heartbeat', 1)).toHaveLength(before + 4);
   });
 
+  it('a passive read starts no round, and only a round that is sent after it confirms it', () => {
+    const network = led();
+    network.hold(isReply);
+    network.tick(50);
+    const before = network.sentOf('heartbeat', 1).length;
+    network.node(1).read(1, true);
+    network.release();
+    expect(network.sentOf('heartbeat', 1)).toHaveLength(before);
+    expect(idsOf(network, 1)).toEqual([]);
+    network.tick(50);
+    expect(idsOf(network, 1)).toEqual([1]);
+  });
+
+  it('the round of a passive read does not delay the round of another read', () => {
+    const network = led();
+    network.hold(isReply);
+    network.node(1).read(1, true);
+    network.tick(50);
+    const before = network.sentOf('heartbeat', 1).length;
+    network.node(1).read(2);
+    expect(network.sentOf('heartbeat', 1)).toHaveLength(before + 2);
+  });
+
   it('L01 a read waits for the no-op of the term, and is never older than it (§8)', () => {
     const network = new CoreNetwork({ logs: { 1: [1, 1], 2: [1, 1], 3: [1, 1] } });
     const heal = network.drop(({ kind }) => kind === 'append-entries');

@@ -85,8 +85,8 @@ export class CoreNode {
     return proposed;
   }
 
-  read(id: number): ReturnType<Raft['read']> {
-    const refusal = this.core.read(id);
+  read(id: number, isPassive = false): ReturnType<Raft['read']> {
+    const refusal = this.core.read(id, isPassive);
     this.act();
     return refusal;
   }
