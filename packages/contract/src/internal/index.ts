@@ -14,6 +14,7 @@ export type { OutputEventBody, SupersededBody } from '../calls/output.ts';
 export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
 export { inheritBackoffCap } from '../topic-settings.ts';
 export { isCoveredByProblems } from '../covered-diagnoses.ts';
+export { HOLD } from '../held-receives.ts';
 export { FAST_ROUTES } from '../fast-routes.ts';
 export { RANKS_PER_ORDER } from '../limits.ts';
 export { type ClusterProblem, PROBLEM_KINDS } from '../calls/observations.ts';

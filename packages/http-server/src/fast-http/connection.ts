@@ -22,6 +22,8 @@ const requestStart = channel('http.server.request.start');
 /** A new connection that is silent for this long is handed to `node:http`, which enforces the header timeout. */
 const FIRST_REQUEST_MS = 1_000;
 
+const [CR, LF] = [0x0d, 0x0a];
+
 /**
  * Serves a connection without `node:http` as long as its requests are small, simple and not pipelined. Each request
  * must also arrive in a single chunk. Most clients meet these conditions. As soon as a request does not meet the
@@ -65,8 +67,12 @@ export class FastHttpConnection {
       .on('close', this.#closed);
   }
 
-  readonly #onData = (chunk: Buffer): void => {
+  readonly #onData = (data: Buffer): void => {
     if (this.#isClosing) return;
+    // A client answers the interim responses of a held receive with an empty line, which is ignored (RFC 9112, §2.2).
+    const hasEmptyLine = data[0] === CR && data[1] === LF && this.#pipelinedBytes === undefined;
+    if (hasEmptyLine && data.length === 2) return;
+    const chunk = hasEmptyLine ? data.subarray(2) : data;
     if (this.#response !== undefined) {
       this.#socket.pause();
       this.#pipelinedBytes =

@@ -1,5 +1,6 @@
 import { type IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { HOLD } from '@rrmq/contract/internal';
 
 /** A request that arrived complete, including its body, in a single chunk. */
 export class FastHttpRequest extends IncomingMessage {
@@ -49,7 +50,7 @@ const END = '\r\n\r\n';
 const REQUEST_LINE = /^(GET|PUT|POST) (\/[!-~]*) HTTP\/1\.1$/;
 /** Matches a header line. The pattern accepts only a subset of what RFC 9110 allows (§5.5 and §5.6.2). */
 const FIELD = /^([A-Za-z][A-Za-z0-9-]*): ?((?:[!-~](?:[ -~]*[!-~])?)?)$/;
-const CONNECTION = /^(?:keep-alive|close)$/i;
+const CONNECTION = new RegExp(`^(?:keep-alive|close|${HOLD.option})$`, 'i');
 const LENGTH = /^\d{1,6}$/;
 /** The content types of RRMQ's own APIs and of both AWS protocols. */
 const CONTENT_TYPE =

@@ -16,6 +16,7 @@ type Release = (topic: string, tokens: readonly Buffer[]) => void;
 
 /** One receive request of a lane. */
 export interface LaneRequest {
+  readonly lane: string;
   readonly number: number;
   readonly topic: string;
   /** Whether the client has given up on the response. */
@@ -45,14 +46,22 @@ export class ReceiveLanes {
     const number = Number(sent);
     const previous = this.#recent.get(id) ?? this.#older.get(id);
     const isAbandoned = number < (previous?.number ?? 0);
-    const request: LaneRequest = { number, topic, isAbandoned, leases: undefined };
+    const request: LaneRequest = { lane: id, number, topic, isAbandoned, leases: undefined };
     if (isAbandoned) return request;
     // A proxy may repeat a request, in which case either response can be the one that arrives.
     if (previous !== undefined && previous.number < number && previous.number > Number(received))
       this.#abandon(previous);
-    if (this.#recent.size < LANES_MAX || this.#recent.has(id)) this.#recent.set(id, request);
-    this.#timer ??= setInterval(() => this.#age(), GENERATION_MS).unref();
+    this.keep(request);
     return request;
+  }
+
+  /** Remembers a request for another period. Returns `false` if the client has given up on it. */
+  keep(request: LaneRequest): boolean {
+    const { lane, isAbandoned } = request;
+    if (isAbandoned) return false;
+    if (this.#recent.size < LANES_MAX || this.#recent.has(lane)) this.#recent.set(lane, request);
+    this.#timer ??= setInterval(() => this.#age(), GENERATION_MS).unref();
+    return true;
   }
 
   /** Records the leases of a response. Only the tokens of deliveries are kept, because deliveries hold their bodies. */

@@ -39,6 +39,13 @@ const RETRY_MS = 20;
  */
 const OUTCOME_MS_MAX = 1000;
 
+/**
+ * An empty response may be late by this share of its wait, up to the maximum. That lets the leader's periodic heartbeats
+ * confirm it, so that idle consumers cause no traffic between the nodes.
+ */
+const SLACK_SHARE = 0.1;
+const SLACK_MS_MAX = 100;
+
 export interface WaitingReceivesOptions {
   readonly group: Pick<Group<QueueResult>, 'propose' | 'read' | 'watchProgress'> & {
     status(): Pick<GroupStatus, 'role' | 'term'>;
@@ -144,17 +151,37 @@ export class WaitingReceives {
       confirming: false,
       cancelTimer: () => undefined,
     };
-    if (waitMs > 0 && !waitsForever(request)) {
-      waiter.cancelTimer = this.#options.timers.after(waitMs, () => {
-        waitList.overdue.add(waiter);
-        if (waiter.state === 'waiting') this.#confirm(waiter);
-        this.#maybeEnd(waiter);
-      });
-    }
+    if (waitMs > 0 && !waitsForever(request)) this.#startTimer(waiter, waitMs);
     waitList.join(waiter);
     if (waitMs === 0) waitList.overdue.add(waiter);
     this.#count += 1;
     return waiter;
+  }
+
+  #startTimer(waiter: Waiter, waitMs: number): void {
+    waiter.cancelTimer = this.#options.timers.after(waitMs, () => {
+      waiter.waitList.overdue.add(waiter);
+      if (waiter.state === 'waiting') this.#confirm(waiter);
+      this.#maybeEnd(waiter);
+    });
+  }
+
+  /** Restarts a timed-out wait if its request wants that. This reports no empty topic, so it needs no confirmation. */
+  #renews(waiter: Waiter): boolean {
+    const { request, waitList, settled } = waiter;
+    if (request.renew === undefined || settled === undefined) return false;
+    if (this.#mayHaveMessages(waitList) || this.#queueRefusal(waitList.topic) !== undefined)
+      return false;
+    const waitMs = request.renew(settled);
+    if (waitMs === undefined) return false;
+    waitList.overdue.delete(waiter);
+    this.#startTimer(waiter, waitMs);
+    return true;
+  }
+
+  #mayHaveMessages({ topic }: WaiterQueue): boolean {
+    const { queue } = this.#options;
+    return queue.isPurging(topic) || queue.available(topic) > 0;
   }
 
   /** Proposes a new waiter's settlements. Any messages that the settlements unblock go to earlier waiters first. */
@@ -286,7 +313,9 @@ export class WaitingReceives {
   #confirm(waiter: Waiter): void {
     if (waiter.confirmed || waiter.confirming) return;
     const { overdue, topic } = waiter.waitList;
-    if (!overdue.has(waiter) && this.#queueRefusal(topic) === undefined) return;
+    const isRefused = this.#queueRefusal(topic) !== undefined;
+    if (!isRefused && (!overdue.has(waiter) || this.#renews(waiter))) return;
+    const slackMs = isRefused ? 0 : Math.min(waiter.request.waitMs * SLACK_SHARE, SLACK_MS_MAX);
     waiter.confirming = true;
     this.#options.group.read((outcome) => {
       waiter.confirming = false;
@@ -297,7 +326,7 @@ export class WaitingReceives {
       if (code !== undefined) return this.#end(waiter, { kind: 'refused', code });
       this.#serve(waiter.waitList);
       return this.#maybeEnd(waiter);
-    });
+    }, slackMs);
   }
 
   #queueRefusal(topic: string): QueueRefusal | undefined {
@@ -374,8 +403,7 @@ export class WaitingReceives {
   #maybeEnd(waiter: Waiter): void {
     const { waitList, state, confirmed } = waiter;
     if (state !== 'waiting' || !waitList.overdue.has(waiter) || !confirmed) return;
-    const { queue } = this.#options;
-    if (queue.isPurging(waitList.topic) || queue.available(waitList.topic) > 0) return;
+    if (this.#mayHaveMessages(waitList) || this.#renews(waiter)) return;
     this.#finish(waiter, { kind: 'empty', settled: waiter.settled ?? [] });
   }
 

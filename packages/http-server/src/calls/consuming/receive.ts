@@ -7,6 +7,7 @@ import {
   tokensOf,
 } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
+import { HOLD } from '@rrmq/contract/internal';
 import {
   type Delivery,
   type LeasedNow,
@@ -39,6 +40,7 @@ import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
 import type { Input } from '../../v1-api.ts';
 import { afterPurge, commit, propose } from '../shared/proposals.ts';
 import { maxFailuresBody } from '../shared/retry-fields.ts';
+import { HeldReceive } from './held-receive.ts';
 import { settledText } from './settle.ts';
 import { settlementsOf } from './settlements.ts';
 import { findJobsWithSteps, hidesSteps } from './step-hints.ts';
@@ -59,6 +61,7 @@ interface Receive extends ReceiveRequest {
   readonly tokens: readonly string[];
   /** Number of messages that the client can start immediately, if the client reported it. */
   readonly slots: number | undefined;
+  renew: ReceiveRequest['renew'];
 }
 
 /** Applies any settlements in the request, then leases messages. */
@@ -94,6 +97,7 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
     waitMs: Math.min(waitMs, input.timeoutMs),
     settle: settlements,
     onSettled: (results) => workers.settled(call, topic, settlements, results),
+    renew: undefined,
     tokens: tokensOf(settle),
     isAhead: call.idempotencyKey === undefined && isPrefetching(call),
     ...lease,
@@ -105,10 +109,7 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
   }
   workers.opened(call, topic);
   if (call.idempotencyKey !== undefined) return receiveOnce(call, request);
-  // The timeout starts when the long poll ends, so that a request that finds no messages gets an empty response instead
-  // of an error.
-  call.setDeadline(request.waitMs + Math.max(input.waitMs, GRACE_MS_MIN), NOT_COMMITTED_IN_TIME);
-  return waitForMessages(call, request);
+  return waitForMessages(call, request, Math.max(input.waitMs, GRACE_MS_MIN));
 }
 
 const keyTerms = (sameKey: boolean | undefined) => (sameKey === true ? { sameKey } : undefined);
@@ -133,10 +134,20 @@ function settingsText(
   return `${fields}"limited":${settings !== undefined && hasDeliveryLimits(settings)},`;
 }
 
-function waitForMessages(call: Call, request: Receive): undefined {
+/** `graceMs` starts when the wait ends, so that a request that finds no messages gets an empty response, not an error. */
+function waitForMessages(call: Call, request: Receive, graceMs: number): undefined {
   const { node } = call;
   const { lanes } = node.leaseRenewer;
   const lane = lanes.open(request.topic, readLane(call));
+  call.setDeadline(request.waitMs + graceMs, NOT_COMMITTED_IN_TIME);
+  const held = HeldReceive.open(call, request.topic, request.waitMs);
+  if (held !== undefined)
+    request.renew = (settled) => {
+      if (lane !== undefined && !lanes.keep(lane)) return undefined;
+      const waitMs = held.renew(() => settledText(request.tokens, settled, node.queue));
+      if (waitMs !== undefined) call.setDeadline(HOLD.intervalMs + graceMs, NOT_COMMITTED_IN_TIME);
+      return waitMs;
+    };
   const cancelWait = node.receives.receive(request, (outcome) => {
     if (outcome.kind === 'received') {
       deliver(call, request, outcome);
