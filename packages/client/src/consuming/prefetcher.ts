@@ -81,6 +81,8 @@ export class Prefetcher<Body> {
   #carryTimer: Timer | undefined;
   #isLimited = false;
   #wasEmpty = false;
+  /** Whether the last request had to wait for its messages, so that prefetching would gain nothing. */
+  #isQuiet = false;
   /** Whether the last response had the topic's `leaseMs`, so that the node can choose the duration of new leases. */
   #isLeaseReported = false;
   #settingsFetchedMs = performance.now();
@@ -96,7 +98,10 @@ export class Prefetcher<Body> {
       onDrained: options.onChange,
       onFailed: options.onFailed,
     });
-    this.#receiver = new Receiver(options);
+    this.#receiver = new Receiver(options, {
+      onWaiting: () => this.#resumeSettling(),
+      isWanted: (receive) => this.#countWanted(receive).max >= receive.max,
+    });
     this.#buffer = new PrefetchBuffer({
       extender: this.leases.extender,
       freeSlots: options.freeSlots,
@@ -271,27 +276,36 @@ export class Prefetcher<Body> {
   /** Sends receive requests while the buffer has space. Several run concurrently only if the topic has a backlog. */
   #refill(): void {
     while (!this.#isClosing && !this.#isPaused && this.#receives.size < this.#window.receives) {
-      let reserved = this.#buffer.size;
-      for (const { max } of this.#receives.keys()) reserved += max;
-      const slots = Math.max(0, this.#options.freeSlots() - reserved);
-      const isOnDemand = this.#isLimited || this.#options.prefetch === 0;
-      const max = Math.min(isOnDemand ? slots : this.#space(reserved), this.#window.batchMax);
+      const { max, slots } = this.#countWanted();
       if (max < 1) return;
       const settlements = this.leases.settler.take();
       // A long poll would delay the results of the settlements.
       const isLongPoll = settlements === undefined && this.#wasEmpty;
-      const poll = this.#isLimited
-        ? { waitMs: LIMITED_WAIT_MS, signal: this.#aborting.signal }
-        : { waitMs: POLL_MS_MAX, signal: this.#polling.signal };
+      const pollMs = this.#isLimited ? LIMITED_WAIT_MS : POLL_MS_MAX;
       const receive = {
         max,
         slots,
         settlements,
         startedMs: performance.now(),
-        ...(isLongPoll ? poll : { waitMs: 0 }),
+        waitMs: isLongPoll ? pollMs : 0,
+        isWaiting: isLongPoll,
+        mayHold: !this.#isLimited,
+        signal: (this.#isLimited ? this.#aborting : this.#polling).signal,
       };
       this.#receives.set(receive, this.#receive(receive));
     }
+  }
+
+  /** Returns the size of the next request, or of the one that would follow `ending`. */
+  #countWanted(ending?: Receive): Pick<Receive, 'max' | 'slots'> {
+    let reserved = this.#buffer.size - (ending?.max ?? 0);
+    for (const { max } of this.#receives.keys()) reserved += max;
+    const slots = Math.max(0, this.#options.freeSlots() - reserved);
+    const isOnDemand = this.#isLimited || this.#options.prefetch === 0;
+    // On a quiet topic, a busy consumer lets its next ack carry the request.
+    const isEarly = this.#isQuiet && slots === 0 && this.#options.prefetch === undefined;
+    const wanted = isOnDemand || isEarly ? slots : this.#space(reserved);
+    return { max: Math.min(wanted, this.#window.batchMax), slots };
   }
 
   /** Returns the free space in the buffer, or 0 if there is too little to justify a request. */
@@ -313,8 +327,8 @@ export class Prefetcher<Body> {
     this.#refill();
     const isTooMuch = this.leases.settler.waitingBehind >= MESSAGES_PER_CALL_MAX;
     const sinceMs = performance.now() - CARRY_WAIT_MS_MAX;
-    const endsSoon = ({ waitMs, startedMs }: Receive): boolean =>
-      waitMs === 0 && startedMs > sinceMs;
+    const endsSoon = ({ isWaiting, startedMs }: Receive): boolean =>
+      !isWaiting && startedMs > sinceMs;
     if (!isTooMuch && [...this.#receives.keys()].some(endsSoon)) {
       this.#scheduleCarryCheck();
       return true;
@@ -341,15 +355,20 @@ export class Prefetcher<Body> {
       await this.#recover(receive, error);
     }
     this.#receives.delete(receive);
-    this.leases.settler.flush();
-    this.#options.onChange();
+    this.#resumeSettling();
     this.#scheduleRefill();
   }
 
-  async #recover({ settlements, signal }: Receive, error: unknown): Promise<void> {
+  /** Sends the settlements that were waiting for a receive request, which has now ended or is waiting for messages. */
+  #resumeSettling(): void {
+    this.leases.settler.flush();
+    this.#options.onChange();
+  }
+
+  async #recover({ settlements, signal, isWaiting }: Receive, error: unknown): Promise<void> {
     this.#window.failed();
     // A pause has ended this long poll.
-    if (signal?.aborted === true && !this.#isClosing) return undefined;
+    if (isWaiting && signal.aborted && !this.#isClosing) return undefined;
     // One settlement may be the cause. If the receive request itself is invalid, the next one fails too.
     if (settlements !== undefined && isBodyRefusal(error))
       return this.leases.settler.resend(settlements);
@@ -397,6 +416,7 @@ export class Prefetcher<Body> {
     this.#keep(received, leaseMs);
     if (this.#isPaused) this.#buffer.releaseLast(this.#buffer.size);
     this.#wasEmpty = messages.length === 0;
+    this.#isQuiet = receive.isWaiting && messages.length <= receive.slots;
     if (limited) return;
     const wasFull = messages.length === receive.max;
     this.#prefetch.filled(wasFull, performance.now() - respondedMs, messages.length);

@@ -1,10 +1,16 @@
 import { type TopicSettingsBody, headers } from '@rrmq/contract';
+import { HOLD } from '@rrmq/contract/internal';
 import { ACCEPT_BYTES, type ApiCaller, type DataRequest } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import type { ReceiveLane } from '../transport/receive-lane.ts';
 import type { ReplyBody } from '../transport/reply.ts';
 import { RrmqError } from '../common/error.ts';
-import { type ReceivedText, decodeReceived, encodeReceive } from '../messages/message-codec.ts';
+import {
+  type ReceivedText,
+  decodeReceived,
+  decodeSettled,
+  encodeReceive,
+} from '../messages/message-codec.ts';
 import { performance } from '../platform/timers.ts';
 import { asOutage } from '../handlers/settle-errors.ts';
 import type { SettleBatch } from './settle-batch.ts';
@@ -26,17 +32,30 @@ export interface ReceiverOptions {
   readonly onReceiveError: (error: RrmqError) => void;
 }
 
+/** Connects a receiver to the prefetcher while the node holds a request. */
+export interface HoldHooks {
+  /** Called when the node starts to hold a request that was expected to end at once. */
+  readonly onWaiting: () => void;
+  /** Returns whether the consumer still has room for the messages that a request asked for. */
+  readonly isWanted: (receive: Receive) => boolean;
+}
+
 /** One receive request of a consumer. */
 export interface Receive {
   readonly max: number;
   /** Number of the requested messages that could start immediately. */
   readonly slots: number;
-  readonly settlements: SettleBatch | undefined;
+  /** The settlements that the request carries, until the node has confirmed them. */
+  settlements: SettleBatch | undefined;
   readonly startedMs: number;
   /** How long the node waits for messages. */
   readonly waitMs: number;
-  /** Cancels the request. */
-  readonly signal?: AbortSignal;
+  /** Whether the request waits for messages, because it is a long poll or because the node holds it. */
+  isWaiting: boolean;
+  /** Whether the node may hold the request. */
+  readonly mayHold: boolean;
+  /** Cancels the request while it waits for messages. */
+  readonly signal: AbortSignal;
 }
 
 export interface Received extends ReceivedText {
@@ -92,17 +111,31 @@ function giveBack(api: ApiCaller, topic: string, lane: ReceiveLane): Promise<voi
   });
 }
 
+/** Passes the results in an interim response to a request's settlements. Returns `false` if the results are missing. */
+function confirmSettlements(receive: Receive, results = '[]'): boolean {
+  const { settlements } = receive;
+  const settled = decodeSettled(`{"settled":${results}}`, settlements?.size ?? 0);
+  if (settled === undefined) return false;
+  receive.settlements = undefined;
+  settlements?.settle(settled);
+  return true;
+}
+
 /** Sends a consumer's requests for messages, and reports when they keep failing. */
 export class Receiver {
   readonly #options: ReceiverOptions;
+  readonly #hooks: HoldHooks;
   /** Time of the first failure since the last successful request. */
   #failingSinceMs: number | undefined;
   #isReported = false;
+  /** What becomes of interim responses. Unless they arrive, a held request would delay its settlements. */
+  #interims: 'unknown' | 'arrive' | 'mishandled' = 'unknown';
   /** While this is set, requests that carry no settlements are not retried. */
   isClosed = false;
 
-  constructor(options: ReceiverOptions) {
+  constructor(options: ReceiverOptions, hooks: HoldHooks) {
     this.#options = options;
+    this.#hooks = hooks;
   }
 
   /** Fetches the topic's settings. The first call gives up early, so that a wrong URL is reported promptly. */
@@ -117,42 +150,71 @@ export class Receiver {
   }
 
   async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
-    const { max, slots, settlements, waitMs, signal } = receive;
+    const { max, slots, waitMs, signal } = receive;
     const { topic, api } = this.#options;
-    const text = encodeReceive({ max, waitMs, leaseMs }, settlements?.text);
-    let [sentMs, respondedMs] = [0, Infinity];
-    const request = {
+    let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
+    const onInterim = (scope: CallScope, fields: Readonly<Record<string, string>>): boolean => {
+      // A node sends no `Date` here, so a proxy has mistaken this response for the final one.
+      this.#interims = 'date' in fields ? 'mishandled' : 'arrive';
+      this.#endOutage();
+      if (!receive.isWaiting && confirmSettlements(receive, fields[HOLD.settledHeader])) {
+        receive.isWaiting = true;
+        this.#hooks.onWaiting();
+        scope.follow(signal);
+      }
+      if (!(HOLD.pingHeader in fields)) return false;
+      // The node sends a ping only after the answer to the previous one, so any lease starts after that answer.
+      [sentMs, answeredMs] = [answeredMs, performance.now()];
+      return receive.isWaiting && this.#hooks.isWanted(receive);
+    };
+    const request = (scope: CallScope): DataRequest<Received> => ({
       name: 'receive',
       topic,
       headers: { [headers.prefer]: `${PREFERENCES}, slots=${slots}`, ...ACCEPT_BYTES },
       encode: () => {
-        sentMs = performance.now();
-        return { text, waitMs };
+        const { settlements } = receive;
+        sentMs = answeredMs = performance.now();
+        carried = settlements?.size ?? 0;
+        return { text: encodeReceive({ max, waitMs, leaseMs }, settlements?.text), waitMs };
       },
       onHeaders: () => {
         respondedMs = performance.now();
       },
-      decode: (reply: ReplyBody): Received | undefined => {
-        const received = decodeReceived(reply, settlements?.size ?? 0);
+      onInterim:
+        receive.mayHold &&
+        (waitMs > 0 ? this.#interims !== 'mishandled' : this.#interims === 'arrive')
+          ? (fields) => onInterim(scope, fields)
+          : undefined,
+      decode: (reply) => {
+        const received = decodeReceived(reply, carried);
         return received && { ...received, reply, sentMs, respondedMs };
       },
-      shouldRetry: (error: RrmqError): boolean => {
+      shouldRetry: (error) => {
+        if (error.code === 'timeout' && this.#interims === 'arrive') this.#interims = 'unknown';
         this.#failingSinceMs ??= performance.now();
         if (performance.now() - this.#failingSinceMs >= OUTAGE_MS) this.#report(error);
-        return error.retryable && (!this.isClosed || settlements !== undefined);
+        return error.retryable && (!this.isClosed || receive.settlements !== undefined);
       },
-    } as const;
-    const limits = { timeoutMs: api.pending.timeoutMs + waitMs, signal, isSoftDeadline: true };
+    });
+    const limits = {
+      timeoutMs: api.pending.timeoutMs + waitMs,
+      signal: receive.isWaiting ? signal : undefined,
+      isSoftDeadline: true,
+    };
     return this.#watch(
-      api.pending.runUncounted(limits, (scope) => sendReceive(api, request, scope)),
+      api.pending.runUncounted(limits, (scope) => sendReceive(api, request(scope), scope)),
     );
+  }
+
+  #endOutage(): void {
+    this.#failingSinceMs = undefined;
+    this.#isReported = false;
   }
 
   async #watch<Value>(call: Promise<Value>): Promise<Value> {
     try {
       const value = await call;
-      this.#failingSinceMs = undefined;
-      this.#isReported = false;
+      this.#endOutage();
       return value;
     } catch (thrown) {
       const error = asOutage(thrown);

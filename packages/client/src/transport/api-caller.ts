@@ -8,12 +8,14 @@ import {
   headers,
   listsBytesCoding,
 } from '@rrmq/contract';
+import { HOLD } from '@rrmq/contract/internal';
 import { invalidTopicName, type RrmqError } from '../common/error.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
 import { performance } from '../platform/timers.ts';
 import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
+import type { Hold } from './connection.ts';
 import type { CallScope } from './call-scope.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { ReceiveLane } from './receive-lane.ts';
@@ -77,6 +79,8 @@ export interface DataRequest<Value> {
   };
   /** Called when the response headers arrive. */
   readonly onHeaders?: () => void;
+  /** Asks the node to hold a receive request. */
+  readonly onInterim?: Hold['onInterim'] | undefined;
   /** Decodes a successful response. Returns `undefined` if the body is not valid for this request. */
   decode(body: ReplyBody): Value | undefined;
   /** Called with each error response, before `shouldRetry`. */
@@ -109,6 +113,7 @@ interface DataAttempt {
   /** The longest time that an earlier attempt has waited in vain. */
   readonly silenceMs: number;
   readonly lane: ReceiveLane | undefined;
+  readonly hold: Hold | undefined;
 }
 
 /** Sends HTTP API requests, using the endpoint definitions in `@rrmq/contract`. */
@@ -188,13 +193,24 @@ export class ApiCaller {
     const path = pathOf(request.name, request.topic);
     // Fast responses to other requests must not keep a slow request from getting more time.
     let silenceMs = 0;
-    const { lane } = request;
+    const { lane, onInterim } = request;
     const attempt = async (url: string): Promise<AttemptResult<Value>> => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
-      const raw = this.#encodeData(request, path, text, { waitMs, silenceMs, lane });
-      const sentMs = performance.now();
+      let dueMs = performance.now() + waitMs;
+      const hold: Hold | undefined = onInterim && {
+        extraMs: Math.max(HOLD.intervalMs - waitMs, 0),
+        onInterim: (fields) => {
+          const nowMs = performance.now();
+          if (nowMs >= dueMs) this.#responseTimeout.record(nowMs - dueMs);
+          dueMs = nowMs + HOLD.intervalMs;
+          this.#silenceMs = 0;
+          scope.restart(HOLD.intervalMs);
+          return onInterim(fields);
+        },
+      };
+      const raw = this.#encodeData(request, path, text, { waitMs, silenceMs, lane, hold });
       const asked = await this.#caller.askLeader(url, raw, scope);
-      const lateMs = performance.now() - sentMs - waitMs;
+      const lateMs = performance.now() - dueMs;
       if (asked.kind === 'failure') {
         if (asked.leaderHint === undefined) {
           silenceMs = Math.max(silenceMs, lateMs);
@@ -338,7 +354,7 @@ export class ApiCaller {
     request: DataRequest<Value>,
     path: string,
     body: RequestBody,
-    { waitMs, silenceMs, lane }: DataAttempt,
+    { waitMs, silenceMs, lane, hold }: DataAttempt,
   ): LeaderRequest {
     const { name, onHeaders } = request;
     const answerTimeoutMs = this.#responseTimeout.ms(Math.max(silenceMs, this.#silenceMs));
@@ -356,6 +372,7 @@ export class ApiCaller {
       headers: fields,
       body,
       onHeaders,
+      hold,
       responseTimeoutMs: waitMs + answerTimeoutMs,
       dueMs: waitMs,
     };

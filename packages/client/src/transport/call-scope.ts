@@ -1,4 +1,5 @@
 import { RrmqError } from '../common/error.ts';
+import { TIMER_MS_MAX } from '../common/options.ts';
 import { delay } from '../platform/delay.ts';
 import { allowManyListeners } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
@@ -31,12 +32,12 @@ export class CallScope {
   /** Time limit for the call. */
   readonly timeoutMs: number;
   readonly #originalTimeoutMs: number;
-  readonly #endsMs: number;
+  #endsMs: number;
   /** Created on demand, because a signal costs more than the rest of a small request. */
   #controller: AbortController | undefined;
   readonly #listeners = new Set<() => void>();
-  readonly #timer: Timer;
-  readonly #callerSignal: AbortSignal | undefined;
+  #timer: Timer;
+  #callerSignal: AbortSignal | undefined;
   readonly #abort = (): void => this.#finish('aborted');
   readonly #isSoftDeadline: boolean;
   #transfers = 0;
@@ -48,11 +49,16 @@ export class CallScope {
     this.#endsMs = performance.now() + timeoutMs;
     this.#timer = setTimeout(() => this.#expire(), timeoutMs);
     this.#isSoftDeadline = isSoftDeadline === true;
-    this.#callerSignal = callerSignal;
+    if (callerSignal !== undefined) this.follow(callerSignal);
+  }
+
+  /** Ends the call when `signal` aborts. A call can follow only one signal. */
+  follow(signal: AbortSignal): void {
+    this.#callerSignal = signal;
     // Many calls can share one signal.
-    if (callerSignal !== undefined) allowManyListeners(callerSignal);
-    if (callerSignal?.aborted === true) this.#finish('aborted');
-    else callerSignal?.addEventListener('abort', this.#abort, { once: true });
+    allowManyListeners(signal);
+    if (signal.aborted) this.#finish('aborted');
+    else signal.addEventListener('abort', this.#abort, { once: true });
   }
 
   /** A signal that fires when the call times out or is aborted by the caller. */
@@ -91,6 +97,14 @@ export class CallScope {
       if (performance.now() >= this.#endsMs) this.#expire();
     };
     return { begin: () => move(true), end };
+  }
+
+  /** Restarts the time limit after `waitMs`, because the call has made progress and is expected to wait that long. */
+  restart(waitMs: number): void {
+    const ms = Math.min(this.timeoutMs + waitMs, TIMER_MS_MAX);
+    clearTimeout(this.#timer);
+    this.#endsMs = performance.now() + ms;
+    this.#timer = setTimeout(() => this.#expire(), ms);
   }
 
   /** Times out the call immediately if less than `minMs` remains before its deadline. */

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
+import { TIMER_MS_MAX } from '../common/options.ts';
 import { setImmediate } from '../platform/timers.ts';
 import { lookup } from './dns-cache.ts';
 import { type HttpResponse, ResponseParser } from './response-parser.ts';
@@ -34,12 +35,21 @@ export interface NoResponse {
   readonly isTimeout: boolean;
 }
 
+/** Lets the node keep a receive request open. See docs/decisions/0050-held-receives.md. */
+export interface Hold {
+  /** How much longer the connection may be idle once an interim response has arrived. */
+  readonly extraMs: number;
+  /** Called with the headers of each interim response. Returns whether to answer it, which keeps the request open. */
+  onInterim(headers: HttpResponse['headers']): boolean;
+}
+
 /** One request and the callbacks for its response. */
 export interface Exchange {
   /** The request line and headers, followed by the body. */
   readonly chunks: readonly (string | Uint8Array)[];
   /** How long the connection may be idle before the response starts. */
   readonly idleMs: number;
+  readonly hold?: Hold | undefined;
   onHeaders(): void;
   /** Called exactly once. */
   onEnd(result: HttpResponse | NoResponse): void;
@@ -158,11 +168,24 @@ export class Connection {
     } catch (error) {
       return this.close(error);
     }
+    if (parser.interims.length > 0) this.#onInterims(exchange);
+    // A callback may have canceled the request.
+    if (this.#exchange !== exchange) return undefined;
     if (parser.hasHeaders && !hadHeaders) exchange.onHeaders();
     const { response } = parser;
     if (response !== undefined) this.#finish(exchange, response);
     else if (parser.hasHeaders) this.#setIdleTimeout(Math.max(exchange.idleMs, IDLE_TIMEOUT_MS));
     return undefined;
+  }
+
+  #onInterims({ hold, idleMs }: Exchange): void {
+    const { interims, hasHeaders } = this.#parser;
+    const arrived = interims.splice(0);
+    // The final response repeats everything that the interim responses say.
+    if (hold === undefined || hasHeaders) return;
+    this.#setIdleTimeout(Math.min(idleMs + hold.extraMs, TIMER_MS_MAX));
+    for (const headers of arrived)
+      if (hold.onInterim(headers) && this.#state === 'open') this.#socket.write('\r\n');
   }
 
   #finish(exchange: Exchange, response: HttpResponse): void {

@@ -39,7 +39,7 @@ type Expected =
 const malformed = (what: string): Error => new Error(`The HTTP response has ${what}`);
 
 /**
- * Parses the response to one `POST` request (RFC 9112), and skips any interim responses before it. Nodes always send a
+ * Parses the response to one `POST` request (RFC 9112), and any interim responses before it. Nodes always send a
  * `Content-Length`, but a proxy may use any framing.
  */
 export class ResponseParser {
@@ -53,6 +53,8 @@ export class ResponseParser {
   #bodyBytes = 0;
   /** Number of bytes that are missing from a sized body or from the current chunk. */
   #missingBytes = 0;
+  /** The headers of the `102` responses that have arrived. The caller removes the ones that it has handled. */
+  readonly interims: HttpResponse['headers'][] = [];
 
   /** Whether the final response's headers have arrived. */
   get hasHeaders(): boolean {
@@ -124,8 +126,8 @@ export class ResponseParser {
     const statusLine = lines[0] ?? '';
     if (!STATUS_LINE.test(statusLine)) throw malformed('an invalid status line');
     const status = Number(statusLine.slice(9, 12));
-    if (status < 200) return;
-    const headers = this.#headers;
+    if (status < 200 && status !== 102) return;
+    const headers: Record<string, string> = status === 102 ? {} : this.#headers;
     for (let index = 1; index < lines.length; index++) {
       const line = lines[index] ?? '';
       const colon = line.indexOf(':');
@@ -134,6 +136,7 @@ export class ResponseParser {
       const value = line.slice(colon + 1).trim();
       headers[name] = Object.hasOwn(headers, name) ? `${headers[name]}, ${value}` : value;
     }
+    if (status === 102) return void this.interims.push(headers);
     this.#status = status;
     this.#isPersistent =
       statusLine.startsWith('HTTP/1.1') && !CLOSE.test(headers['connection'] ?? '');

@@ -1,4 +1,5 @@
 import { V1_TIMEOUT_MS, headers } from '@rrmq/contract';
+import { HOLD } from '@rrmq/contract/internal';
 import { asSentence, RrmqError, plainCause } from '../common/error.ts';
 import { exchangeRawJson } from './raw-json.ts';
 import { type Retry, type Settings, TIMER_MS_MAX } from '../common/options.ts';
@@ -7,6 +8,7 @@ import { type Timer, clearTimeout, performance, setTimeout } from '../platform/t
 import { untraced } from '../common/tracing.ts';
 import type { CallScope } from './call-scope.ts';
 import { ClusterEpoch } from './cluster-epoch.ts';
+import type { Hold } from './connection.ts';
 import type { LeaderLocator } from './leader-locator.ts';
 import { type Failure, type RawReply, type AttemptResult, failed } from './reply.ts';
 import { isHandshakeFailure } from './tls-errors.ts';
@@ -162,10 +164,15 @@ export class RetryingCaller {
     return new Promise((resolve, reject) => {
       let isSilent = true;
       const checkLeader = async (): Promise<void> => {
+        const started = timer;
         const leader = await this.#leaders.findSuccessor(url);
-        if (!isSilent) return;
-        if (leader !== undefined && leader !== url) resolve(leaderReplaced(url, leader));
-        else timer = checkAfter(0);
+        // An interim response has replaced the timer if it arrived during the check.
+        if (!isSilent || timer !== started) return;
+        if (leader === undefined || leader === url) timer = checkAfter(0);
+        else {
+          stopChecking();
+          resolve(leaderReplaced(url, leader));
+        }
       };
       const checkAfter = (ms: number): Timer =>
         setTimeout(() => void checkLeader(), ms + LEADER_CHECK_MS).unref();
@@ -178,7 +185,17 @@ export class RetryingCaller {
         stopChecking();
         request.onHeaders?.();
       };
-      const answered = this.ask(url, { ...request, onHeaders }, scope);
+      const { hold: given } = request;
+      const hold: Hold | undefined = given && {
+        extraMs: given.extraMs,
+        onInterim: (fields) => {
+          if (!isSilent) return false;
+          clearTimeout(timer);
+          timer = checkAfter(HOLD.intervalMs);
+          return given.onInterim(fields);
+        },
+      };
+      const answered = this.ask(url, { ...request, onHeaders, hold }, scope);
       answered.then(stopChecking, stopChecking);
       answered.then(resolve, reject);
     });

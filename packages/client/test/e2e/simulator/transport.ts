@@ -1,7 +1,7 @@
 /** Carries a client's requests to the simulated node as HTTP bytes in memory. */
 import { Duplex } from 'node:stream';
 import { crc32 } from '@rrmq/contract';
-import { FAST_ROUTES } from '@rrmq/contract/internal';
+import { FAST_ROUTES, HOLD } from '@rrmq/contract/internal';
 import type { RrmqError } from '../../../src/common/error.ts';
 import type { CallScope } from '../../../src/transport/call-scope.ts';
 import type { NoResponse } from '../../../src/transport/connection.ts';
@@ -32,6 +32,7 @@ type TrafficListener = (
 interface Exchange {
   readonly parser: ResponseParser;
   end(result: HttpResponse | NoResponse): void;
+  onInterim?: (headers: HttpResponse['headers']) => void;
 }
 
 const LATENCY_MS_MAX = 4;
@@ -53,6 +54,7 @@ class Connection extends Duplex {
   readonly remotePort = ++lastPort;
   exchange: Exchange | undefined;
   isOpen = true;
+  bytesRead = 0;
   readonly #client: Process;
   readonly #server: Process;
   /** Each connection has its own constant latency, so its bytes stay in order but can overtake those of another. */
@@ -65,10 +67,11 @@ class Connection extends Duplex {
     this.#server.after(this.#latencyMs, () => server.accept(this));
   }
 
-  send(bytes: Buffer, onArrival: () => void): void {
+  send(bytes: Buffer, onArrival?: () => void): void {
     this.#server.after(this.#latencyMs, () => {
+      this.bytesRead += bytes.length;
       this.push(bytes);
-      onArrival();
+      onArrival?.();
     });
   }
 
@@ -114,6 +117,7 @@ class Connection extends Duplex {
   #receive(bytes: Buffer): void {
     const { exchange } = this;
     exchange?.parser.push(bytes);
+    for (const headers of exchange?.parser.interims.splice(0) ?? []) exchange?.onInterim?.(headers);
     const response = exchange?.parser.response;
     if (response !== undefined) exchange?.end(response);
   }
@@ -149,9 +153,15 @@ export class SimulatedTransport implements TransportPort {
         return resolve(decodeReply(result.status, result.headers, result.body, url));
       });
       const forget = scope.onEnd(() => connection.hangUp(failure('The call has ended.')));
-      const cancelTimeout = this.#process.after(responseTimeoutMs, () =>
-        connection.hangUp(failure('Timed out.', true)),
-      );
+      const timeOut = (): void => connection.hangUp(failure('Timed out.', true));
+      let cancelTimeout = this.#process.after(responseTimeoutMs, timeOut);
+      const { hold } = request;
+      if (hold !== undefined && connection.exchange !== undefined)
+        connection.exchange.onInterim = (headers) => {
+          cancelTimeout();
+          cancelTimeout = this.#process.after(responseTimeoutMs + hold.extraMs, timeOut);
+          if (hold.onInterim(headers) && connection.isOpen) connection.send(Buffer.from('\r\n'));
+        };
       this.onTraffic('sent', request);
     });
   }
@@ -212,10 +222,11 @@ async function* yieldOnce(bytes: Uint8Array): AsyncIterable<Uint8Array> {
   yield bytes;
 }
 
-function serialize({ method, path, headers, body = '' }: RawRequest): Buffer {
+function serialize({ method, path, headers, body = '', hold }: RawRequest): Buffer {
   const parts = typeof body === 'string' ? [Buffer.from(body)] : [body].flat();
   const length = parts.reduce((sum, part) => sum + part.length, 0);
   let head = `${method} ${path} HTTP/1.1\r\nhost: 192.0.2.1:7001\r\nuser-agent: ${USER_AGENT}\r\n`;
   for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;
+  if (hold !== undefined) head += `connection: ${HOLD.option}\r\n`;
   return Buffer.concat([Buffer.from(`${head}content-length: ${length}\r\n\r\n`), ...parts]);
 }
