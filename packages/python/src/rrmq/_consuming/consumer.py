@@ -28,7 +28,7 @@ from .settler import Settler
 from .slots import Slots
 from .timeouts import UNWIND_SECONDS, JobTimeout
 
-# A stopping worker lets its last poll finish, because an aborted poll could leave messages leased.
+# A stopping worker lets its last poll finish or reach its next ping, which takes at most this long.
 POLL_SECONDS = 1.0
 TICK_SECONDS = 0.1
 # While jobs are buffered, waking the background loop after each one would cost more than a quick handler.
@@ -121,9 +121,11 @@ class Consumer:
         self._slots = slots = Slots(self, self._update_hard_timeout)
         self._lock = slots.lock
         self._leases = Leases(transport, codec.name, _to_limit(options.get("lease")), slots, self.abandon)
-        self._receiver = Receiver(transport, codec.name, slots, self._leases, self._add)
         self._job_timeout = JobTimeout(codec.name, _to_limit(options.get("job_timeout")), slots, self.decide)
         self._settler = Settler(transport, codec.name, self._forget, self._queue_hook)
+        self._receiver = Receiver(
+            transport, codec.name, slots, self._leases, self._settler, self._add, self._wants_jobs
+        )
         self._outcomes = Outcomes(codec.name, self._settler, self.version, self._lock, self._notify)
         # Wakes the suspended jobs that need it when the worker stops. It takes a deadline.
         self.wake_suspended: Callable[[float], Awaitable[None]] | None = None
@@ -465,7 +467,9 @@ class Consumer:
         has_backlog = (
             self._outcomes.is_full or self.output.is_full or len(self._completions) >= COMPLETIONS_MAX
         )
-        return self._is_prepared and not has_backlog and self._receiver.count_wanted() > 0
+        return (
+            self._is_prepared and not (self.is_stopping or has_backlog) and self._receiver.count_wanted() > 0
+        )
 
     async def _receive_all(self) -> None:
         while True:

@@ -20,13 +20,16 @@ UNSENT_MAX = 2000
 BLOCKED_MAX = 100
 # Even with the maximum number of subscribers, this many small follow-ups stay within the fan-out limit.
 FOLLOW_UPS_MAX = 100
+# A receive request carries only a few small acks. More of them are worth a request of their own.
+CARRIED_MAX = 16
+CARRIED_ITEM_BYTES_MAX = 2048
 
 
 def expand_results(reply: Json) -> list[Json]:
     return [each for each in reply["settled"] for _ in range(each.get("count", 1))]
 
 
-def _encode_list(settlements: list[Settlement]) -> bytes:
+def encode_list(settlements: list[Settlement]) -> bytes:
     """Encodes settlements of one kind, and merges neighbors from one batch into a range token."""
     items: list[bytes] = []
     batch, first, last = None, 0, 0
@@ -83,7 +86,9 @@ class Settler:
                 if due is not None and (self._is_closing or due <= monotonic()):
                     self.unsent.append(each)
                     self._blocked[each] = None
-            if self.unsent:
+            if self._is_sending:
+                await self.wake.wait()
+            elif self.unsent:
                 self._is_sending = True
                 await self._send(self._take_batch())
                 self._is_sending = False
@@ -91,6 +96,26 @@ class Settler:
                 return
             else:
                 await self.wake.wait()
+
+    def lend(self) -> list[Settlement]:
+        """Returns the acks that a receive request can carry. The caller must pass them to `take_back`."""
+        acks = [] if self._is_sending or len(self.unsent) > CARRIED_MAX else list(self.unsent.copy())
+        if any(
+            each.kind != "ack" or each.targets or len(each.item) > CARRIED_ITEM_BYTES_MAX for each in acks
+        ):
+            return []
+        self._is_sending |= bool(acks)
+        return [self.unsent.popleft() for _ in acks]
+
+    def take_back(self, acks: list[Settlement], results: list[Json] | None) -> None:
+        """Handles the results of lent acks. Without results, the acks are sent again by themselves."""
+        self._is_sending = False
+        if results is None:
+            self.unsent.extendleft(reversed(acks))
+        else:
+            for each, result in zip(acks, results, strict=True):
+                self._handle_result(each, result)
+        self.wake.set()
 
     def _take_batch(self) -> list[Settlement]:
         batch: list[Settlement] = []
@@ -105,7 +130,7 @@ class Settler:
 
     async def _send(self, batch: list[Settlement]) -> None:
         groups = {kind: [each for each in batch if each.kind == kind] for kind in get_args(Kind)}
-        lists = [b'"%b":%b' % (kind.encode(), _encode_list(group)) for kind, group in groups.items() if group]
+        lists = [b'"%b":%b' % (kind.encode(), encode_list(group)) for kind, group in groups.items() if group]
         try:
             response = await self._transport.request(
                 topic_path(self._topic, "settle"),
@@ -132,15 +157,18 @@ class Settler:
             return
         ordered = (each for group in groups.values() for each in group)
         for each, result in zip(ordered, expand_results(response.json()), strict=True):
-            if result["ok"]:
-                if arguments := each.completion or each.find_failure():
-                    self._start_hook(*arguments)
-                self._forget(each)
-            elif result["code"] == "too-many-copies" and len(batch) > 1:
+            if result.get("code") == "too-many-copies" and len(batch) > 1:
                 # The acks of a request share the limit, so an ack is at fault only if it exceeds that alone.
                 await self._send([each])
             else:
-                self._handle_refusal(each, result["code"], result["code"])
+                self._handle_result(each, result)
+
+    def _handle_result(self, settlement: Settlement, result: Json) -> None:
+        if not result["ok"]:
+            return self._handle_refusal(settlement, result["code"], result["code"])
+        if arguments := settlement.completion or settlement.find_failure():
+            self._start_hook(*arguments)
+        self._forget(settlement)
 
     def _forget(self, settlement: Settlement) -> None:
         self._blocked.pop(settlement, None)

@@ -18,12 +18,15 @@ from .sockets import Socket
 
 # Takes the next bytes of an event stream, and returns whether the stream is finished.
 Feed = Callable[[bytes], bool]
+# Takes the headers of an interim response to a held receive, and returns whether to answer it.
+OnInterim = Callable[[Mapping[str, str]], bool]
 
 DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
 # A gateway may forget a connection that has been idle for longer.
 IDLE_SECONDS_MAX = 5
 # This bounds the memory that a server's headers can take.
 HEAD_BYTES_MAX = 100 * 1024
+_INTERIM_HEAD = re.compile(rb"HTTP/1\.1 102 [ -~]*\r\n((?:[\w-]+: [ -~]*\r\n)*)\r\n")
 _USUAL_HEAD = re.compile(rb"HTTP/1\.1 (20[012]) [ -~]*\r\n((?:[\w-]+: [ -~]*\r\n)+)\r\n")
 
 
@@ -65,6 +68,8 @@ class Request(NamedTuple):
     path: str
     headers: Mapping[str, str]
     body: bytes | None = None
+    # Asks the node to hold a receive request. See docs/decisions/0050-held-receives.md.
+    on_interim: OnInterim | None = None
 
 
 @dataclass(slots=True)
@@ -105,6 +110,8 @@ class Connection:
             # A server that refuses a request may respond and close before it has read the body.
             is_sent = False
         data = await self._socket.receive(receive_timeout)
+        if request.on_interim:
+            data = await self._read_interims(data, receive_timeout, request.on_interim)
         usual = None if feed else await self._read_usual(data, receive_timeout)
         response, keeps_alive = usual or await self._read_any(request.method, data, receive_timeout, feed)
         if is_sent and keeps_alive:
@@ -125,22 +132,39 @@ class Connection:
             raise ConnectionError(f"The proxy responded with status {response.status}")
 
     def _encode(self, request: Request) -> bytes:
-        method, address, path, given, body = request
+        method, address, path, given, body, on_interim = request
         target = address.prefix + path
         headers = {"Host": address.authority, **given, **encode_credentials(address, "Authorization")}
         if method != "GET":
             headers["Content-Length"] = str(len(body or b""))
+        if on_interim and not self._proxy:
+            headers["Connection"] = "rrmq-hold"
         if self._proxy:
             target = f"http://{address.authority}{target}"
             headers.update(encode_credentials(self._proxy, "Proxy-Authorization"))
         return _encode_head(method, target, headers) + (body or b"")
 
+    async def _read_interims(self, data: bytes, timeout: float, on_interim: OnInterim) -> bytes:
+        """Handles the interim responses that start with `data`, and returns the bytes after them."""
+        while data:
+            if head := _INTERIM_HEAD.match(data):
+                data = data[head.end() :]
+                # The final response repeats everything that an interim response says.
+                if not data.startswith(b"HTTP/1.1 2") and on_interim(_parse_headers(head[1])):
+                    await self._socket.send(b"\r\n", timeout)
+                data = data or await self._socket.receive(timeout)
+            elif b"\r\n\r\n" in data or len(data) > HEAD_BYTES_MAX:
+                break
+            else:
+                rest = await self._socket.receive(timeout)
+                data = rest and data + rest
+        return data
+
     async def _read_usual(self, data: bytes, timeout: float) -> tuple[Response, bool] | None:
         """Reads a success response of known length, for which h11 would add a third to the cost of a job."""
         if not (head := _USUAL_HEAD.match(data)):
             return None
-        lines = [line.partition(": ") for line in head[2].decode().splitlines()]
-        headers = {name.title(): value.strip() for name, _, value in lines}
+        headers = _parse_headers(head[2])
         length, connection = headers.get("Content-Length", ""), headers.get("Connection", "keep-alive")
         if not length.isdigit() or connection != "keep-alive" or "Transfer-Encoding" in headers:
             return None
@@ -186,6 +210,11 @@ class Connection:
             raise ConnectionError("The response ended early")
         response.content = b"".join(chunks)
         return response, parser.their_state is h11.DONE and not parser.trailing_data[0]
+
+
+def _parse_headers(text: bytes) -> dict[str, str]:
+    lines = [line.partition(": ") for line in text.decode().splitlines()]
+    return {name.title(): value.strip() for name, _, value in lines}
 
 
 def _encode_head(method: str, target: str, headers: Mapping[str, str]) -> bytes:

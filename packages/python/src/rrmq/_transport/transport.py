@@ -19,7 +19,7 @@ from .._common.durations import Duration, to_ms
 from .._common.json import Json, parse_response
 from .._errors import RrmqError
 from .._platform.connector import ConnectFailed, Connector
-from .._platform.http import Feed, Request, Response
+from .._platform.http import Feed, OnInterim, Request, Response
 from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeout
 from .nodes import Nodes
 
@@ -167,12 +167,13 @@ class Transport:
         timeout: float | None = None,
         once: bool = False,
         urgent: bool = False,
+        on_interim: OnInterim | None = None,
     ) -> Response:
         """Sends a request. The default method is GET, or POST if there is a body.
 
         `wait` is the duration of a long poll. `once` adds an idempotency key, and also retries while the
         topic is paused or full. An `urgent` request does not queue behind the application's requests,
-        and its timeout grows while commits are slow.
+        and its timeout grows while commits are slow. `on_interim` asks the node to hold a receive request.
         """
         method = method or ("GET" if body is None else "POST")
         timeout = (timeout or self.timeout) + (self._nodes.patience if urgent else 0)
@@ -182,6 +183,13 @@ class Transport:
         attempt = self._receive if body and wait and path.endswith("/receive") else self._attempt
         least = SILENCE_SECONDS if len(body or b"") >= LARGE_BYTES_MIN else RESPONSE_SECONDS
         silence, pause = min(max(least, 2 * self._nodes.latency), 4 * least, timeout), 0.01
+
+        def note_interim(fields: Mapping[str, str]) -> bool:
+            nonlocal deadline
+            assert on_interim and timeout
+            deadline = monotonic() + timeout + wait
+            return on_interim(fields)
+
         while True:
             if once and outcome == "none":
                 headers["Idempotency-Key"] = str(uuid.uuid4())
@@ -192,7 +200,9 @@ class Transport:
                         text = f"The request did not succeed within {timeout:g} seconds."
                         raise RrmqError(text, "timeout", retryable=True)
                     limit = min(silence + self._nodes.patience, remaining)
-                    return await attempt(method, path, body, headers, limit, wait)
+                    return await attempt(
+                        method, path, body, headers, limit, wait, on_interim and note_interim
+                    )
             except RrmqError as error:
                 if method != "GET" and error.outcome == "unknown":
                     outcome = "unknown"
@@ -250,13 +260,16 @@ class Transport:
         headers: Mapping[str, str],
         silence: float,
         wait: float,
+        on_interim: OnInterim | None,
     ) -> Response:
         lanes = self._lanes.setdefault((os.getpid(), path), [])
         lane = lanes.pop() if lanes else _Lane()
         lane.sent += 1
         prefer = f"{headers.get('Prefer', '')}, lane={lane.id}.{lane.sent}.{lane.received}"
         try:
-            response = await self._attempt(method, path, body, {**headers, "Prefer": prefer}, silence, wait)
+            response = await self._attempt(
+                method, path, body, {**headers, "Prefer": prefer}, silence, wait, on_interim
+            )
             lane.received = lane.sent
             return response
         finally:
@@ -270,6 +283,7 @@ class Transport:
         headers: Mapping[str, str],
         silence: float,
         wait: float,
+        on_interim: OnInterim | None,
     ) -> Response:
         self._check_open()
         nodes = self._nodes
@@ -277,6 +291,16 @@ class Transport:
             await self._find_leader(min(silence, RESPONSE_SECONDS))
         started, index = monotonic(), nodes.current
         request = self._make_request(method, index, path, headers, body)
+
+        def note_interim(fields: Mapping[str, str]) -> bool:
+            nonlocal started
+            assert on_interim
+            self._check_open()
+            started = monotonic()
+            return on_interim(fields)
+
+        if on_interim:
+            request = request._replace(on_interim=note_interim)
         try:
             response = await self.network.send(request, silence, wait)
         except OSError as cause:
