@@ -2,11 +2,9 @@
 
 import os
 import ssl
-import urllib.request
+import sys
 from collections.abc import Awaitable, Callable
 from typing import Any
-
-import certifi
 
 from .http import Address, Connection, parse_address
 from .sockets import Socket, TlsSocket
@@ -16,15 +14,26 @@ class ConnectFailed(OSError):
     """No part of the request was sent. The cause has the reason."""
 
 
+def _find_certificates() -> str:
+    import certifi  # This module is slow to import, and only TLS needs it.
+
+    return certifi.where()
+
+
 def create_ssl_context() -> ssl.SSLContext:
     if file := os.environ.get("SSL_CERT_FILE"):
         return ssl.create_default_context(cafile=file)
     if folder := os.environ.get("SSL_CERT_DIR"):
         return ssl.create_default_context(capath=folder)
-    return ssl.create_default_context(cafile=certifi.where())
+    return ssl.create_default_context(cafile=_find_certificates())
 
 
 def find_proxy(address: Address) -> Address | None:
+    # Unlike macOS and Windows, Linux has no proxy settings outside the environment.
+    if sys.platform == "linux" and not any(name.lower().endswith("_proxy") for name in os.environ):
+        return None
+    import urllib.request  # This module is slow to import.
+
     proxies = urllib.request.getproxies()
     url = proxies.get(address.scheme) or proxies.get("all")
     if not url or any(_is_exempt(address, each.strip().lower()) for each in proxies.get("no", "").split(",")):
@@ -84,7 +93,7 @@ class Connector:
             if proxy.scheme == "https":
                 # The application's context is for the nodes, and may hold a client certificate.
                 context = ssl.create_default_context()
-                context.load_verify_locations(certifi.where())
+                context.load_verify_locations(_find_certificates())
                 socket = await TlsSocket.start(socket, context, proxy.host, timeout)
             if address.scheme == "http":
                 return Connection(socket, proxy)
