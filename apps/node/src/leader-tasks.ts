@@ -12,6 +12,9 @@ import { NodeTimers, type Ports, type RaftNode } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import type { Settings } from './settings.ts';
 
+/** Expired dedup IDs and idempotency keys stay stored this long, so that a lone job's ID needs no log entry of its own. */
+export const CLEANUP_SLACK_MS = 1000;
+
 /** The parts of a node's plan that the leader tasks need. */
 interface TaskPlan {
   readonly settings: Pick<Settings, 'reserveBytes'>;
@@ -30,7 +33,7 @@ export function startLeaderTasks(
   const due = { group: node, queue: machine, timers: plan.overrides?.dueTimers ?? timers };
   const leaderTasks = [
     new VersionRaiser({ group: node, admin: node.admin, queue: machine, timers }),
-    new DueWorkRunner(due),
+    new DueWorkRunner({ ...due, cleanupSlackMs: CLEANUP_SLACK_MS }),
     new PrefetchReleaser(due),
     new ScheduleRunner(due),
     newComparer(plan, node, machine),

@@ -408,8 +408,8 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return lease === undefined ? 0 : allLeases.expiries.count(lease);
   }
 
-  nextDue(onlyUrgent?: boolean): number | undefined {
-    return nextDue(this.#state(), onlyUrgent);
+  nextDue(onlyUrgent?: boolean, cleanupSlackMs?: number): number | undefined {
+    return nextDue(this.#state(), onlyUrgent, cleanupSlackMs);
   }
 
   get rateToleranceMs(): number {

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { CLEANUP_SLACK_MS } from '../leader-tasks.ts';
 import type { RunningNode } from '../compose.ts';
 import {
   type Activity,
@@ -196,7 +197,7 @@ export class TimeTravel {
     const now = node.logTime();
     if (now === undefined || queue.restoring() !== undefined) return 0;
     const scheduledAt = (queue.schedules.nextAt ?? Infinity) + queue.aheadMs;
-    return Math.min(queue.nextDue() ?? Infinity, scheduledAt) - now;
+    return Math.min(queue.nextDue(false, CLEANUP_SLACK_MS) ?? Infinity, scheduledAt) - now;
   }
 
   /** Starts any work that is due, and resolves when the queue may have changed. */

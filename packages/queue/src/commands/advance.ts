@@ -71,11 +71,20 @@ function advance(state: QueueState): QueueResult {
 }
 
 /** Returns the log time at which work is next due, which may be in the past. See `QueueView.nextDue`. */
-export function nextDue(state: QueueState, onlyUrgent = false): number | undefined {
+export function nextDue(
+  state: QueueState,
+  onlyUrgent = false,
+  cleanupSlackMs = 0,
+): number | undefined {
   if (state.restore !== undefined) return undefined;
   const { aheadMs, steppedMs, allLeases, requests, tokens } = state;
   const leaseEndsAt = allLeases.first && allLeases.first.deadline + steppedMs;
-  const times = [leaseEndsAt, firstDue(state)?.at, requests.nextDue];
+  const { nextDue: requestEndsAt } = requests;
+  const times = [
+    leaseEndsAt,
+    firstDue(state, cleanupSlackMs)?.at,
+    requestEndsAt && requestEndsAt + cleanupSlackMs,
+  ];
   times.push(state.flows.firstTask?.at, state.retentionTimers.first?.at);
   times.push(state.deadTimers.first?.at);
   if (!onlyUrgent && hasUncountedFlows(state)) times.push(state.at);
@@ -116,9 +125,12 @@ interface FirstDue {
 }
 
 /** Returns the earliest timer entry, whether it is scheduled in log time or in wall-clock time. */
-function firstDue({ due, dedup, dueByClock, aheadMs }: QueueState): FirstDue | undefined {
+function firstDue(
+  { due, dedup, dueByClock, aheadMs }: QueueState,
+  dedupSlackMs = 0,
+): FirstDue | undefined {
   return earlierOf(
-    earlierOf(firstIn(due, 0), firstIn(dedup.timers, 0)),
+    earlierOf(firstIn(due, 0), firstIn(dedup.timers, dedupSlackMs)),
     firstIn(dueByClock, aheadMs),
   );
 }

@@ -17,6 +17,8 @@ const REST_MS_MAX = 250;
 
 export type DueWorkRunnerOptions = TimedTaskOptions<'nextDue' | 'restoring'> & {
   readonly queue: Partial<Pick<QueueView, 'rateToleranceMs'>>;
+  /** See `QueueView.nextDue`. Default: 0. */
+  readonly cleanupSlackMs?: number;
 };
 
 /**
@@ -54,15 +56,18 @@ export class DueWorkRunner {
     this.#alarm.stop();
   }
 
+  #nextDue(onlyUrgent: boolean): number | undefined {
+    return this.#options.queue.nextDue(onlyUrgent, this.#options.cleanupSlackMs);
+  }
+
   #nextAt(): number | undefined {
-    const { queue } = this.#options;
-    const due = queue.nextDue();
+    const due = this.#nextDue(false);
     if (due === undefined || due >= this.#restsUntil) return due;
-    return Math.min(queue.nextDue(true) ?? Infinity, this.#restsUntil);
+    return Math.min(this.#nextDue(true) ?? Infinity, this.#restsUntil);
   }
 
   #advance(startedAt: number, due: number): void {
-    const { group, queue } = this.#options;
+    const { group } = this.#options;
     let inFlight = this.#pipelineDepth;
     let madeProgress = false;
     let firstEndedAt: number | undefined;
@@ -72,10 +77,10 @@ export class DueWorkRunner {
       const now = group.logTime() ?? 0;
       firstEndedAt ??= now;
       // Discarding the timer entries of a deleted topic is also progress, although `steps` does not count that work.
-      madeProgress ||= steps !== undefined && (steps > 0 || queue.nextDue() !== due);
+      madeProgress ||= steps !== undefined && (steps > 0 || this.#nextDue(false) !== due);
       inFlight -= 1;
       if (inFlight > 0) return;
-      const isUrgent = (queue.nextDue(true) ?? Infinity) <= now;
+      const isUrgent = (this.#nextDue(true) ?? Infinity) <= now;
       this.#restsUntil = now + Math.min(now - startedAt, REST_MS_MAX);
       this.#pipelineDepth =
         isUrgent && steps === MESSAGES_PER_COMMAND_MAX ? this.#nextDepth(now - firstEndedAt) : 1;

@@ -128,8 +128,9 @@ export interface QueueView extends ClockOffsets {
   /**
    * Returns the log time at which an `advance` command next has work to do, which may be in the past. Returns
    * `undefined` if no work is pending. `onlyUrgent` ignores the rechecks of keys that do not hold up deliveries.
+   * `cleanupSlackMs` postpones the removal of expired dedup IDs and idempotency keys, which lookups already ignore.
    */
-  nextDue(onlyUrgent?: boolean): number | undefined;
+  nextDue(onlyUrgent?: boolean, cleanupSlackMs?: number): number | undefined;
   /** How late an `advance` command may be before it slows down a rate limit. `Infinity` if no rate limit is in use. */
   readonly rateToleranceMs: number;
   /** Returns the earliest log time at which prefetched messages may need to be released. See `unbegun`. */

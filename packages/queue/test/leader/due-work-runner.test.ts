@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { DueWorkRunner, type RestoreStatus } from '@rrmq/queue';
+import { DueWorkRunner, type RestoreStatus, defaultTopicSettings } from '@rrmq/queue';
 import { LeaderWorld } from '../support/leader-world.ts';
 import { MachineWorld } from '../support/machine-world.ts';
 
@@ -160,6 +160,26 @@ describe('DueWorkRunner', () => {
     keeper.start();
     world.settle();
     expect(world.machine.stats('t')).toMatchObject({ ready: 1, delayed: 0 });
+  });
+
+  test('removes the dedup IDs that expire within the slack in one entry', async () => {
+    const world = await MachineWorld.start();
+    const { machine: queue, timers } = world;
+    world.run({
+      kind: 'create-topic',
+      topic: 'short',
+      settings: { ...defaultTopicSettings, dedupMs: 100 },
+    });
+    new DueWorkRunner({ group: world, queue, timers, cleanupSlackMs: 1000 }).start();
+    const before = queue.appliedIndex;
+    for (const dedupId of ['a', 'b', 'c', 'd']) {
+      world.publish(['x'], { dedupId }, 'short');
+      world.settle();
+      world.pass(60);
+    }
+    world.pass(1000);
+    world.settle();
+    expect([queue.appliedIndex - before, queue.nextDue()]).toEqual([5, undefined]);
   });
 
   test.each(['overloaded', 'unconfirmed', 'transferring'] as const)(
