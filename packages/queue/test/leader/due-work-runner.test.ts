@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { DueWorkRunner, type RestoreStatus, defaultTopicSettings } from '@rrmq/queue';
+import { DueWorkRunner, type RestoreStatus, VERSION_MAX, defaultTopicSettings } from '@rrmq/queue';
 import { LeaderWorld } from '../support/leader-world.ts';
 import { MachineWorld } from '../support/machine-world.ts';
 
@@ -165,13 +165,13 @@ describe('DueWorkRunner', () => {
   test('removes the dedup IDs that expire within the slack in one entry', async () => {
     const world = await MachineWorld.start();
     const { machine: queue, timers } = world;
+    world.run({ kind: 'raise-version', version: VERSION_MAX });
     world.run({
       kind: 'create-topic',
       topic: 'short',
       settings: { ...defaultTopicSettings, dedupMs: 100 },
     });
     new DueWorkRunner({ group: world, queue, timers, cleanupSlackMs: 1000 }).start();
-    const before = queue.appliedIndex;
     for (const dedupId of ['a', 'b', 'c', 'd']) {
       world.publish(['x'], { dedupId }, 'short');
       world.settle();
@@ -179,7 +179,8 @@ describe('DueWorkRunner', () => {
     }
     world.pass(1000);
     world.settle();
-    expect([queue.appliedIndex - before, queue.nextDue()]).toEqual([5, undefined]);
+    expect(world.entries).toEqual(['publish', 'publish', 'publish', 'publish', 'advance']);
+    expect(queue.nextDue()).toBeUndefined();
   });
 
   test.each(['overloaded', 'unconfirmed', 'transferring'] as const)(
