@@ -52,7 +52,7 @@ const afterOf = ({ rank, after, order = Infinity }: RecordedStep): number =>
   rank?.call ?? (after ?? order - 1) * RANKS_PER_ORDER;
 
 /** Returns the rank of a step's result, or `Infinity` if it has none. */
-export const rankOf = ({ rank, order = Infinity }: RecordedStep): number =>
+const rankOf = ({ rank, order = Infinity }: RecordedStep): number =>
   rank?.result ?? order * RANKS_PER_ORDER;
 
 /** Returns whether a step is a signal that arrived before its wait. An older cluster shows that only as a duration of zero. */
@@ -99,6 +99,8 @@ export class ReplayOrder {
   readonly #unplaced = new Set<OrderedCall>();
   /** When the last result that was received in its recorded place finished, on the cluster's clock. */
   #finishedAt: string | undefined;
+  /** The rank of the last result that an earlier run acted on, or 0 if no run has recorded its own sequence. */
+  #actedRank = 0;
   #differences = 0;
   /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
   #stalledSinceMs: number | undefined;
@@ -119,6 +121,15 @@ export class ReplayOrder {
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
       .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
+    // Without ranks, a step also stays optional after a run has received its result.
+    if (this.#expected.some(({ rank }) => rank !== undefined))
+      this.#actedRank = Math.max(...this.#expected.map(afterOf));
+  }
+
+  /** Returns the rank at which a result is due. A leftover follows all the results that the retry has acted on. */
+  turnOf(step: RecordedStep): number {
+    const [rank, acted] = [rankOf(step), this.#actedRank];
+    return this.#isLeftover(step) && rank <= acted ? acted + rank / (acted + 1) : rank;
   }
 
   /** The earliest missing call. */
@@ -161,8 +172,9 @@ export class ReplayOrder {
   holds({ place }: OrderedCall, step: RecordedStep): boolean {
     // A removed step returns with a rollback, which drops the added steps, or because its branch was only slow.
     const wasSlow = step.difference === 'removed' && this.missing?.difference !== 'added';
-    const isFree = place === 'added' || (place === 'ordered' && step.optional === true && !wasSlow);
-    return !isFree && this.#isEarly(rankOf(step));
+    const isOptional = step.optional === true && !wasSlow && !this.#isLeftover(step);
+    const isFree = place === 'added' || (place === 'ordered' && isOptional);
+    return !isFree && this.#isEarly(this.turnOf(step));
   }
 
   /** Notes that the application has received a result. */
@@ -195,14 +207,16 @@ export class ReplayOrder {
     for (const [call, result] of this.#moved) {
       const step = this.#steps.get(call.key);
       if (step === undefined || isKept(step)) continue;
-      const rank = { call: call.after, result: result ?? step.rank?.result };
+      const turn = this.turnOf(step);
+      const planned = turn === rankOf(step) ? step.rank?.result : Math.ceil(turn);
+      const rank = { call: call.after, result: result ?? planned };
       moves.set(call.key, { step, rank, isBehind: this.#unplaced.has(call) });
     }
     this.#moved.clear();
     const passed: number[] = [];
     for (const { call, step } of this.#sortResults(pending)) {
-      if (rankOf(step) > this.position + passed.length) break;
-      passed.push(rankOf(step));
+      if (this.turnOf(step) > this.position + passed.length) break;
+      passed.push(this.turnOf(step));
       move(step, call.after, this.position + passed.length);
     }
     // A missing result keeps its rank, which shows the steps that it has competed with.
@@ -274,7 +288,7 @@ export class ReplayOrder {
     const ranks = this.#listMissing().map(rankOf);
     const limit = Math.min(rank, ...ranks.filter((each) => each > this.position));
     const [first] = this.#sortResults(held);
-    return first !== undefined && rankOf(first.step) < limit ? first.call : undefined;
+    return first !== undefined && this.turnOf(first.step) < limit ? first.call : undefined;
   }
 
   /** Notes that the handler has repeated a call. Returns whether it had been skipped, and seems to have moved in the code. */
@@ -310,6 +324,11 @@ export class ReplayOrder {
     return { overtaken, by, wasActedOn: reactions.length > 0, lacksReaction };
   }
 
+  /** Returns whether a failed attempt has recorded the step, and its retry has had effects without calling that step. */
+  #isLeftover({ optional, difference }: RecordedStep): boolean {
+    return optional === true && difference !== 'removed' && this.#actedRank > 0;
+  }
+
   /** Returns whether the earlier run made a missing call before it received the result with this rank. */
   #isEarly(rank: number): boolean {
     const { missing } = this;
@@ -324,7 +343,7 @@ export class ReplayOrder {
       const step = this.#steps.get(call.key);
       return step?.order === undefined ? [] : { call, step };
     });
-    return results.toSorted((a, b) => byRank(a.step, b.step));
+    return results.toSorted((a, b) => this.turnOf(a.step) - this.turnOf(b.step));
   }
 
   /** Returns the current records of the missing calls, whose waits can end during the run. */

@@ -6,7 +6,7 @@ import { Reject } from '../handlers/handler-errors.ts';
 import { describeOutdated } from '../transport/feature-support.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { Operation, RunOperation, WaitOperation } from './operations.ts';
-import { ReplayOrder, rankOf } from './replay-order.ts';
+import { ReplayOrder } from './replay-order.ts';
 import { type CallUpdate, type Emit, StepAttempts } from './step-attempts.ts';
 import {
   type Scope,
@@ -277,7 +277,8 @@ export class StepCalls {
         // The next run must know whether a deploy has added this wait.
         if (call.place === 'unknown' && call.order.missing) survey.stalled.push(call);
       } else if (call.order.holds(call, step)) survey.stalled.push(call);
-      else if (rankOf(step) < rankMin) [survey.next, rankMin] = [call, rankOf(step)];
+      else if (call.order.turnOf(step) < rankMin)
+        [survey.next, rankMin] = [call, call.order.turnOf(step)];
     }
     const { next, stalled } = survey;
     if (next?.place !== 'added') return survey;

@@ -365,7 +365,8 @@ class Ledger:
             self._move(call, CallState.WAITING)
         else:
             self._move(call, CallState.QUEUED)
-            call.scope.order.add(Turn(call, step, is_rerun=step.phase in ("running", "due")))
+            order = call.scope.order
+            order.add(Turn(call, step, step.phase in ("running", "due"), order.acted_rank))
 
     def _move(self, call: Call, state: CallState) -> None:
         before, call.state, scope = call.state, state, call.scope

@@ -40,10 +40,18 @@ class Turn(Generic[C]):
     step: Step
     # A function that was interrupted comes after every recorded result, because one of those may cancel it.
     is_rerun: bool
+    # See `ReplayOrder.acted_rank`.
+    acted_rank: float
+
+    @property
+    def is_optional(self) -> bool:
+        return "optional" in self.step.fields and self.step.fields.get("difference") != "removed"
 
     @property
     def rank(self) -> float:
-        return math.inf if self.is_rerun else self.step.rank
+        """A step that only a failed attempt has called follows all the results that its retry acted on."""
+        rank, acted = math.inf if self.is_rerun else self.step.rank, self.acted_rank
+        return acted + rank / (acted + 1) if rank <= acted and self.is_optional else rank
 
 
 class Move(NamedTuple):
@@ -81,6 +89,8 @@ class ReplayOrder(Generic[C]):
     def __init__(self, delivery: Delivery, called: Container[Key], *, is_strict: bool) -> None:
         # The rank of the last result that was received. Each new call records it.
         self.position = 0
+        # The rank of the last result that an earlier run acted on, or 0 if none has recorded its sequence.
+        self.acted_rank = 0.0
         # The missing calls that were given up, until they are made or recorded as removed.
         self.skipped: dict[Key, Step] = {}
         self.doubt: Doubt | None = None
@@ -139,6 +149,9 @@ class ReplayOrder(Generic[C]):
     def expect(self, steps: Mapping[Key, Step], own: Iterable[Step]) -> None:
         self._steps = steps
         self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
+        # Without ranks, a step also stays optional after a run has received its result.
+        if any("rank" in each.fields for each in self._expected):
+            self.acted_rank = self._expected[0].after
 
     def place(self, call: C) -> None:
         """Gives a new call its place."""
@@ -216,6 +229,8 @@ class ReplayOrder(Generic[C]):
         for call, received in self._moved.items():
             if (step := self._steps.get(call.key)) and step.phase != "kept":
                 result = received or step.fields.get("rank", {}).get("result")
+                if not received and (due := Turn(call, step, False, self.acted_rank).rank) != step.rank:
+                    result = math.ceil(due)
                 moves[call.key] = Move(step, call.after, result, call in self._unplaced)
         self._moved.clear()
         passed: list[float] = []
@@ -331,6 +346,5 @@ def _overtakes(step: Step, other: Step) -> bool:
 
 
 def _may_be_held(turn: Turn[C]) -> bool:
-    is_optional = turn.call.place == "ordered" and "optional" in turn.step.fields
-    is_optional &= turn.step.fields.get("difference") != "removed"
-    return turn.call.place != "added" and (turn.is_rerun or not is_optional)
+    is_free = turn.call.place == "ordered" and turn.is_optional and not turn.acted_rank
+    return turn.call.place != "added" and (turn.is_rerun or not is_free)
