@@ -113,6 +113,8 @@ export class Trial {
   /** Until when ordinary work runs. */
   #workingUntilMs = 0;
   #throws = 0;
+  /** The number of the first run in which a step had to wait for the limiter around it. */
+  #firstQueuedRun = Infinity;
 
   constructor(host: TrialHost, index: number, program: Program) {
     [this.#host, this.index, this.program] = [host, index, program];
@@ -442,11 +444,8 @@ export class Trial {
   }
 
   /** Runs a task with a permit, which is also given back when `job.signal` aborts. */
-  #share<Result>(
-    { signal }: Run,
-    worker: TrialWorker,
-    task: () => Promise<Result>,
-  ): Promise<Result> {
+  #share<Result>(run: Run, worker: TrialWorker, task: () => Promise<Result>): Promise<Result> {
+    const [{ signal }, askedMs] = [run, performance.now()];
     const isAround = this.#host.scenario.sharedLimiter === 'around';
     if (isAround) this.oracle.excusedUntilMs = Infinity;
     const cancel = worker.process.after(WAIT_MS[1], () => {
@@ -456,6 +455,7 @@ export class Trial {
       () =>
         new Promise<Result>((resolve, reject) => {
           cancel();
+          if (isAround) this.#noteAdmission(run, performance.now() > askedMs);
           signal.throwIfAborted();
           const abort = (): void => reject(signal.reason);
           signal.addEventListener('abort', abort);
@@ -464,6 +464,12 @@ export class Trial {
             .finally(() => signal.removeEventListener('abort', abort));
         }),
     );
+  }
+
+  /** Notes a permit. To the engine, a wait for it is ordinary work, which a later run can skip like a cache hit. */
+  #noteAdmission(run: Run, hasWaited: boolean): void {
+    if (hasWaited) this.#firstQueuedRun = Math.min(this.#firstQueuedRun, run.number);
+    else run.hasInstantWork ||= run.number > this.#firstQueuedRun;
   }
 
   #jobOf(delivery: Delivery<number>, run: Run, worker: TrialWorker): Job {
