@@ -21,7 +21,7 @@ class Relay:
         self.node = httpx.URL(node)
         self.url = ""
         self.sent: list[bytes] = []
-        self.adds_date = False
+        self.stalls_at_interims = False
 
     def count(self, text: bytes) -> int:
         return sum(text in each for each in self.sent)
@@ -32,8 +32,9 @@ class Relay:
                 while data := await source.read(65536):
                     if source is reader:
                         self.sent.append(data)
-                    elif self.adds_date:
-                        data = data.replace(b"102 Processing\r\n", b"102 Processing\r\nDate: today\r\n")
+                    elif self.stalls_at_interims and data.startswith(b"HTTP/1.1 102"):
+                        await source.read()
+                        break
                     sink.write(data)
             sink.close()
 
@@ -100,11 +101,11 @@ async def test_an_idle_worker_answers_pings_instead_of_polling_again(
 async def test_a_worker_stops_asking_if_a_proxy_mishandles_interim_responses(
     async_topic: rrmq.AsyncTopic, relay: Relay
 ) -> None:
-    async def handle(job: rrmq.AsyncJob) -> None: ...
+    async def handle(job: rrmq.AsyncJob) -> str:
+        return "done"
 
-    relay.adds_date = True
+    relay.stalls_at_interims = True
     async with rrmq.connect_async(relay.url) as client:
-        client.topic(async_topic.name).start(handle)
-        await wait_until(lambda: relay.count(b"rrmq-hold"))
-        await async_topic.publish(1)
-        await wait_until(lambda: relay.count(b"/receive") > relay.count(b"rrmq-hold"))
+        client.topic(async_topic.name).start(handle, lease=3600)
+        assert await async_topic.publish_and_wait(1, timeout=TIMEOUT) == "done"
+    assert relay.count(b"rrmq-hold") == 1

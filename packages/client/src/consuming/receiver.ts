@@ -128,8 +128,8 @@ export class Receiver {
   /** Time of the first failure since the last successful request. */
   #failingSinceMs: number | undefined;
   #isReported = false;
-  /** What becomes of interim responses. Unless they arrive, a held request would delay its settlements. */
-  #interims: 'unknown' | 'arrive' | 'mishandled' = 'unknown';
+  /** Whether interim responses are known to arrive. Without them, a held request would delay its settlements. */
+  #getsInterims = false;
   /** While this is set, requests that carry no settlements are not retried. */
   isClosed = false;
 
@@ -154,8 +154,7 @@ export class Receiver {
     const { topic, api } = this.#options;
     let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
     const onInterim = (scope: CallScope, fields: Readonly<Record<string, string>>): boolean => {
-      // A node sends no `Date` here, so a proxy has mistaken this response for the final one.
-      this.#interims = 'date' in fields ? 'mishandled' : 'arrive';
+      this.#getsInterims = true;
       this.#endOutage();
       if (!receive.isWaiting && confirmSettlements(receive, fields[HOLD.settledHeader])) {
         receive.isWaiting = true;
@@ -181,8 +180,7 @@ export class Receiver {
         respondedMs = performance.now();
       },
       onInterim:
-        receive.mayHold &&
-        (waitMs > 0 ? this.#interims !== 'mishandled' : this.#interims === 'arrive')
+        receive.mayHold && (waitMs > 0 || this.#getsInterims)
           ? (fields) => onInterim(scope, fields)
           : undefined,
       decode: (reply) => {
@@ -190,7 +188,6 @@ export class Receiver {
         return received && { ...received, reply, sentMs, respondedMs };
       },
       shouldRetry: (error) => {
-        if (error.code === 'timeout' && this.#interims === 'arrive') this.#interims = 'unknown';
         this.#failingSinceMs ??= performance.now();
         if (performance.now() - this.#failingSinceMs >= OUTAGE_MS) this.#report(error);
         return error.retryable && (!this.isClosed || receive.settlements !== undefined);

@@ -47,6 +47,10 @@ const SCANS_TOPIC: ReadonlySet<V1EndpointName> = new Set(['purgeTopic', 'deleteT
  */
 export const POLL_MS_MAX = 1000;
 
+/** How long the client sends ordinary polls after the first timeout of a request that asked to be held. */
+const HOLD_PAUSE_MS = 60_000;
+const HOLD_PAUSE_MS_MAX = 3_600_000;
+
 /** A `/v1` request with a JSON body and response. */
 export interface V1Request<Name extends V1EndpointName> {
   readonly name: Name;
@@ -134,6 +138,9 @@ export class ApiCaller {
    * slow or a connection was dead, so this time affects the timeout only until then.
    */
   #silenceMs = 0;
+  /** The time until which receive requests do not ask to be held, and the length of the next such pause. */
+  #holdsResumeMs = 0;
+  #holdPauseMs = HOLD_PAUSE_MS;
 
   constructor(caller: RetryingCaller, settings: Settings, server: ServerAttributes) {
     this.server = server;
@@ -193,10 +200,11 @@ export class ApiCaller {
     const path = pathOf(request.name, request.topic);
     // Fast responses to other requests must not keep a slow request from getting more time.
     let silenceMs = 0;
-    const { lane, onInterim } = request;
+    const { lane } = request;
     const attempt = async (url: string): Promise<AttemptResult<Value>> => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
       let dueMs = performance.now() + waitMs;
+      const onInterim = performance.now() < this.#holdsResumeMs ? undefined : request.onInterim;
       const hold: Hold | undefined = onInterim && {
         extraMs: Math.max(HOLD.intervalMs - waitMs, 0),
         onInterim: (fields) => {
@@ -213,6 +221,7 @@ export class ApiCaller {
       const lateMs = performance.now() - dueMs;
       if (asked.kind === 'failure') {
         if (asked.leaderHint === undefined) {
+          if (hold !== undefined && asked.error.code === 'timeout') this.#pauseHolds();
           silenceMs = Math.max(silenceMs, lateMs);
           this.#silenceMs = Math.max(this.#silenceMs, lateMs);
         }
@@ -240,6 +249,14 @@ export class ApiCaller {
     };
     const { name, shouldRetry, earlierError } = request;
     return this.#run({ name, attempt, shouldRetry, earlierError }, scope);
+  }
+
+  /** Returns to ordinary polls for a while, because a proxy that mishandles interim responses looks like a dead connection. */
+  #pauseHolds(): void {
+    // Concurrent requests time out together.
+    if (performance.now() < this.#holdsResumeMs) return;
+    this.#holdsResumeMs = performance.now() + this.#holdPauseMs;
+    this.#holdPauseMs = Math.min(2 * this.#holdPauseMs, HOLD_PAUSE_MS_MAX);
   }
 
   /** Lends a lane to `work`, which must send one receive request at a time. */

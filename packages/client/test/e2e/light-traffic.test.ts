@@ -21,6 +21,10 @@ describe('a lone job', () => {
   });
 });
 
+it('a proxy that mishandles interim responses causes ever rarer timeouts, and no lost job', () => {
+  expect(seen.mishandledInterims).toEqual({ acked: 100, retries: 2 });
+});
+
 describe('an idle worker', () => {
   it('sends two requests in two minutes, and then gets a job at once', () => {
     expect(seen.idle).toEqual({ requests: ['receive', 'receive'], deliveries: [1], retries: 0 });

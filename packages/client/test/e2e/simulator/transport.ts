@@ -54,6 +54,7 @@ class Connection extends Duplex {
   readonly remotePort = ++lastPort;
   exchange: Exchange | undefined;
   isOpen = true;
+  isStalled = false;
   bytesRead = 0;
   readonly #client: Process;
   readonly #server: Process;
@@ -116,6 +117,7 @@ class Connection extends Duplex {
 
   #receive(bytes: Buffer): void {
     const { exchange } = this;
+    if (this.isStalled) return;
     exchange?.parser.push(bytes);
     for (const headers of exchange?.parser.interims.splice(0) ?? []) exchange?.onInterim?.(headers);
     const response = exchange?.parser.response;
@@ -126,6 +128,8 @@ class Connection extends Duplex {
 export class SimulatedTransport implements TransportPort {
   readonly getsRedirects = true;
   onTraffic: TrafficListener = () => undefined;
+  /** Whether an interim response silences its connection, as behind a proxy that mistakes it for the final one. */
+  stallsAtInterims = false;
   readonly #process: Process;
   readonly #server: Server;
   readonly #responseTimeoutMs: number;
@@ -158,6 +162,7 @@ export class SimulatedTransport implements TransportPort {
       const { hold } = request;
       if (hold !== undefined && connection.exchange !== undefined)
         connection.exchange.onInterim = (headers) => {
+          if (this.stallsAtInterims) return void (connection.isStalled = true);
           cancelTimeout();
           cancelTimeout = this.#process.after(responseTimeoutMs + hold.extraMs, timeOut);
           if (hold.onInterim(headers) && connection.isOpen) connection.send(Buffer.from('\r\n'));

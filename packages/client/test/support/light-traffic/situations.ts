@@ -2,10 +2,12 @@
 import type { HandleOptions, HandlerConsumer, Delivery, RrmqClient } from '@rrmq/client';
 import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
 import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
+import type { SimulatedTransport } from '../../e2e/simulator/transport.ts';
 
 /** A worker process, and what it has done. */
 class Worker {
   readonly process: Process;
+  readonly transport: SimulatedTransport;
   readonly requests: string[] = [];
   readonly deliveries: number[] = [];
   /** The time from the end of each handler to the confirmation of its ack. */
@@ -18,6 +20,7 @@ class Worker {
     this.process = new Process(simulation);
     const onRetry = (): void => void this.retriedAtMs.push(simulation.nowMs);
     const { client, transport } = cluster.connect(this.process, { onRetry });
+    this.transport = transport;
     transport.onTraffic = (stage, { name }) => {
       if (stage === 'sent') this.requests.push(name);
     };
@@ -140,6 +143,14 @@ const addLimit = () =>
     return worker.requests.length;
   });
 
+const mishandleInterims = () =>
+  simulate(async ({ sleep, publish, start }) => {
+    const worker = await start();
+    worker.transport.stallsAtInterims = true;
+    for (let job = 0; job < 100; job++) await Promise.all([publish(), sleep(1500)]);
+    return { acked: worker.confirmedAfterMs.length, retries: worker.retriedAtMs.length };
+  });
+
 export async function observeAll() {
   return {
     instantJobs: await runLoneJobs(20, 0),
@@ -151,6 +162,7 @@ export async function observeAll() {
     frozenNode: await freezeNode(),
     stopMs: await timeCall((consumer) => consumer.stop()),
     pauseMs: await timeCall((consumer) => consumer.pause()),
+    mishandledInterims: await mishandleInterims(),
     requestsAfterLimit: await addLimit(),
   };
 }

@@ -51,7 +51,6 @@ class Receiver:
         self._carried: list[Settlement] = []
         # Whether interim responses are known to arrive. Without them, a held request would delay its acks.
         self._gets_interims = False
-        self._are_interims_mishandled = False
         # Whether the last response emptied the topic with a few jobs, so that prefetching would gain nothing.
         self._is_quiet = False
         self._is_lease_reported = False
@@ -71,7 +70,6 @@ class Receiver:
             await self._receive(wait)
             self._is_outage_logged = False
         except RrmqError as error:
-            self._gets_interims = False
             # An ack may be the cause. If the request itself is at fault, the next one fails too.
             if self._return_acks(None):
                 return
@@ -90,7 +88,7 @@ class Receiver:
         with self._slots.lock:
             slots = min(max(self._slots.count_free() - len(self._slots.buffer), 0), MESSAGES_PER_CALL_MAX)
         wanted = max(self.count_wanted(), 1)
-        may_hold = wait >= HOLD_SECONDS and not (self.is_limited or self._are_interims_mishandled)
+        may_hold = wait >= HOLD_SECONDS and not self.is_limited
         if may_hold and self._gets_interims:
             self._carried = self._settler.lend()
         # A long poll would delay the results of the acks, but a held request reports them at once.
@@ -103,8 +101,6 @@ class Receiver:
 
         def on_interim(headers: Mapping[str, str]) -> bool:
             self._gets_interims, self._is_outage_logged = True, False
-            # A node sends no `Date` here, so a proxy has mistaken this response for the final one.
-            self._are_interims_mishandled |= "Date" in headers
             if settled := headers.get("Rrmq-Settled"):
                 self._return_acks(expand_results({"settled": json.loads(settled)}))
             if "Rrmq-Ping" not in headers:

@@ -2,9 +2,13 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from time import monotonic
 
 from .._platform.http import parse_address
 
+# How long the client sends ordinary polls after a timeout of a request that asked to be held.
+HOLD_PAUSE_SECONDS = 60.0
+HOLD_PAUSE_SECONDS_MAX = 3600.0
 _EPOCH = re.compile(r"(\w{1,64})/(\d{1,15})", re.ASCII)
 
 
@@ -25,6 +29,9 @@ class Nodes:
         self.search_at = 0.0
         # The recent response time. Timing out early on a slow link would only add load.
         self.latency = 0.0
+        # The time until which receive requests do not ask to be held, and the length of the next such pause.
+        self.holds_resume_at = 0.0
+        self._hold_pause = HOLD_PAUSE_SECONDS
         # Extra time for each attempt while the leader reports slow commits.
         self.patience = 0.0
         self._epoch = ("", 0)
@@ -51,6 +58,13 @@ class Nodes:
         self.patience = (
             2 * int(reported) / 1000 if reported and re.fullmatch(r"[0-9]{1,9}", reported) else 0.0
         )
+
+    def pause_holds(self) -> None:
+        """Returns to ordinary polls, because a proxy that mishandles interim responses causes timeouts."""
+        # Concurrent requests time out together.
+        if monotonic() >= self.holds_resume_at:
+            self.holds_resume_at = monotonic() + self._hold_pause
+            self._hold_pause = min(2 * self._hold_pause, HOLD_PAUSE_SECONDS_MAX)
 
     def observe(self, headers: Mapping[str, str], latency: float) -> None:
         if latency >= 0:

@@ -299,12 +299,14 @@ class Transport:
             started = monotonic()
             return on_interim(fields)
 
-        if on_interim:
+        if on_interim and started >= nodes.holds_resume_at:
             request = request._replace(on_interim=note_interim)
         try:
             response = await self.network.send(request, silence, wait)
         except OSError as cause:
             nodes.skip(index)
+            if request.on_interim and is_timeout(cause):
+                nodes.pause_holds()
             # A gateway that has forgotten one connection has probably forgotten all of them.
             self.network.pool.discard_idle()
             raise RrmqError(
