@@ -5,7 +5,7 @@ import type { Emitter } from '../output/output-writer.ts';
 import { delay } from '../platform/delay.ts';
 import { emitWarning, excuseRejection } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
-import type { DurableOptions, Ending, ExecutionHost } from '../steps/execution-host.ts';
+import type { DurableOptions, Ending, Exclusion, ExecutionHost } from '../steps/execution-host.ts';
 import { Execution } from '../steps/execution.ts';
 import { JournalCache } from '../steps/journal-cache.ts';
 import type { StepJournal } from '../steps/step-journal.ts';
@@ -81,11 +81,14 @@ export class DurableRuns {
   addIdle(run: RunHost): void {
     this.#queued.delete(run);
     this.#idle.add(run);
-    for (const oldest of this.#idle) {
-      if (this.#idle.size <= IDLE_RUNS_MAX) return;
-      this.#idle.delete(oldest);
-      oldest.execution.evict();
-    }
+    // A suspension repeats the running step functions, so their runs go last.
+    for (const sparesFunctions of [true, false])
+      for (const oldest of this.#idle) {
+        if (this.#idle.size <= IDLE_RUNS_MAX) return;
+        if (sparesFunctions && oldest.execution.hasRunningFunction) continue;
+        this.#idle.delete(oldest);
+        oldest.execution.evict();
+      }
   }
 
   addQueued(run: RunHost): void {
@@ -147,6 +150,19 @@ class RunHost implements ExecutionHost {
 
   isLimited(): boolean {
     return this.#runs.consumer.prefetcher.isLimited;
+  }
+
+  async findExclusion(): Promise<Exclusion> {
+    const [{ api, topic }, { key }] = [this.parts, this.job];
+    if (key === undefined && !this.isLimited()) return 'none';
+    const request = { name: 'getTopic', params: { topic } } as const;
+    const response = await api.pending
+      .runUncounted({}, (scope) => api.call(request, scope))
+      .catch(() => undefined);
+    const { concurrency, keys } = response?.body.settings ?? {};
+    if (concurrency === 1) return 'topic';
+    const limits = key === undefined ? undefined : { ...keys, ...keys?.exceptions[key] };
+    return limits?.concurrency === 1 ? 'key' : 'none';
   }
 
   hasPromisedLastAttempt(): boolean {

@@ -29,6 +29,9 @@ export interface DurableOptions {
   readonly returnsForRetries: boolean;
 }
 
+/** Which other jobs of its topic cannot start while a job has its lease: all, those with its key, or none for certain. */
+export type Exclusion = 'topic' | 'key' | 'none';
+
 /** What a run needs from its consumer, which owns the job's lease and concurrency slot. */
 export interface ExecutionHost {
   readonly parts: JobParts;
@@ -46,6 +49,8 @@ export interface ExecutionHost {
   isStopping(): boolean;
   /** Returns whether the topic has a limit that counts this job's lease. */
   isLimited(): boolean;
+  /** Reads the topic's settings to learn which jobs the lease excludes. Never rejects. */
+  findExclusion(): Promise<Exclusion>;
   /** Returns whether the handler has been told that this is the job's last attempt. */
   hasPromisedLastAttempt(): boolean;
   /** Returns whether the job has not failed yet, and would be retried after a failure. */

@@ -17,7 +17,13 @@ import { isLeaseCode } from '../handlers/settle-errors.ts';
 import type { Emitter } from '../output/output-writer.ts';
 import { performance } from '../platform/timers.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
-import type { DurableOptions, Ending, ExecutionHost, Interruption } from './execution-host.ts';
+import type {
+  DurableOptions,
+  Ending,
+  Exclusion,
+  ExecutionHost,
+  Interruption,
+} from './execution-host.ts';
 import type { Operation } from './operations.ts';
 import type { Draining, Ended, Idle, RunState, Suspending, Suspension } from './run-state.ts';
 import { SignalQueues } from './signal-queues.ts';
@@ -31,9 +37,6 @@ import { TurnScheduler } from './turn-scheduler.ts';
 
 /** The idle period on a topic with delivery limits, where an idle job's lease keeps other jobs waiting. */
 const LIMITED_IDLE_MS = 50;
-
-/** The idle period of a step function whose child may need the job's lease. It is long, because a resume repeats the function. */
-const NESTED_IDLE_MS = 5000;
 
 /** The limit for `StepJournal.idleMsMin`, which lengthens the idle period of a handler that is slow between its calls. */
 const IDLE_MS_MAX = 600_000;
@@ -104,6 +107,8 @@ export class Execution {
   /** Since when the cluster has refused those requests because its disk is full. */
   #refusedSinceMs: number | undefined;
   #hasDroppedOutput = false;
+  /** Fetched when a step function first waits for a child in the job's own topic. */
+  #exclusion: Exclusion | undefined;
 
   constructor(host: ExecutionHost) {
     this.#host = host;
@@ -134,6 +139,10 @@ export class Execution {
 
   get isInStepFunction(): boolean {
     return this.#calls.scope !== this.#calls.root;
+  }
+
+  get hasRunningFunction(): boolean {
+    return this.#calls.hasRunning;
   }
 
   get signals(): SignalQueues {
@@ -352,6 +361,17 @@ export class Execution {
     return hasOwnChild && this.#calls.listFinishing(survey).length === 0;
   }
 
+  /** Returns whether the lease certainly keeps a child from starting. Only that justifies repeating the step functions. */
+  #excludesChild({ waiting }: Survey): boolean {
+    const { job, parts } = this.#host;
+    if (this.#exclusion === undefined)
+      this.#request(async () => (this.#exclusion = await this.#host.findExclusion()));
+    if (this.#exclusion !== 'key') return this.#exclusion === 'topic';
+    return waiting
+      .map(childOf)
+      .some((child) => child?.topic === parts.topic && child.key === job.key);
+  }
+
   /** Starts step functions, or passes one result to the handler. Returns whether there is such work, even if it must wait. */
   #serve(journal: StepJournal, { startable, waiting, stalled, next, isBusy }: Survey): boolean {
     if (startable.length > 0) {
@@ -469,7 +489,9 @@ export class Execution {
   }
 
   /** Returns the idle period. It is 0 if a child cannot start until this job has given up its lease. */
-  #idleMsFor({ running, waiting, unsent }: Survey): number {
+  #idleMsFor(survey: Survey): number {
+    const { running, waiting } = survey;
+    if (running.length > 0) return this.#excludesChild(survey) ? 0 : Infinity;
     const { job, parts, options } = this.#host;
     const isLimited = this.#host.isLimited();
     const needsLease = (call: StepCall): boolean => {
@@ -477,8 +499,6 @@ export class Execution {
       const sharesKey = job.key !== undefined && child?.key === job.key;
       return child?.topic === parts.topic && (isLimited || sharesKey);
     };
-    if (running.length > 0)
-      return [...waiting, ...unsent].some(needsLease) ? NESTED_IDLE_MS : Infinity;
     if (waiting.some(needsLease)) return 0;
     return isLimited ? Math.min(options.idleMs, LIMITED_IDLE_MS) : options.idleMs;
   }
@@ -540,8 +560,7 @@ export class Execution {
       if (!calls.hasRunning || this.#host.isStopping()) return this.#handBack(BLOCKED_DELAY_MS);
       if (!this.#blocksChild(survey)) return undefined;
       this.#host.leaveSlot();
-      const isDue = this.#isDue(sinceMs + this.#idleMsFor(survey));
-      return isDue ? this.#handBack(BLOCKED_DELAY_MS) : undefined;
+      return this.#excludesChild(survey) ? this.#handBack(BLOCKED_DELAY_MS) : undefined;
     }
     const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
     return isWorking && !isOver ? undefined : this.#finish(ending);

@@ -1,6 +1,7 @@
 """The requests about steps, for every cluster version that has them."""
 
 from contextlib import suppress
+from typing import Literal
 
 from .._common.contract import DURABLE_STEPS_VERSION, STEP_PROTOCOL_VERSION
 from .._common.durations import to_ms
@@ -12,6 +13,9 @@ from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
 from .._transport.version import ClusterVersion
 from .journal import Journal
 from .outbox import Batch
+
+# Which other jobs of its topic cannot start while a job has its lease.
+Exclusion = Literal["topic", "key", "none"]
 
 
 class StepApi:
@@ -84,6 +88,17 @@ class StepApi:
         body = encode({"token": token, "leaseMs": to_ms(lease)})
         renewed: str | None = (await self._post(body, "steps", "resume", timeout=timeout)).get("token")
         return renewed
+
+    async def find_exclusion(self, key: str | None) -> Exclusion:
+        """Reads the topic's settings to learn which jobs the lease of a job with this key excludes."""
+        try:
+            settings = (await self._transport.request(topic_path(self._topic))).json()["settings"]
+        except RrmqError:
+            return "none"
+        if settings.get("concurrency") == 1:
+            return "topic"
+        limits = {**settings["keys"], **settings["keys"]["exceptions"].get(key, {})}
+        return "key" if key is not None and limits.get("concurrency") == 1 else "none"
 
     async def release(self, token: str) -> None:
         await self._post(encode({"release": [token]}), "settle")

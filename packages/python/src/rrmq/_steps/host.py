@@ -5,7 +5,7 @@ import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import islice
+from itertools import chain, islice
 from time import monotonic
 from typing import Any, Generic, Protocol
 
@@ -61,6 +61,9 @@ def parse_settings(options: Mapping[str, Any]) -> StepSettings:
 
 class HostedRun(Protocol):
     delivery: Delivery
+
+    @property
+    def has_running_function(self) -> bool: ...
 
     def evict(self) -> None: ...
 
@@ -127,8 +130,13 @@ class StepHost(Generic[C]):
         self.note_active(run)
         self._waiting[run] = None
         self._working.pop(run.delivery.id, None)
+        # A suspension repeats the running functions, so their runs go last.
+        candidates = chain(
+            (each for each in self._waiting if not each.has_running_function),
+            (each for each in self._waiting if each.has_running_function),
+        )
         # The consumer starts no job while the bound is reached.
-        for each in islice(self._waiting, max(len(self._waiting) + 1 - self.consumer.waiting_max, 0)):
+        for each in islice(candidates, max(len(self._waiting) + 1 - self.consumer.waiting_max, 0)):
             each.evict()
 
     def note_suspended(self, run: HostedRun, journal: Journal, *, may_be_working: bool) -> None:

@@ -13,6 +13,7 @@ from .._errors import Reject, RrmqError, Snooze
 from .._handlers.settlements import LOST_CODES
 from .._messages.delivery import Delivery
 from .._transport.transport import is_outage
+from .api import Exclusion
 from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
 from .differences import describe_mismatch
 from .host import Memory, StepHost
@@ -25,8 +26,6 @@ from .turns import Turns
 SLOT_SECONDS_MAX = 5.0
 # A lease counts toward a topic's delivery limits, so a job gives it up sooner there.
 LIMITED_IDLE_SECONDS = 0.05
-# The idle period of a function whose child may need the job's lease. A resume repeats that function.
-NESTED_IDLE_SECONDS = 5.0
 # A full worker starts no job until it can unwind a handler, so no handler is protected for longer than this.
 PROTECTED_SECONDS_MAX = 10.0
 # The longest idle period that a run asks for after it was suspended too early.
@@ -98,12 +97,16 @@ class Run:
         self._own_error: BaseException | None = None
         self._closed: asyncio.Future[None] | None = None
         self._drain_deadline = 0.0
-        # When a draining run gave up its slot.
-        self._left_slot_at = math.inf
+        self._drains_without_slot = False
+        self._exclusion: Exclusion | None = None
 
     @property
     def has_failed(self) -> bool:
         return self.state is RunState.ENDED and self._handler_error is not None
+
+    @property
+    def has_running_function(self) -> bool:
+        return self._ledger.has(CallState.RUNNING)
 
     def open(self) -> None:
         self.delivery.on_change = self._turns.schedule_threadsafe
@@ -381,6 +384,16 @@ class Run:
         ledger, topic = self._ledger, self._consumer.codec.name
         return (ledger.children[topic] > 0 or topic in ledger.list_refused()) and not self._is_working()
 
+    def _excludes_child(self) -> bool:
+        """Returns whether the lease certainly blocks a child. Only that justifies repeating the functions."""
+        shares_key = self._ledger.children_with_key > 0
+        if self._exclusion is None and (shares_key or self._consumer.is_limited):
+            self._link.start(self._find_exclusion)
+        return self._exclusion == "topic" or (self._exclusion == "key" and shares_key)
+
+    async def _find_exclusion(self) -> None:
+        self._exclusion = await self._host.api.find_exclusion(self.delivery.fields.get("key"))
+
     def _leave_slot(self) -> None:
         self._consumer.yield_slot(self.delivery)
         self._host.note_idle(self)
@@ -405,8 +418,7 @@ class Run:
         is_limited = self._consumer.is_limited
         has_own_children = self._ledger.children[self._consumer.codec.name] > 0
         if self._ledger.has(CallState.RUNNING) and not self._is_evicted:
-            needs_lease = is_limited or self._ledger.children_with_key
-            return max(NESTED_IDLE_SECONDS, self._idle_seconds_min) if needs_lease else math.inf
+            return 0 if self._excludes_child() else math.inf
         if self._is_evicted or self._ledger.children_with_key or (is_limited and has_own_children):
             # Other handlers need the room, or a child may need the lease.
             return 0
@@ -512,10 +524,10 @@ class Run:
             # Another run would repeat the functions that are still running.
             keeps_job = ledger.has(CallState.RUNNING) and not self._consumer.is_stopping
             if keeps_job and self._blocks_child():
-                if self._left_slot_at == math.inf:
-                    self._left_slot_at = monotonic()
+                if not self._drains_without_slot:
+                    self._drains_without_slot = True
                     self._leave_slot()
-                keeps_job = not self._turns.has_passed(self._left_slot_at + self._choose_idle_seconds())
+                keeps_job = not (self._is_evicted or self._excludes_child())
             return None if keeps_job else self._interrupt(Snooze(REFUSED_SECONDS))
         # A job that has completed does not wait for its functions.
         if has_returned or is_late or not self._is_working():

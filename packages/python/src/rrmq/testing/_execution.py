@@ -23,7 +23,7 @@ from .._handlers.settlements import Settlement
 from .._messages.delivery import Delivery
 from .._output.buffer import OutputBuffer
 from .._output.writer import OutputWriter
-from .._steps.api import StepApi
+from .._steps.api import Exclusion, StepApi
 from .._steps.caller import Suspended
 from .._steps.calls import CallState
 from .._steps.host import StepHost, parse_settings
@@ -113,6 +113,9 @@ class _Api(StepApi):
         journal = Journal(self._job.topic.codec.name, is_legacy=False)
         await self.refresh(journal, delivery.id)
         return journal
+
+    async def find_exclusion(self, key: str | None) -> Exclusion:
+        return "none" if key is None else "key"
 
     async def refresh(self, journal: Journal, id: str) -> None:
         journal.apply(self._job.steps.list_changes(journal.revision), {})
