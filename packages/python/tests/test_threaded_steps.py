@@ -35,6 +35,15 @@ def test_waiting_handlers_use_no_slot_and_a_bounded_number_of_threads(
     assert max(counts) == 4
 
 
+def test_more_jobs_than_max_waiting_can_call_their_own_topic_inside_a_step(topic: rrmq.Topic) -> None:
+    def handle(job: rrmq.Job) -> Any:
+        return "done" if job.body == "child" else job.step("outer", job.call, "child", topic, "child")
+
+    receipts = topic.publish_many(range(6))
+    topic.start(handle, max_waiting=3)
+    assert all(topic.wait_for(each.id, timeout=TIMEOUT) == "done" for each in receipts)
+
+
 @pytest.mark.parametrize("makes_call", [False, True])
 def test_a_thread_that_outlives_the_unwinding_wakes_its_job(topic: rrmq.Topic, makes_call: bool) -> None:
     is_unwound = threading.Event()
