@@ -5,13 +5,18 @@ import { flag, namesOf, type OptionsOf } from './flags.ts';
 import type { Run } from './run.ts';
 
 const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
-const LIGHT = `${BULLMQ} --work light light-new --rounds 3 --seconds 6 --warm-up-seconds 6`;
-const IDLE = `${BULLMQ} --work idle --rounds 1 --seconds 10`;
+/**
+ * The leader removes expired dedup IDs once a second, so a round lasts long enough to include most of that work. Each of
+ * the two variants has its own warm-up.
+ */
+const REAL = '--work real --seconds 3.5 --warm-up-seconds 6';
+const LIGHT = `${BULLMQ} --work light light-new --rounds 3 --seconds 5 --warm-up-seconds 6`;
+const IDLE = `${BULLMQ} --work idle --rounds 1 --seconds 8 --warm-up-seconds 2`;
 
 /** The command line for each table of the page. */
 const SECTIONS = {
-  real: `${BULLMQ} --peers bullmq-replicas --work real --rounds 7 --seconds 2 --warm-up-seconds 15`,
-  'real-one-node': `${BULLMQ} --work real --rounds 7 --seconds 2 --warm-up-seconds 15 --nodes 1`,
+  real: `${BULLMQ} --peers bullmq-replicas ${REAL} --rounds 4`,
+  'real-one-node': `${BULLMQ} ${REAL} --rounds 3 --nodes 1`,
   light: LIGHT,
   'light-one-node': `${LIGHT} --nodes 1`,
   idle: IDLE,
