@@ -1,9 +1,7 @@
 /** Counts the traffic of a worker that drains a backlog in the worker simulator. */
-import { execFileSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { buildSync } from 'esbuild';
 import type { Traffic, Workload } from '../support/backlog/drain.ts';
+import { runSimulation } from './simulator/bundle.ts';
 
 const CASES: readonly { title: string; workload: Workload; max: Traffic }[] = [
   {
@@ -31,22 +29,9 @@ const CASES: readonly { title: string; workload: Workload; max: Traffic }[] = [
 describe('a worker that drains a backlog', () => {
   let results: Traffic[];
 
-  beforeAll(() => {
-    // The simulator replaces the global timers, so it needs its own process.
-    const { outputFiles } = buildSync({
-      entryPoints: [fileURLToPath(new URL('../support/backlog/main.ts', import.meta.url))],
-      write: false,
-      bundle: true,
-      platform: 'node',
-      target: 'node20',
-      conditions: ['@rrmq/source'],
-      external: ['lmdb'],
-    });
-    const args = ['--input-type=commonjs', '-', JSON.stringify(CASES.map((each) => each.workload))];
-    const input = outputFiles[0]?.text;
-    results = JSON.parse(
-      execFileSync(process.execPath, args, { input, encoding: 'utf8' }),
-    ) as Traffic[];
+  beforeAll(async () => {
+    const main = new URL('../support/backlog/main.ts', import.meta.url);
+    results = await runSimulation(main, JSON.stringify(CASES.map((each) => each.workload)));
   });
 
   it.each(CASES.map((each, index) => ({ ...each, index })))('$title', ({ max, index }) => {
