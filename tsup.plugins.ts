@@ -1,5 +1,5 @@
 /** The esbuild plugins that make the SDK and the CLI start quickly. See docs/decisions/0033-sdk.md. */
-import { basename, relative, resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type { Options } from 'tsup';
 
@@ -40,10 +40,14 @@ export const computedFiles: Plugin = {
   name: 'computed files',
   setup(build) {
     build.onLoad({ filter: /\.computed\.ts$/ }, async ({ path }) => {
-      const lines = Object.entries(evaluate(await bundleAlone(build, path, []))).map(
-        ([name, value]) =>
-          `export const ${name} = /* @__PURE__ */ JSON.parse(${JSON.stringify(JSON.stringify(value))});`,
-      );
+      const values = evaluate(await bundleAlone(build, path, []));
+      const lines = Object.entries(values).map(([name, value]) => {
+        // Each top-level entry gets its own line, to keep the lines of a minified bundle short.
+        const json = JSON.stringify(value, null, 1).replaceAll(/\n {2,}/g, '');
+        // A literal compresses better, and `JSON.parse` runs faster.
+        const parsed = `/* @__PURE__ */ JSON.parse(${JSON.stringify(json)})`;
+        return `export const ${name} = ${build.initialOptions.platform === 'browser' ? json : parsed};`;
+      });
       return { contents: lines.join('\n') };
     });
   },
@@ -55,23 +59,6 @@ const defer = (names: readonly string[], expression: string): string => `
   const load = () => (loaded ??= ${expression});
   for (const name of ${JSON.stringify(names)}) {
     Object.defineProperty(exports, name, { enumerable: true, get: () => load()[name] });
-  }`;
-
-/**
- * Runs a CommonJS module that is given as a string. `Function` keeps the code in the caller's context, which matters in
- * Jest. The fallback is for `--disallow-code-generation-from-strings`.
- */
-const RUN_MODULE = `
-  function runModule(code, shared) {
-    const module = {};
-    let run;
-    try {
-      run = new Function('module', 'require', code);
-    } catch {
-      run = process.getBuiltinModule('node:vm').compileFunction(code, ['module', 'require']);
-    }
-    run(module, (name) => shared[name] ?? process.getBuiltinModule(name));
-    return module.exports;
   }`;
 
 /** The modules of Node.js that are slow to load and that not every program needs. */
@@ -87,8 +74,8 @@ interface LateOptions {
 
 /**
  * Loads each `x.late.ts`, and each slow module of Node.js, when one of its exports is first used. A late file gets its
- * own copy of everything that it imports. It is embedded as a string, because V8 would spend time on skipping code, and
- * a separate file might be missing from a bundled application.
+ * own copy of everything that it imports. It stays in the same file, because a separate file might be missing from a
+ * bundled application.
  */
 export const lateFiles = ({ plugins, shared = [] }: LateOptions): Plugin => ({
   name: 'late files',
@@ -98,10 +85,15 @@ export const lateFiles = ({ plugins, shared = [] }: LateOptions): Plugin => ({
       namespace: 'late',
     }));
     build.onLoad({ filter: /./, namespace: 'late' }, async ({ path }) => {
-      const code = `${await bundleAlone(build, path, plugins)}//# sourceURL=rrmq:${basename(path)}`;
       const modules = shared.map((file) => `'${file}': require('${file}')`).join();
-      const expression = `runModule(${JSON.stringify(code)}, { ${modules} })`;
-      const contents = RUN_MODULE + defer(await listExports(build, path), expression);
+      const run = `
+        function run(module, require) {
+          ${await bundleAlone(build, path, plugins)}
+          return module.exports;
+        }
+        const shared = { ${modules} };`;
+      const expression = 'run({}, (name) => shared[name] ?? process.getBuiltinModule(name))';
+      const contents = run + defer(await listExports(build, path), expression);
       return { contents, resolveDir: resolve('.') };
     });
     build.onResolve({ filter: SLOW_BUILTINS }, ({ path }) => ({ path, namespace: 'late-builtin' }));

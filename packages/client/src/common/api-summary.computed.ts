@@ -15,7 +15,7 @@ import type { Shape } from './shape.ts';
 
 type Route = Pick<V1Endpoint, 'method' | 'path' | 'access' | 'answeredBy'>;
 
-/** The route of each endpoint, and a description of each of its JSON responses by HTTP status. */
+/** The route of each endpoint, and a description of each of its successful JSON responses by HTTP status. */
 type Routes<Name extends string, Reply> = Readonly<
   Record<Name, Route & { readonly replies: Readonly<Record<number, Reply>> }>
 >;
@@ -77,7 +77,9 @@ function summarize<Name extends string, Reply>(
   const summaries = (Object.keys(definitions) as Name[]).map((name) => {
     const { method, path, access, answeredBy, replies } = definitions[name];
     const described = Object.entries(replies).flatMap(([status, schema]) =>
-      typeof schema === 'string' ? [] : [[status, describe(schema)] as const],
+      typeof schema === 'string' || Number(status) >= 400
+        ? []
+        : [[status, describe(schema)] as const],
     );
     return [name, { method, path, access, answeredBy, replies: Object.fromEntries(described) }];
   });
