@@ -370,6 +370,8 @@ export class Oracle {
       (each) => each.untilMs >= startedMs && (each.worker ?? run.worker) === run.worker,
     );
     if (run.wasRefused || faults.some(({ isFatal }) => isFatal)) return true;
+    // A run that has given up on a recorded result may hand its job back, which cuts off the enclosing function.
+    if (isOuterStep(name) && outcome === undefined && this.#world.mayGiveUp()) return true;
     // A run that is ending waits for a function, unless the function itself has to wait or the cluster is unavailable.
     const hasThrown = isFailure(run.outcome);
     const isEnding = hasThrown || faults.some((each) => each.kind === 'stop');
