@@ -4,6 +4,7 @@ import { computedFiles, lateFiles, leanGot } from '../../tsup.plugins.ts';
 
 export default defineConfig({
   ...(shared as Options),
+  entry: ['src/main.ts'],
   removeNodeProtocol: false, // `lateFiles` matches on the `node:` prefix.
   esbuildPlugins: [computedFiles, lateFiles({ plugins: [leanGot] })],
 });
