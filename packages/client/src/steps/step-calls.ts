@@ -318,9 +318,9 @@ export class StepCalls {
     // The run gave up on a result because it was waiting for this added step. The next run can keep the order.
     if (call.place === 'added' && call.order.doubt && (step.order ?? 0) > this.#oldOrder)
       return this.#stop(call, { kind: 'handed-back', delayMs: 0 });
-    // A signal or a sleep fails only because its job has ended without this run.
-    if (step.state === 'failed' && (step.kind === 'signal' || step.kind === 'sleep'))
-      return this.#stop(call, { kind: 'lost' });
+    // A signal, a sleep or a backoff fails only because its job has ended without this run.
+    const mayFail = call.kind === 'call' || (call.outcome !== undefined && !hasPolicy(call));
+    if (step.phase === 'failed' && !mayFail) return this.#stop(call, { kind: 'lost' });
     if (step.state === 'failed') {
       this.#receive(call, step);
       return call.reject(this.#run.failures.receive(call, step));

@@ -192,7 +192,9 @@ class Ledger:
             # The child has done its work, so the handler must not see a failure.
             self.stop(call)
             raise Reject(f'The result of step "{call.name}" cannot be recorded: {step.fields.get("reason")}')
-        if step.kind in ("signal", "sleep") and step.phase == "failed":
+        may_fail = call.kind == "call" or (call.outcome is not None and call.policy is None)
+        if step.phase == "failed" and not may_fail:
+            # A signal, a sleep or a backoff fails only because its job has ended.
             self.stop(call)
             raise RrmqError("The job has ended without this run.", "lease-lost")
         if call.place == "added" and order.doubt and step.order > self._old_order and not turn.is_rerun:
