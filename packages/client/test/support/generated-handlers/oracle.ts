@@ -61,7 +61,8 @@ export class Run {
   /** How many of those are facts. */
   committed = 0;
   readonly pending = new Set<Activity>();
-  readonly emissions: Emission[] = [];
+  /** The handler's own values, each with the number of things that the run had seen by then. */
+  readonly emissions: (Emission & { readonly seen: number })[] = [];
   /** When the next run of the job started. */
   replacedMs = Infinity;
   endedMs = Infinity;

@@ -58,8 +58,19 @@ export function findDifference(
     oracle.runs.every((run) => count(ownIn(run), text) < count(texts, text)),
   );
   if (extra !== undefined) return `The output has an extra "${extra}".`;
-  const lost = ownIn(last).find((text) => count(texts, text) < count(ownIn(last), text));
-  if (lost !== undefined) return `The output lacks "${lost}".`;
+  const own = ownIn(last);
+  const lost = [...new Set(own)].filter((text) => count(texts, text) < count(own, text));
+  // While a run passes through results, a new value looks like one that the loser of a race has stored with another timestamp.
+  const precedesResult = (text: string): boolean =>
+    last.seen
+      .slice(last.emissions.find((each) => each.text === text)?.seen)
+      .some(([name]) => oracle.activities.has(name));
+  const unrepeated =
+    texts.length -
+    own.length +
+    lost.reduce((sum, text) => sum + count(own, text) - count(texts, text), 0);
+  if (lost.length > unrepeated || !lost.every(precedesResult))
+    return `The output lacks "${lost.join('", "')}".`;
   const main = last.emissions.filter(({ branch }) => branch === '');
   return keepsOrder ? findDisorder(main, texts) : undefined;
 }

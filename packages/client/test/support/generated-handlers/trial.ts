@@ -565,7 +565,7 @@ export class Trial {
         if (!this.#isLive(run, worker)) return;
         const { text, step } = emission;
         const execution = executions.get(step ?? '');
-        if (step === undefined) run.emissions.push(emission);
+        if (step === undefined) run.emissions.push({ ...emission, seen: run.seen.length });
         else if (execution?.outcome === undefined && execution?.attempt === emission.attempt)
           execution.emissions.push(emission);
         delivery.emit(this.program.isStamped ? { text, run: run.number } : { text });
