@@ -23,11 +23,16 @@ import type * as webTimers from '../src/platform/timers.web.ts';
 /** Compiles only if `Web` has all public members of `Node`, with compatible types. */
 type Replaces<Node, Web extends Pick<Node, keyof Node>> = Web;
 
+/** Each build describes responses in its own way, which shared code never reads. */
+type Routes<Table> = { [Name in keyof Table]: Omit<Table[Name], 'replies'> };
+
 // The compiler checks shared code only against the Node.js files, so each web file must offer the same interface.
 [] satisfies (
   | Replaces<nodeBackup.BackupClient, webBackup.BackupClient>
   | Replaces<nodeBackup.BackupVerifier, webBackup.BackupVerifier>
-  | Replaces<typeof nodeSchemas, typeof webSchemas>
+  | Replaces<Omit<typeof nodeSchemas, 'routes' | 'rootRoutes'>, typeof webSchemas>
+  | Replaces<Routes<typeof nodeSchemas.routes>, typeof webSchemas.routes>
+  | Replaces<Routes<typeof nodeSchemas.rootRoutes>, typeof webSchemas.rootRoutes>
   | Replaces<Omit<nodeTransport.Transport, 'upload'>, webTransport.Transport>
   | Replaces<nodeThread.LeaseThread, webThread.LeaseThread>
   | Replaces<nodeThread.SharedLeaseTable, webThread.SharedLeaseTable>
