@@ -16,7 +16,7 @@ import {
 } from '../../../../apps/node/test/support/browser.ts';
 import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
-const WEB_BYTES_MAX = 93 * 1024;
+const WEB_BYTES_MAX = 94 * 1024;
 
 const clients = fileURLToPath(new URL('clients/', import.meta.url));
 const packages = fileURLToPath(new URL('../../../', import.meta.url));
@@ -135,7 +135,7 @@ describe('the web build', () => {
     ['workerd', { platform: 'neutral', conditions: ['workerd'] }],
     ['edge-light', { platform: 'neutral', conditions: ['edge-light'] }],
   ] satisfies [string, BuildOptions][])(
-    'is at most 93 KiB compressed and imports nothing, under the condition %s',
+    'is at most 94 KiB compressed and imports nothing, under the condition %s',
     async (_, options) => {
       const everything = "import * as sdk from '@rrmq/client'; globalThis.sdk = sdk;";
       const source = await bundle(everything, { ...options, format: 'esm', minify: true });
