@@ -23,6 +23,9 @@ import type * as webTimers from '../src/platform/timers.web.ts';
 /** Compiles only if `Web` has all public members of `Node`, with compatible types. */
 type Replaces<Node, Web extends Pick<Node, keyof Node>> = Web;
 
+type NodeSchemas = typeof nodeSchemas;
+type WebSchemas = typeof webSchemas;
+
 /** Each build describes responses in its own way, which shared code never reads. */
 type Routes<Table> = { [Name in keyof Table]: Omit<Table[Name], 'replies'> };
 
@@ -30,9 +33,9 @@ type Routes<Table> = { [Name in keyof Table]: Omit<Table[Name], 'replies'> };
 [] satisfies (
   | Replaces<nodeBackup.BackupClient, webBackup.BackupClient>
   | Replaces<nodeBackup.BackupVerifier, webBackup.BackupVerifier>
-  | Replaces<Omit<typeof nodeSchemas, 'routes' | 'rootRoutes'>, typeof webSchemas>
-  | Replaces<Routes<typeof nodeSchemas.routes>, typeof webSchemas.routes>
-  | Replaces<Routes<typeof nodeSchemas.rootRoutes>, typeof webSchemas.rootRoutes>
+  | Replaces<Omit<NodeSchemas, 'routes' | 'rootRoutes'>, WebSchemas>
+  | Replaces<Routes<NodeSchemas['routes']>, WebSchemas['routes']>
+  | Replaces<Routes<NodeSchemas['rootRoutes']>, WebSchemas['rootRoutes']>
   | Replaces<Omit<nodeTransport.Transport, 'upload'>, webTransport.Transport>
   | Replaces<nodeThread.LeaseThread, webThread.LeaseThread>
   | Replaces<nodeThread.SharedLeaseTable, webThread.SharedLeaseTable>
