@@ -37,7 +37,7 @@ export class HeldReceive {
   readonly #socket: Socket;
   readonly #settings: TopicSettings;
   readonly #endsMs = performance.now() + RECEIVE_WAIT_MS_MAX - HOLD.intervalMs;
-  /** Whether the client has been silent for so long that it must answer the next interim response. */
+  /** Whether the next interim response is a ping. A request that has only just arrived needs none. */
   #needsAnswer: boolean;
   /** The number of bytes that the client had sent when it was last asked for an answer. */
   #askedAtBytes = -1;
