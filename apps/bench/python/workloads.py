@@ -1,6 +1,5 @@
 """Runs one workload with one library, and prints its rate as JSON.
 
-- `backlog` publishes all jobs, and then measures the jobs per second of one worker.
 - `publish` measures the jobs per CPU second of a producer that publishes one job per call.
 - `trickle` measures the jobs per CPU second of a worker, while another process publishes ten jobs a second.
 """
@@ -18,14 +17,12 @@ from pathlib import Path
 from typing import Any
 
 WORKLOAD, LIBRARY, URL, TOPIC = sys.argv[1:5]
-CONCURRENCY = int(sys.argv[5])
-BODIES = json.loads(Path(sys.argv[6]).read_text())
+BODIES = json.loads(Path(sys.argv[5]).read_text())
 WARM_UP_JOBS = max(len(BODIES) // 10, 1)
 TRICKLE_SECONDS = 0.1
 PID = os.getpid()
 
-clock = time.monotonic if WORKLOAD == "backlog" else time.process_time
-# Celery's handlers can run in child processes, so every worker counts in shared memory.
+# The producer of `trickle` reads the worker's count from shared memory.
 processes = multiprocessing.get_context("fork")
 handled = processes.Value("i", 0)
 times = processes.Array("d", 2)
@@ -35,14 +32,14 @@ def count(_job: object) -> None:
     with handled.get_lock():
         handled.value += 1
         if handled.value == WARM_UP_JOBS:
-            times[0] = clock()
+            times[0] = time.process_time()
         if handled.value == len(BODIES):
-            times[1] = clock()
+            times[1] = time.process_time()
             if WORKLOAD != "publish":
                 os.kill(PID, signal.SIGTERM)
 
 
-async def count_async(job: object, _token: object = None) -> None:
+async def count_async(job: object) -> None:
     count(job)
 
 
@@ -56,11 +53,8 @@ class RrmqThreads:
         for body in bodies:
             self.topic.publish(body)
 
-    def fill(self) -> None:
-        self.topic.publish_many(BODIES)
-
     def consume(self) -> None:
-        self.topic.consume(count, concurrency=CONCURRENCY)
+        self.topic.consume(count, concurrency=1)
 
 
 class RrmqAsyncio:
@@ -73,31 +67,8 @@ class RrmqAsyncio:
         for body in bodies:
             await self.topic.publish(body)
 
-    async def fill(self) -> None:
-        await self.topic.publish_many(BODIES)
-
     async def consume(self) -> None:
-        await self.topic.consume(count_async, concurrency=CONCURRENCY)
-
-
-class BullMq:
-    async def fill(self) -> None:
-        from bullmq import Queue
-
-        queue = Queue(TOPIC, {"connection": URL})
-        await queue.addBulk(
-            [{"name": TOPIC, "data": body, "opts": {"removeOnComplete": True}} for body in BODIES]
-        )
-        await queue.close()
-
-    async def consume(self) -> None:
-        from bullmq import Worker
-
-        drained = asyncio.Event()
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, drained.set)
-        worker = Worker(TOPIC, count_async, {"connection": URL, "concurrency": CONCURRENCY})
-        await drained.wait()
-        await worker.close(force=True)
+        await self.topic.consume(count_async, concurrency=1)
 
 
 class Celery:
@@ -119,13 +90,10 @@ class Celery:
         for body in bodies:
             self.task.delay(body)
 
-    def fill(self) -> None:
-        self.publish(iter(BODIES))
-
     def consume(self) -> None:
         self.app.Worker(
-            pool="solo" if CONCURRENCY == 1 else "prefork",
-            concurrency=CONCURRENCY,
+            pool="solo",
+            concurrency=1,
             quiet=True,
             without_mingle=True,
             without_gossip=True,
@@ -136,7 +104,6 @@ class Celery:
 LIBRARIES: dict[str, Any] = {
     "rrmq-threads": RrmqThreads,
     "rrmq-asyncio": RrmqAsyncio,
-    "bullmq": BullMq,
     "celery": Celery,
 }
 
@@ -166,8 +133,6 @@ if __name__ == "__main__":
     if WORKLOAD == "trickle":
         processes.Process(target=lambda: finish(LIBRARIES[LIBRARY]().publish(trickle())), daemon=True).start()
     library = LIBRARIES[LIBRARY]()
-    if WORKLOAD == "backlog":
-        finish(library.fill())
     finish(library.publish(count_each()) if WORKLOAD == "publish" else library.consume())
     if not times[1]:
         sys.exit(f"Only {handled.value} of {len(BODIES)} jobs were counted.")

@@ -1,4 +1,3 @@
-import { displayLabel } from './labels.ts';
 import { stopwatch } from './waiting.ts';
 
 export const MIB = 1024 * 1024;
@@ -13,11 +12,10 @@ export type Row = Readonly<Record<string, Cell>>;
 export function formatTable(rows: readonly Row[]): string {
   const titles = [...new Set(rows.flatMap((row) => Object.keys(row)))];
   const columns = titles.map((title, index) => {
-    const heading = displayLabel(title);
-    const cells = rows.map((row) => displayLabel(formatCell(row[title])));
-    const width = Math.max(heading.length, ...cells.map(({ length }) => length));
+    const cells = rows.map((row) => formatCell(row[title]));
+    const width = Math.max(title.length, ...cells.map(({ length }) => length));
     const pad = (text: string) => (index === 0 ? text.padEnd(width) : text.padStart(width));
-    return [heading, '-'.repeat(width), ...cells].map(pad);
+    return [title, '-'.repeat(width), ...cells].map(pad);
   });
   const lines = times(rows.length + 2, (line) => columns.map((cells) => cells[line]).join('  '));
   return lines.map((line) => line.trimEnd()).join('\n');
@@ -56,7 +54,7 @@ export function percentile(values: readonly number[], percent: number): number {
 /** Returns columns with the count, minimum, percentiles and maximum of the values. */
 export function distributionOf(values: readonly number[]): Row {
   const [min, p90, p99, max] = [0, 90, 99, 100].map((percent) => percentile(values, percent));
-  return { times: values.length, min, p50: median(values), p90, p99, max };
+  return { count: values.length, min, p50: median(values), p90, p99, max };
 }
 
 const sorted = (values: readonly number[]) =>

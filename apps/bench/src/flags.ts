@@ -24,15 +24,13 @@ function define<Value>(help: string, argument: string, parse: (text: string) => 
 }
 
 export const flag = {
-  custom: define,
   switch: (help: string) => define(help, '', () => true),
   path: (help: string) => define(help, '<path>', (text) => resolve(text)),
-  count: (help: string, max: number) => define(help, '<n>', (text) => parseCount(text, max)),
-  counts: (help: string, max: number, min = 1) =>
-    define(help, '<list>', (text) => text.split(',').map((each) => parseCount(each, max, min))),
+  count: (help: string, max: number, min = 1) =>
+    define(help, '<n>', (text) => parseCount(text, max, min)),
+  counts: (help: string, max: number) =>
+    define(help, '<list>', (text) => text.split(',').map((each) => parseCount(each, max))),
   duration: (help: string, max: number) => define(help, '<n>', (text) => parseDuration(text, max)),
-  name: <Name extends string>(help: string, names: readonly Name[]) =>
-    define(`${help}: ${names.join(', ')}`, '<name>', (text) => parseName(text, names)),
   /** Defines a flag that accepts a list of names separated by commas or spaces. */
   names: <Name extends string>(help: string, names: readonly Name[]) =>
     define(`${help}: ${names.join(', ')}`, '<names...>', (text): readonly Name[] =>
@@ -40,7 +38,7 @@ export const flag = {
     ),
 };
 
-export const NODES_MAX = 19;
+const NODES_MAX = 19;
 export const NODES_FLAG = flag.count('Number of nodes in the cluster', NODES_MAX).or(3);
 
 export function addFlags(command: Command, flags: Flags): void {
@@ -58,7 +56,7 @@ export function addFlags(command: Command, flags: Flags): void {
 export const namesOf = <Name extends string>(table: Record<Name, unknown>) =>
   Object.keys(table) as Name[];
 
-export function parseCount(text: string, max: number, min = 1): number {
+function parseCount(text: string, max: number, min = 1): number {
   const value = Number(text);
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);

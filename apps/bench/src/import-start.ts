@@ -3,14 +3,23 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { NODE_ENV } from './cluster/cluster.ts';
 import { median, Samples } from './figures.ts';
+import { flag, type OptionsOf } from './flags.ts';
 import { PACKAGE_DIRECTORY, type Run } from './run.ts';
 import { stopwatch } from './waiting.ts';
+
+export const IMPORT_FLAGS = {
+  rounds: flag.count('Number of rounds, each of which starts every process', 1000).or(10),
+  from: flag.path('Path to a built checkout of another RRMQ commit whose SDK is also measured'),
+};
 
 const PRINT_CPU_MS =
   'const { user, system } = process.cpuUsage(); console.log((user + system) / 1000);';
 
-/** Runs `idle --import`, which times processes that import one library and exit. The libraries take turns. */
-export async function runImports(run: Run, runs: number, from: string | undefined): Promise<void> {
+/** Times processes that import one library and exit. The libraries take turns. */
+export async function runImports(
+  run: Run,
+  { rounds, from }: OptionsOf<typeof IMPORT_FLAGS>,
+): Promise<void> {
   const importing = (name: string, cwd = PACKAGE_DIRECTORY) => ({ code: `import '${name}';`, cwd });
   const programs = Object.entries({
     RRMQ: importing('@rrmq/client'),
@@ -19,8 +28,8 @@ export async function runImports(run: Run, runs: number, from: string | undefine
     nothing: { code: '', cwd: PACKAGE_DIRECTORY },
   });
   const [tookMs, cpuMs] = [new Samples(), new Samples()];
-  for (let done = 0; done < runs; done++) {
-    run.progress(`Starting processes (${done + 1} of ${runs})`);
+  for (let done = 0; done < rounds; done++) {
+    run.progress(`Starting processes (${done + 1} of ${rounds})`);
     for (const [name, { code, cwd }] of programs) {
       const args = ['--input-type=module', '--eval', code + PRINT_CPU_MS];
       const elapsedMs = stopwatch();

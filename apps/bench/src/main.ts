@@ -9,6 +9,6 @@ if (role === 'worker') {
   const { runProxiedNode } = await import('./cluster/links.ts');
   await runProxiedNode();
 } else {
-  const { createProgram, expandAlias } = await import('./program.ts');
-  await createProgram().parseAsync(expandAlias(process.argv.slice(2)), { from: 'user' });
+  const { createProgram } = await import('./program.ts');
+  await createProgram().parseAsync();
 }

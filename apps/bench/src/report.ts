@@ -21,13 +21,13 @@ const SECTIONS = {
   'light-one-node': `${LIGHT} --nodes 1`,
   idle: IDLE,
   'idle-one-node': `${IDLE} --nodes 1`,
-  import: 'idle --import',
+  import: 'import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
   steps: 'steps --rounds 5 --warm-up-seconds 20',
   output: 'output',
-  python: 'python --work publish trickle --rounds 7',
+  python: 'python --rounds 7',
   bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',
-  keys: 'traffic --variants plain,keys,unique-keys --modes backlog --keys 7000 --count 50000',
+  keys: 'keys',
   failover:
     'torture --fault kill --load ordered --rounds 20 --calm-seconds 2 --rate 100 --producers 2',
   // Three nodes on one machine would take half an hour to fill.
@@ -37,7 +37,7 @@ const SECTIONS = {
 export const REPORT_FLAGS = {
   sections: flag.names('Sections to measure', namesOf(SECTIONS)).or(namesOf(SECTIONS)),
   from: flag.path(
-    'Path to a built checkout of another RRMQ commit, which compare, idle, steps and traffic also measure',
+    'Path to a built checkout of another RRMQ commit, which compare, import, keys and steps also measure',
   ),
 };
 
@@ -50,7 +50,7 @@ export async function runReport(
     const line = SECTIONS[section];
     run.print(`## ${section}: pnpm bench ${line}`);
     const before =
-      from !== undefined && /^(?:compare|idle|steps|traffic) /.test(line) ? ['--from', from] : [];
+      from !== undefined && /^(?:compare|import|keys|steps)\b/.test(line) ? ['--from', from] : [];
     const args = [
       process.argv[1] ?? '',
       ...line.split(' '),

@@ -4,8 +4,6 @@ import { availableParallelism, cpus, loadavg, release, totalmem, type } from 'no
 import { dirname, join } from 'node:path';
 import { formatCell, formatTable, MIB, type Row } from './figures.ts';
 import { flag, type OptionsOf } from './flags.ts';
-import { displayLabel } from './labels.ts';
-import { SYNC_MODE } from './machine/disk.ts';
 import { within } from './waiting.ts';
 
 export const RUN_FLAGS = {
@@ -23,8 +21,6 @@ const SIGNAL_EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 };
 /** One benchmark run, with its temporary directory, cleanup steps and report. */
 export class Run {
   readonly directory: string;
-  /** Additional fields for the `--json` output. */
-  readonly details: Record<string, unknown> = {};
   readonly tables: (readonly Row[])[] = [];
   /** Failure messages. If there are any, the process exits with code 1. */
   readonly failures: string[] = [];
@@ -96,7 +92,7 @@ export class Run {
   /** Records a failure. The run continues, but will exit with code 1. */
   fail(reason: string): void {
     this.failures.push(reason);
-    this.print(`! ${displayLabel(reason)}`);
+    this.print(`! ${reason}`);
   }
 }
 
@@ -123,8 +119,8 @@ export async function runAndExit(
   try {
     await work(run);
     if (options.json !== undefined) {
-      const { tables, failures, details } = run;
-      writeJson(options.json, { bench, environment, options, tables, failures, ...details });
+      const { tables, failures } = run;
+      writeJson(options.json, { bench, environment, options, tables, failures });
       run.print(`Wrote the results to ${options.json}.`);
     }
     exit(run.failures.length === 0 ? 0 : 1);
@@ -143,7 +139,7 @@ export function versionOf(name: string): string {
 }
 
 /** Returns the software versions, hardware and system load that affect the results. */
-export function readEnvironment() {
+function readEnvironment() {
   return {
     rrmq: versionOf('rrmq-node'),
     node: process.version,
@@ -152,16 +148,15 @@ export function readEnvironment() {
     cores: availableParallelism(),
     cpu: cpus()[0]?.model.trim() ?? 'unknown',
     memoryBytes: totalmem(),
-    sync: SYNC_MODE,
     load1m: loadavg()[0] ?? 0,
     at: new Date().toISOString(),
   };
 }
 
 function formatEnvironment(environment: ReturnType<typeof readEnvironment>): string {
-  const { rrmq, node, system, cores, cpu, memoryBytes, sync, load1m } = environment;
+  const { rrmq, node, system, cores, cpu, memoryBytes, load1m } = environment;
   return [
-    `rrmq-node ${rrmq}, Node.js ${node}, ${system}, durable writes using ${sync}`,
+    `rrmq-node ${rrmq}, Node.js ${node}, ${system}`,
     `${cores} cores (${cpu}), ${formatCell(memoryBytes / MIB)} MiB of memory, load average ${load1m.toFixed(2)} before the run`,
   ].join('\n');
 }

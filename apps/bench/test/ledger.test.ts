@@ -42,7 +42,7 @@ describe('popped messages', () => {
       confirmed: 3,
       unknown: 1,
       refused: 1,
-      'of those there': there,
+      'unknown but seen': there,
       consumed: numbers.length,
     };
     expect(popped(numbers)).toMatchObject({ examples: [], totals });
@@ -52,11 +52,11 @@ describe('popped messages', () => {
     [[0, 4], 'lost: message 1 of t-0'],
     [[0, 1, 4, 1], 'popped twice: message 1 of t-0'],
     [[0, 1, 2, 2, 4], 'popped twice: message 2 of t-0'],
-    [[0, 1, 4, 9], 'invented: message 9 of t-0 was never sent'],
-    [[0, 1, 4, NaN], 'invented: message NaN of t-0 was never sent'],
+    [[0, 1, 4, 9], 'unexpected message: message 9 of t-0 was never sent'],
+    [[0, 1, 4, NaN], 'unexpected message: message NaN of t-0 was never sent'],
     [
       [0, 1, 3, 4],
-      'invented: message 3 of t-0 was delivered although its publish was rejected or deduplicated',
+      'unexpected message: message 3 of t-0 was delivered although its publish was rejected or deduplicated',
     ],
     [[0, 4, 1], 'out of order: message 1 of t-0 was popped after message 4'],
   ])('%j is reported as %s', (numbers, example) => {
@@ -149,22 +149,22 @@ describe('leased messages', () => {
     ['lost', [lease(1, 5000)]],
     ['out of order', [lease(1, 1, LAST_OF_KEY)]],
     ['acked twice', [lease(1, 5000), lease(2, 7000), ack(2), ack(1)]],
-    ['held by two', [lease(1, 5000), lease(2, 6999), ack(2)]],
-    ['held by two', [lease(2, 6999), lease(1, 5000), ack(2)]],
-    ['held by two', [lease(1, 5000), lease(1, 5000), ack(1)]],
+    ['overlapping leases', [lease(1, 5000), lease(2, 6999), ack(2)]],
+    ['overlapping leases', [lease(2, 6999), lease(1, 5000), ack(2)]],
+    ['overlapping leases', [lease(1, 5000), lease(1, 5000), ack(1)]],
     ['delivered after its ack', [lease(1, 5000), ack(1), lease(2, 7000)]],
     ['delivered after its ack', [lease(1, 5000), lease(2, 7000), ack(1)]],
     ['published twice', [die('failures', 6, 5000)]],
     ['published twice', [die('failures'), die('failures')]],
     ['published twice', [handle(PLAIN + 1), handle(5000)]],
-    ['acked and dead', [lease(1, 5000), ack(1), die('failures')]],
-    ['wrong death', [die('expired')]],
-    ['wrong death', [die('rejected')]],
-    ['wrong death', [die('failures', 2)]],
-    ['invented', [lease(1, 5000, 1000)]],
-    ['invented', [lease(1, 5000, DUPLICATE)]],
-    ['duplicate misjudged', [answer(DUPLICATE, false)]],
-    ['duplicate misjudged', [answer(PLAIN, true)]],
+    ['acked and dead-lettered', [lease(1, 5000), ack(1), die('failures')]],
+    ['wrong dead-letter reason', [die('expired')]],
+    ['wrong dead-letter reason', [die('rejected')]],
+    ['wrong dead-letter reason', [die('failures', 2)]],
+    ['unexpected message', [lease(1, 5000, 1000)]],
+    ['unexpected message', [lease(1, 5000, DUPLICATE)]],
+    ['wrong deduplication result', [answer(DUPLICATE, false)]],
+    ['wrong deduplication result', [answer(PLAIN, true)]],
   ])('are reported as %s (%#)', (kind, steps) => expect(after(steps)).toContain(kind));
 });
 
@@ -217,8 +217,8 @@ describe('the audit of the nodes', () => {
 
   it.each([
     ['7: hash ab', []],
-    ['8: hash ab', ['other state']],
-    ['7: hash ac', ['other state']],
+    ['8: hash ab', ['state hash mismatch']],
+    ['7: hash ac', ['state hash mismatch']],
   ])('compares the state at entry 7: hash ab with entry %s and reports %j', (other, kinds) => {
     const outputs = ['7: hash ab', other].map(
       (state) => `log ok\nstate  at entry ${state}, 1 topic`,
@@ -259,9 +259,9 @@ describe('calls and exits', () => {
     const calls = (...publish: number[]) => ({ tookMs: { publish, pop: [] }, failures: [] });
     sampleCalls(samples, 'term', calls(1, 2, 9), calls(3, 62));
     expect(targetRows(samples)).toMatchObject([
-      { is: 120, verdict: 'reached' },
-      { is: 1600, verdict: 'missed' },
-      { is: 60, verdict: 'reached' },
+      { measured: 120, verdict: 'reached' },
+      { measured: 1600, verdict: 'missed' },
+      { measured: 60, verdict: 'reached' },
     ]);
   });
 });
@@ -309,17 +309,17 @@ null
 });
 
 describe('a soak', () => {
-  const flat = { 'acks/s': 1000, 'log MiB': [64], 'store on disk MiB': [1], 'own MiB': [80] };
+  const flat = { 'acks/s': 1000, 'log MiB': [64], 'store on disk MiB': [1], 'private MiB': [80] };
 
   it.each([
     ['grows only during warm-up', [1, 20, 40, 40, 40, 40], []],
     ['shrinks', [40, 40, 40, 40, 20, 20], []],
     ['grows by a few hundred KiB', [1, 1, 1, 1, 1.5, 1.5], []],
     ['grows by a tenth', [40, 40, 40, 40, 44, 44], []],
-    ['grows by a fifth', [40, 40, 40, 40, 48, 48], ['keeps growing']],
-    ['grows without bound', [10, 20, 30, 40, 50, 60], ['keeps growing']],
+    ['grows by a fifth', [40, 40, 40, 40, 48, 48], ['unbounded growth']],
+    ['grows without bound', [10, 20, 30, 40, 50, 60], ['unbounded growth']],
   ])('checks a log, store or heap that %s', (_what, sizes, kinds) => {
-    for (const name of ['log MiB', 'store on disk MiB', 'own MiB']) {
+    for (const name of ['log MiB', 'store on disk MiB', 'private MiB']) {
       const samples = sizes.map((size) => ({ ...flat, [name]: [size] }));
       expect(violationsOf((ledger) => checkGrowth(ledger, samples))).toEqual(kinds);
     }

@@ -39,7 +39,7 @@ describe('the check after a takeover', () => {
     ['a missing pop in the middle', 100, { numbers: [0, 1, 2], pops: 0 }, ['not a prefix']],
     ['swapped messages', 100, { numbers: [1, 0], pops: 0 }, ['not a prefix']],
     ['a message that vanished without a pop', 100, { numbers: [0, 1], pops: 2 }, ['not a prefix']],
-    ['an unsent message', 100, { numbers: [0, 9], pops: 0 }, ['invented']],
+    ['an unsent message', 100, { numbers: [0, 9], pops: 0 }, ['unexpected message']],
   ])('judges %s', (_, lagMs, { numbers, pops }, expected) => {
     const ledger = new Ledger();
     const messages = numbers.map((number, position) => ({ number, sequence: position + 1 }));

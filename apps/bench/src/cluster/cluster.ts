@@ -8,8 +8,6 @@ import { findFreePorts, leaderFirst, ServerProcess } from './server-process.ts';
 
 interface ClusterOptions {
   readonly nodes: number;
-  /** Directory where the nodes write CPU profiles. */
-  readonly cpuProf?: string | undefined;
   /** Path to a built checkout of another release. Each node runs that release until `upgrade` is called for it. */
   readonly from?: string | undefined;
   /** Parent of the nodes' data directories. Defaults to the directory that holds the nodes' log output. */
@@ -19,8 +17,6 @@ interface ClusterOptions {
   readonly adminToken?: string;
   /** Path to a CommonJS script that every node runs first. */
   readonly preload?: string;
-  /** Additional command-line arguments for every node. */
-  readonly nodeArgs?: readonly string[];
 }
 
 const require = createRequire(import.meta.url);
@@ -65,8 +61,8 @@ export class Cluster {
     run.defer(() => this.#statusClient?.close());
   }
 
-  /** Picks free ports and writes the config file without starting any nodes. */
-  static async prepare(run: Run, options: ClusterOptions): Promise<Cluster> {
+  /** Starts a cluster on free ports, waits for a leader and creates the given topics. */
+  static async start(run: Run, options: ClusterOptions, topics: string[] = []): Promise<Cluster> {
     const cluster = new Cluster(run, options);
     const ports = await findFreePorts(options.nodes);
     const addresses = ports.map(({ port, peerPort }) => ({
@@ -79,12 +75,6 @@ export class Cluster {
     for (const [index, { port, peerPort }] of ports.entries()) {
       await cluster.#add(port, peerPort, [configFile, String(index)]);
     }
-    return cluster;
-  }
-
-  /** Starts a cluster, waits for a leader and creates the given topics. */
-  static async start(run: Run, options: ClusterOptions, topics: string[] = []): Promise<Cluster> {
-    const cluster = await Cluster.prepare(run, options);
     await cluster.start();
     await cluster.createTopics(topics);
     return cluster;
@@ -219,19 +209,14 @@ export class Cluster {
     });
   }
 
-  /** Returns the log indexes of each node. */
-  async logIndexes(): Promise<ClusterView['indexes'][]> {
-    // On a busy machine, a node is slow to respond while it accepts thousands of long-polling requests.
-    await using client = connect(this.urls, { answerTimeoutMs: 20_000, timeoutMs: 40_000 });
-    const views = await Promise.all(this.urls.map((from) => client.cluster.status({ from })));
-    return views.map(({ indexes }) => indexes);
-  }
-
   /** Waits until all nodes have the same last log index and have flushed every entry to their stores. */
   async untilFlushed(): Promise<void> {
+    // A node can be slow to respond on a busy machine.
+    await using client = connect(this.urls, { answerTimeoutMs: 20_000, timeoutMs: 40_000 });
     let seen: ClusterView['indexes'][] = [];
     const check = async () => {
-      seen = await this.logIndexes();
+      const views = await Promise.all(this.urls.map((from) => client.cluster.status({ from })));
+      seen = views.map(({ indexes }) => indexes);
       return seen.every(({ last, flushed }) => last === seen[0]?.last && flushed === last);
     };
     const polling = {
@@ -247,17 +232,16 @@ export class Cluster {
   }
 
   async #add(port: number, peerPort: number, args: readonly string[]): Promise<ServerProcess> {
-    const { cpuProf, from, links, adminToken, preload, nodeArgs = [] } = this.#options;
+    const { from, links, adminToken, preload } = this.#options;
     const name = `node-${this.#created++}`;
-    const profiling = cpuProf === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProf}`];
     const proxyArgs = (await links?.add(name, [port, peerPort])) ?? [];
-    const runtime = [process.execPath, ...v8Flags, ...profiling, ...proxyArgs];
+    const runtime = [process.execPath, ...v8Flags, ...proxyArgs];
     if (preload !== undefined) runtime.push('--require', preload);
     const command = () => {
       const isOld = from !== undefined && !this.#upgraded.has(name);
       const program = isOld ? join(from, 'apps/node/bin/rrmq-node.js') : NODE_PROGRAM;
       const dataArgs = ['--data-dir', this.dataDirectory({ name })];
-      return [...runtime, program, ...args, ...nodeArgs, ...dataArgs];
+      return [...runtime, program, ...args, ...dataArgs];
     };
     const env = { ...NODE_ENV, RRMQ_ADMIN_TOKEN: adminToken };
     const settings = { name, command, directory: this.#directory, env, port };
@@ -268,7 +252,7 @@ export class Cluster {
 }
 
 /** Returns whether the leader's view shows the node at `url` as a voter with little or no replication lag. */
-export function isCaughtUp(view: ClusterView, url: string): boolean {
+function isCaughtUp(view: ClusterView, url: string): boolean {
   const member = view.members.find((each) => each.url === url);
   if (view.role !== 'leader' || member?.role !== 'voter' || !view.isSettled) return false;
   if (member.isLeader) return true;

@@ -37,7 +37,7 @@ export interface ServerSettings {
   readonly user?: User | undefined;
 }
 
-/** Time allowed for a process to exit after SIGTERM. A node first transfers leadership and may write a CPU profile. */
+/** Time allowed for a process to exit after SIGTERM. A node first transfers leadership. */
 const STOP_MS_MAX = 8000;
 const LOG_TAIL_CHARS = 2000;
 

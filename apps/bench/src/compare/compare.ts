@@ -1,14 +1,9 @@
-import { setTimeout as delay } from 'node:timers/promises';
-import { NODES_FLAG, type OptionsOf, flag, namesOf, parseCount } from '../flags.ts';
-import { displayLabel } from '../labels.ts';
+import { NODES_FLAG, type OptionsOf, flag, namesOf } from '../flags.ts';
 import { checkRounds, contender, runRounds } from '../load/measurement.ts';
 import { MESSAGE_KINDS, type MessageKind, messagesOf } from '../load/messages.ts';
 import { Worker } from '../load/worker.ts';
-import { WriteMeter, writtenRows } from '../machine/disk.ts';
 import type { Run } from '../run.ts';
-import { compareFailovers } from './failover.ts';
 import { PEERS, type Peer, rrmqPeer, startPeer } from './peers.ts';
-import { TOPICS } from './system.ts';
 import { comparisonRows } from './tables.ts';
 import { type Running, WORKLOADS } from './workloads.ts';
 
@@ -17,30 +12,19 @@ export const COMPARE_FLAGS = {
   rounds: flag.count('Number of rounds, each of which measures every system', 100).or(5),
   seconds: flag.duration('Duration of each measurement, in seconds', 600).or(3),
   warmUpSeconds: flag.duration('Duration of each warm-up, in seconds', 60).or(4),
-  peers: flag.names('Systems to compare with', namesOf(PEERS)).or(namesOf(PEERS)),
+  peers: flag.names('Systems to compare with', namesOf(PEERS)).or(['bullmq']),
   nodes: NODES_FLAG,
   from: flag.path('Path to a built checkout of another RRMQ commit to include in the comparison'),
-  work: flag
-    .names('Workloads (see docs/internals/benchmarks.md)', namesOf(WORKLOADS))
-    .or(['put', 'flow']),
+  work: flag.names('Workloads (see docs/internals/benchmarks.md)', namesOf(WORKLOADS)).or(['real']),
   dedupMs: flag.count('Deduplication window of real jobs, in milliseconds', 86_400_000).or(250),
   quietSeconds: flag
-    .custom('Maximum wait for an idle machine before each measurement, in seconds', '<n>', (text) =>
-      parseCount(text, 600, 0),
-    )
+    .count('Maximum wait for an idle machine before each measurement, in seconds', 600, 0)
     .or(30),
-  failover: flag.switch(
-    'Measure failover time instead of throughput, from killing the leader to the next successful publish',
-  ),
-  kills: flag.count("With --failover: number of times to kill each system's leader", 1000).or(10),
 };
 type CompareOptions = OptionsOf<typeof COMPARE_FLAGS>;
 
 /** Time limit for consuming leftover messages, so that they do not mix with messages of the next kind. */
 const DRAIN_SECONDS_MAX = 15;
-
-/** Time to wait for every system to finish writing its last changes to disk. */
-const LAST_WRITES_MS = 8000;
 
 export async function runCompare(run: Run, options: CompareOptions): Promise<void> {
   const before = options.from === undefined ? [] : [rrmqPeer('before', options)];
@@ -49,19 +33,13 @@ export async function runCompare(run: Run, options: CompareOptions): Promise<voi
     ...before,
     ...options.peers.map((name) => PEERS[name]),
   ];
-  if (options.failover) return compareFailovers(run, peers, options.kills);
-  const httpWorker = new Worker(run);
   const running: Running[] = [];
   for (const peer of peers) {
     const system = await startPeer(run, peer);
     if (system === undefined) continue;
-    const written = new WriteMeter((await system.members(TOPICS.flow)).map(({ pid }) => pid));
-    const worker = peer.client ? new Worker(run) : httpWorker;
-    running.push({ ...peer, ...system, run, httpWorker, worker, written });
+    running.push({ ...peer, ...system, run, worker: new Worker(run) });
   }
-  const results = [];
-  for (const kind of options.messages) results.push(await compareKind(run, running, kind, options));
-  run.details['results'] = results;
+  for (const kind of options.messages) await compareKind(run, running, kind, options);
 }
 
 async function compareKind(
@@ -85,25 +63,20 @@ async function compareKind(
     warmUp === 'none' ? [] : [[contender(title, warmUp)]],
   );
   await runRounds(run, warmUps, { ...options, rounds: 1, seconds: options.warmUpSeconds });
-  for (const { written } of running) written.take();
   await runRounds(run, groups, options);
   for (const entry of entries) if (entry.drains) await entry.contender.measure(DRAIN_SECONDS_MAX);
-  if (works.includes('flow')) await delay(LAST_WRITES_MS);
 
   const { meanBytes } = messagesOf(kind);
-  const written = running.map((each) => ({ title: each.title, ...each.written.take() }));
   run.print(`Message kind: ${kind}`);
   for (const { title, rows, tabulate } of tables) run.table(tabulate(title, rows, meanBytes));
   const missing = works.flatMap((work) =>
     running.flatMap(({ title, lacks }) =>
-      lacks?.[work] ? `${work}: n/a for ${displayLabel(title)}, because ${lacks[work]}.` : [],
+      lacks?.[work] ? `${work}: n/a for ${title}, because ${lacks[work]}.` : [],
     ),
   );
   if (missing.length > 0) run.print(missing.join('\n'));
-  run.table(written.flatMap((each) => writtenRows(each.title, each)));
   checkRounds(
     run,
     entries.flatMap((entry) => (entry.isIdle ? [] : entry.contender)),
   );
-  return { messages: kind, meanBytes, tables, written };
 }

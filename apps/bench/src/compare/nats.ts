@@ -9,9 +9,7 @@ import type { Run } from '../run.ts';
 import { untilAborted } from '../waiting.ts';
 import {
   findProgram,
-  isAtLeast,
   MEMBERS,
-  NotInstalled,
   readVersion,
   startMembers,
   type System,
@@ -29,18 +27,9 @@ const PUBLISHES = 2000;
 /** Number of messages that the client prefetches. */
 const PREFETCH = 5000;
 
-/**
- * Starts JetStream with file-backed streams and three replicas. If `syncs` is true, JetStream syncs every write to
- * disk. Otherwise it syncs every two minutes.
- */
-export async function startNats(run: Run, { syncs }: { syncs: boolean }): Promise<System> {
+/** Starts JetStream with file-backed streams and three replicas. By default, it syncs to disk every two minutes. */
+export async function startNats(run: Run): Promise<System> {
   const program = findProgram('nats-server');
-  const version = await readVersion(program);
-  if (syncs && !isAtLeast(version, 2, 10)) {
-    throw new NotInstalled(
-      `Syncing every write requires nats-server 2.10 or later, but ${version} is installed.`,
-    );
-  }
   const directory = run.folder('nats');
   const ports = await findFreePorts(MEMBERS);
   const routes = ports.map(({ peerPort }) => `nats://127.0.0.1:${peerPort}`).join(', ');
@@ -49,7 +38,7 @@ export async function startNats(run: Run, { syncs }: { syncs: boolean }): Promis
     const lines = [
       `server_name: ${name}`,
       `listen: "127.0.0.1:${port}"`,
-      `jetstream { store_dir: ${name}, ${syncs ? 'sync_interval: always' : ''} }`,
+      `jetstream { store_dir: ${name} }`,
       `cluster { name: compare, listen: "127.0.0.1:${peerPort}", routes: [${routes}] }`,
     ];
     writeFileSync(join(directory, `${name}.conf`), lines.join('\n'));
@@ -77,9 +66,8 @@ export async function startNats(run: Run, { syncs }: { syncs: boolean }): Promis
     return replicas.filter(({ current }) => current).length === MEMBERS - 1 ? leader : undefined;
   };
   return {
-    version,
+    version: await readVersion(program),
     members: (topic) => waitForLeader(members, () => getLeaderName(topic)),
-    openPublisher: openNats,
   };
 }
 

@@ -2,14 +2,7 @@ import { chownSync, existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { findFreePorts, outputOf, type User } from '../cluster/server-process.ts';
 import type { Run } from '../run.ts';
-import {
-  findProgram,
-  NotInstalled,
-  readVersion,
-  retryUntilReady,
-  startMembers,
-  waitForLeader,
-} from './system.ts';
+import { findProgram, NotInstalled, readVersion, retryUntilReady, startMembers } from './system.ts';
 
 /** Debian installs each major version in a subdirectory of this directory, and does not add it to PATH. */
 const DEBIAN_FOLDER = '/usr/lib/postgresql';
@@ -50,10 +43,5 @@ export async function startPostgres(run: Run) {
   await retryUntilReady('PostgreSQL to start', () =>
     outputOf(join(dirname(initdb), 'pg_isready'), ['-d', url]),
   );
-  return {
-    port,
-    url,
-    version: await readVersion(program),
-    members: () => waitForLeader(members, async () => name),
-  };
+  return { url, version: await readVersion(program) };
 }

@@ -4,46 +4,25 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Cluster } from '../cluster/cluster.ts';
 import { median, Samples } from '../figures.ts';
-import { flag, namesOf, NODES_FLAG, type OptionsOf, parseCount } from '../flags.ts';
+import { flag, NODES_FLAG, type OptionsOf } from '../flags.ts';
 import { makeOrders } from '../load/orders.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
+import { startRedis } from './redis.ts';
 import { TOPICS } from './system.ts';
 
-const RRMQ = ['rrmq-threads', 'rrmq-asyncio'] as const;
-const PEERS = { bullmq: 'BullMQ', celery: 'Celery' };
-
-interface Workload {
-  readonly unit: string;
-  readonly peers: readonly (keyof typeof PEERS)[];
-  readonly countJobs: (jobs: number, isRrmq: boolean) => number;
-}
+const LIBRARIES = ['rrmq-threads', 'rrmq-asyncio', 'celery'] as const;
 
 /** The workloads of `python/workloads.py`. */
-const WORKLOADS = {
-  backlog: {
-    unit: 'jobs/s',
-    peers: ['bullmq', 'celery'],
-    // RRMQ prefetches up to 1,000 jobs, so a small backlog would measure little more than its buffer.
-    countJobs: (jobs, isRrmq) => (isRrmq ? jobs * 10 : jobs),
-  },
-  publish: { unit: 'jobs/CPU s', peers: ['celery'], countJobs: (jobs) => jobs },
-  // The jobs arrive over six seconds.
-  trickle: { unit: 'jobs/CPU s', peers: ['celery'], countJobs: () => 60 },
-} satisfies Record<string, Workload>;
+const WORKLOADS = ['publish', 'trickle'] as const;
+/** Number of jobs in the workload `trickle`, which arrive over six seconds. */
+const TRICKLE_JOBS = 60;
 
 export const PYTHON_FLAGS = {
   python: flag.path(
     'Python interpreter that has packages/python and apps/bench/python/requirements.txt installed (default: python3)',
   ),
-  work: flag.names('Workloads to measure', namesOf(WORKLOADS)).or(namesOf(WORKLOADS)),
-  jobs: flag
-    .custom(
-      "Number of jobs to publish or drain. RRMQ's backlog is ten times as large",
-      '<n>',
-      (text) => parseCount(text, 20_000, 10),
-    )
-    .or(2000),
-  concurrency: flag.counts('Concurrency settings for the backlog', 100).or([1, 20]),
+  work: flag.names('Workloads to measure', WORKLOADS).or(WORKLOADS),
+  jobs: flag.count('Number of jobs in the workload publish', 20_000, 10).or(2000),
   rounds: flag.count('Number of rounds', 100).or(2),
   nodes: NODES_FLAG,
 };
@@ -53,54 +32,42 @@ const ROUND_MS_MAX = 300_000;
 
 /** Compares Python producers and workers, with orders as jobs and a handler that only counts. */
 export async function runPython(run: Run, options: OptionsOf<typeof PYTHON_FLAGS>): Promise<void> {
-  const redis = await (await import('./redis.ts')).startRedis(run);
+  const redis = await startRedis(run);
   const redisUrl = `redis://127.0.0.1:${(await redis.members(TOPICS.jobs))[0]?.port}`;
   const cluster = await Cluster.start(run, options);
   run.print(
-    `RRMQ runs as a ${options.nodes}-node cluster. BullMQ and Celery use one Redis ${redis.version} server that syncs every write.`,
+    `RRMQ runs as a ${options.nodes}-node cluster. Celery uses one Redis ${redis.version} server that syncs every write.`,
   );
 
-  async function compare(work: keyof typeof WORKLOADS, concurrency: number): Promise<void> {
-    const { unit, peers, countJobs }: Workload = WORKLOADS[work];
-    const title = work === 'backlog' ? `concurrency ${concurrency}` : work;
-    const libraries = [...RRMQ, ...peers];
+  for (const work of new Set(options.work)) {
     const rates = new Samples();
     const versions = new Map<string, string>();
     for (let round = 1; round <= options.rounds; round++) {
-      for (const library of libraries) {
-        run.progress(`Round ${round}: ${library}, ${title}`);
-        const topic = `${work}-${library}-${concurrency}-${round}`;
-        const isRrmq = !(library in PEERS);
+      for (const library of LIBRARIES) {
+        run.progress(`Round ${round}: ${library}, ${work}`);
+        const topic = `${work}-${library}-${round}`;
+        const isRrmq = library !== 'celery';
         if (isRrmq) await cluster.createTopics([topic]);
         const { rate, version } = await measure(run, options.python ?? 'python3', [
           work,
           library,
           isRrmq ? cluster.urls.join() : redisUrl,
           topic,
-          String(concurrency),
-          writeOrders(run, countJobs(options.jobs, isRrmq)),
+          writeOrders(run, work === 'publish' ? options.jobs : TRICKLE_JOBS),
         ]);
         rates.add(library, rate);
         versions.set(library, version);
       }
     }
-    const computeRatio = (library: string, peer: string): number =>
-      median(rates.of(library).map((rate, round) => rate / (rates.of(peer)[round] ?? NaN)));
+    const computeRatio = (library: string): number =>
+      median(rates.of(library).map((rate, round) => rate / (rates.of('celery')[round] ?? NaN)));
     run.table(
-      libraries.map((library) => ({
-        [title]: `${library} ${versions.get(library)}`,
-        [unit]: median(rates.of(library)),
-        ...Object.fromEntries(
-          peers.map((peer) => [`× ${PEERS[peer]}`, computeRatio(library, peer)]),
-        ),
+      LIBRARIES.map((library) => ({
+        [work]: `${library} ${versions.get(library)}`,
+        'jobs/CPU s': median(rates.of(library)),
+        '× Celery': computeRatio(library),
       })),
     );
-  }
-
-  for (const work of new Set(options.work)) {
-    for (const concurrency of work === 'backlog' ? options.concurrency : [1]) {
-      await compare(work, concurrency);
-    }
   }
 }
 

@@ -8,7 +8,6 @@ import {
   ServerProcess,
   type ServerSettings,
 } from '../cluster/server-process.ts';
-import type { ClientTarget, Publisher } from '../load/queue-client.ts';
 import type { Run } from '../run.ts';
 import { poll } from '../waiting.ts';
 
@@ -19,8 +18,6 @@ export interface System {
   readonly members: (topic: string) => Promise<Members>;
   /** Starts counting, and returns a function that reports each member's activity since then (RRMQ only). */
   readonly watchActivity?: () => Promise<() => Promise<Activity[]>>;
-  /** Opens a publisher that follows leader changes. Present only for systems that support failover. */
-  readonly openPublisher?: (target: ClientTarget) => Promise<Publisher>;
 }
 
 /** Thrown when a system is missing from this machine or cannot run on it. */
@@ -31,7 +28,6 @@ export const TOPICS = {
   put: 'put',
   flow: 'flow',
   jobs: 'jobs',
-  keyed: 'keyed',
   history: 'history',
   real: 'real',
   idle: 'idle',
@@ -44,13 +40,13 @@ export const MEMBERS = 3;
 export async function startMembers(
   run: Run,
   directory: string,
-  settings: readonly (Omit<ServerSettings, 'directory' | 'env'> & { env?: NodeJS.ProcessEnv })[],
+  settings: readonly Omit<ServerSettings, 'directory' | 'env'>[],
 ): Promise<ServerProcess[]> {
   // Omit all other environment variables, because the user may have set some to configure their own servers.
   const { PATH, LANG } = process.env;
   const members = settings.map((each) => {
     mkdirSync(join(directory, each.name));
-    return new ServerProcess(run, { ...each, directory, env: { PATH, LANG, ...each.env } });
+    return new ServerProcess(run, { ...each, directory, env: { PATH, LANG } });
   });
   await Promise.all(members.map((member) => member.start(20)));
   return members;
@@ -84,19 +80,9 @@ export function findProgram(name: string, folders: readonly string[] = []): stri
   return path;
 }
 
-export async function readVersion(program: string, env = process.env): Promise<string> {
-  return parseVersion(await outputOf(program, ['--version'], env));
-}
-
-/** Extracts the first version number from output such as `etcd Version: 3.6.1`. */
-export function parseVersion(text: string): string {
-  return /\d+\.\d+[-\w.]*/.exec(text)?.[0] ?? 'unknown';
-}
-
-/** Returns whether `version` is at least `major.minor`. */
-export function isAtLeast(version: string, major: number, minor: number): boolean {
-  const [ownMajor = 0, ownMinor = 0] = version.split('.').map(Number);
-  return ownMajor > major || (ownMajor === major && ownMinor >= minor);
+/** Extracts the version number from output such as `nats-server: v2.11.4`. */
+export async function readVersion(program: string): Promise<string> {
+  return /\d+\.\d+[-\w.]*/.exec(await outputOf(program, ['--version']))?.[0] ?? 'unknown';
 }
 
 function isExecutable(path: string): boolean {

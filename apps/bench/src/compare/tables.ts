@@ -4,7 +4,6 @@ import { mean, MIB, type Row, sum } from '../figures.ts';
 import {
   clientUsOf,
   costCells,
-  latencyCells,
   type Measurement,
   medianOf,
   rateOf,
@@ -25,16 +24,8 @@ export const comparisonRows: Tabulate = (work, all, meanBytes) =>
     'messages/s': medianOf(each.measurements, rateOf),
     'MB/s': (medianOf(each.measurements, rateOf) * meanBytes) / 1e6,
     'p50 ms': medianOf(each.measurements, ({ load }) => load.p50Ms),
-    'client µs': medianOf(each.measurements, clientUsOf),
+    'client CPU µs/msg': medianOf(each.measurements, clientUsOf),
     ...costCells(each.measurements),
-  }));
-
-/** The `ratio` column is the median latency in that row divided by the first system's. */
-export const latencyRows: Tabulate = (work, all) =>
-  all.map((each) => ({
-    [work]: each.title,
-    ratio: ratioOf(each, all[0] ?? each, ({ load }) => load.p50Ms),
-    ...latencyCells(each.measurements),
   }));
 
 /** All figures except the latencies and the memory are per job. A ratio is the first system's cost divided by that row's. */
@@ -49,7 +40,7 @@ export const lightRows: Tabulate = (work, all) =>
       [work]: each.title,
       'CPU ms': medianOf(measurements, cpuMsOf),
       'CPU ratio': ratioOf(all[0] ?? each, each, cpuMsOf),
-      'by node': usByNodeOf(measurements).map((us) => us / 1000),
+      'per node': usByNodeOf(measurements).map((us) => us / 1000),
       'in background threads': medianOf(measurements, backgroundMsOf),
       client: medianOf(measurements, clientUsOf) / 1000,
       'p50 ms': medianOf(measurements, ({ load }) => load.p50Ms),
@@ -89,9 +80,9 @@ export const idleRows: Tabulate = (work, all) =>
     );
     return {
       [work]: title,
-      'servers %': sum(byNode),
-      'by node': byNode,
-      'loader %': meanOf((each) => each.loaderCpuPercent),
+      'server CPU %': sum(byNode),
+      'per node': byNode,
+      'client CPU %': meanOf((each) => each.loaderCpuPercent),
       ...memoryCells(measurements[0]),
     };
   });
@@ -100,6 +91,6 @@ function memoryCells(measurement: Measurement | undefined): Row {
   const processes = measurement?.processes ?? [];
   return {
     'resident MiB': processes.map(({ residentBytes }) => Math.round(residentBytes / MIB)),
-    'own MiB': processes.map(privateMib).map(Math.round),
+    'private MiB': processes.map(privateMib).map(Math.round),
   };
 }

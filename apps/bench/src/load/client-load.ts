@@ -2,7 +2,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { times } from '../figures.ts';
 import { stopwatch, WAIT_MS_MAX, within } from '../waiting.ts';
 import { type Caller, closedLoop, type LoadResult, openLoop, Tally } from './load-loop.ts';
-import { messagesOf } from './messages.ts';
 import { type ClientTarget, openRrmq, type QueueClient } from './queue-client.ts';
 
 /**
@@ -12,10 +11,7 @@ import { type ClientTarget, openRrmq, type QueueClient } from './queue-client.ts
 const CLIENTS = {
   rrmq: async () => openRrmq,
   nats: async () => (await import('../compare/nats.ts')).openNats,
-  rabbitmq: async () => (await import('../compare/rabbitmq.ts')).openRabbitmq,
-  redis: async () => (await import('../compare/redis.ts')).openRedis,
   bullmq: async () => (await import('../compare/bullmq.ts')).openBullmq,
-  'pg-boss': async () => (await import('../compare/pg-boss.ts')).openPgBoss,
 };
 export type ClientName = keyof typeof CLIENTS;
 
@@ -24,24 +20,20 @@ export interface ClientJob extends ClientTarget {
   readonly client: ClientName;
   /**
    * The operation to measure:
-   * - `put`: one publish in flight on each of `connections` clients.
    * - `bulk`: the client's fastest way to publish.
    * - `singles`: `concurrency` single-message publishes in flight on one client.
    * - `consume`: receive and ack.
    * - `steady`: `bulk` and `consume` at the same time.
-   * - `latency`: occasional publishes to an idle consumer on the last client, timed until the handler starts.
    * - `round-trip`: `concurrency` callers that each publish a job and wait for its result from the last client.
    * - `end-to-end`: 32 callers that await their publishes while the last client's worker runs, until every job is acked.
    * - `light`: like `end-to-end`, but with 50 publishes per second.
    * - `idle`: `consumers` consumers on one client, which receive nothing.
    */
   readonly work:
-    | 'put'
     | 'bulk'
     | 'singles'
     | 'consume'
     | 'steady'
-    | 'latency'
     | 'round-trip'
     | 'end-to-end'
     | 'light'
@@ -53,24 +45,16 @@ export interface ClientJob extends ClientTarget {
   readonly messagesMax: number;
 }
 
-/** Default number of concurrent `publish` calls in the `singles` workload. */
-const SINGLES = 20_000;
-
 const END_TO_END_CALLERS = 32;
 
 /** The `light` workload spaces its jobs evenly, so that they do not share requests or log entries. */
-const LIGHT_PACE = { perSecond: 50, spacing: 'constant' } as const;
+const LIGHT_JOBS_PER_SECOND = 50;
 
 /**
  * Time for idle consumers to connect and reach their usual rhythm. Their starts are spread over the first second, so
  * that they do not poll in step.
  */
 const IDLE_SETTLE_MS = 4000;
-
-/** The `latency` workload publishes slowly enough that no system builds a backlog. */
-const LATENCY_PACE = { perSecond: 100, spacing: 'poisson' } as const;
-/** Maximum number of unhandled messages in the `latency` workload, which allows for a latency of ten seconds. */
-const LATENCY_PENDING_MAX = 1000;
 
 /** Runs a job, and calls `onStart` once its clients are connected. */
 export async function loadByClient(
@@ -88,20 +72,17 @@ export async function loadByClient(
   const endToEnd = (load: (callers: readonly Caller[]) => Promise<LoadResult>) =>
     measureEndToEnd(clients.at(-1) ?? client, () => load(times(END_TO_END_CALLERS, () => publish)));
   const workloads = {
-    put: () => loop(clients.map((each) => each.publish)),
     bulk: () =>
       loop(
         times(bulk.calls, () => bulk.send),
         bulk.messages,
       ),
-    singles: () =>
-      loop(times(job.concurrency ?? messagesOf(job.messages).fit(SINGLES), () => publish)),
+    singles: () => loop(times(job.concurrency ?? 1, () => publish)),
     consume: () => consume(client, job),
     steady: () => publishAndConsume(client, job),
-    latency: () => measureLatency(client, clients.at(-1) ?? client, job.seconds),
     'round-trip': () => measureRoundTrips(client, clients.at(-1) ?? client, job),
     'end-to-end': () => endToEnd(loop),
-    light: () => endToEnd((callers) => openLoop(callers, job.seconds, LIGHT_PACE)),
+    light: () => endToEnd((callers) => openLoop(callers, job.seconds, LIGHT_JOBS_PER_SECOND)),
     idle: () => holdConsumers(client, job, onStart, onEnd),
   };
   onStart();
@@ -146,33 +127,6 @@ async function publishAndConsume(client: QueueClient, job: ClientJob): Promise<L
     { ...job, messagesPerCall },
   );
   return published.errors > 0 ? published : consumed;
-}
-
-/** Times each message from its publish to its handler. Messages arrive in order, so the nth delivery is the nth publish. */
-async function measureLatency(producer: QueueClient, consumer: QueueClient, seconds: number) {
-  const stop = new AbortController();
-  const waiting: (() => void)[] = [];
-  const consumed = consumer.consume((count) => {
-    for (const resume of waiting.splice(0, count)) resume();
-  }, stop.signal);
-  let published: Promise<unknown> | undefined;
-  const call = () =>
-    new Promise<void>((resume, reject) => {
-      waiting.push(resume);
-      published = producer.publish().catch(reject);
-    });
-  // The first delivery shows that the consumer is ready.
-  await within(WAIT_MS_MAX, 'the first delivery', call());
-  const result = await openLoop(
-    times(LATENCY_PENDING_MAX, () => call),
-    seconds,
-    LATENCY_PACE,
-  );
-  // The last handler can start before the producer has its response.
-  await published;
-  stop.abort();
-  await consumed;
-  return result;
 }
 
 async function measureRoundTrips(

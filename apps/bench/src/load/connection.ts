@@ -79,7 +79,7 @@ const HEAD_BYTES_MAX = 16 * 1024;
  * `Content-Length` and no chunked encoding. It is several times faster than a full parser, which leaves more CPU time
  * for the servers.
  */
-export class ResponseReader {
+class ResponseReader {
   #text = '';
   #last = '';
 

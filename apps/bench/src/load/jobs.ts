@@ -2,35 +2,20 @@ import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { connect } from '@rrmq/client';
 import { readTokens, startTokenWorker } from '../output/token-streams.ts';
-import type { ProposalJob, RaftMember } from '../put/raft-node.ts';
 import { suspendJobs } from '../scale/fill.ts';
-import { countSequenceBytes, startSequenceWorker } from '../sequences/sequence-worker.ts';
 import { startJobWorker } from '../torture/loads/job-worker.ts';
-import { loadByBareClient } from './bare-client.ts';
 import { loadByClient } from './client-load.ts';
-import { loadByHttp, serveEcho } from './http-load.ts';
-
-const raftNode = () => import('../put/raft-node.ts');
 
 /**
  * The jobs that a worker process can run. A job may call `onStart` once it has finished setting up, to signal that
  * measurement should start, and `onEnd` to exclude its cleanup as well.
  */
 const JOBS = {
-  serveEcho,
-  loadByHttp,
   loadByClient,
-  loadByBareClient,
   startJobWorker,
-  startSequenceWorker,
-  countSequenceBytes,
   startTokenWorker,
   readTokens,
   suspendJobs,
-  openRaft: async (member: RaftMember) => (await raftNode()).openRaft(member),
-  leadsRaft: async () => (await raftNode()).leadsRaft(),
-  propose: async (job: ProposalJob, onStart: () => void) =>
-    (await raftNode()).propose(job, onStart),
   saveBackup: async (job: { urls: string[]; file: string; adminToken: string }) => {
     await using client = connect(job.urls, { adminToken: job.adminToken });
     await pipeline(client.backup.save(), createWriteStream(job.file));

@@ -3,7 +3,6 @@ import type { TopicInfo } from '@rrmq/client';
 import { times } from '../figures.ts';
 import { poll } from '../waiting.ts';
 import { Connection, encodeRequest, isSuccess, NO_RESPONSE } from './connection.ts';
-import { type LoadResult, Tally } from './load-loop.ts';
 
 /** The client ports of a cluster's nodes, with the presumed leader first. */
 export interface Ports {
@@ -96,74 +95,30 @@ export async function readStats(cluster: Ports, topic: string): Promise<TopicSta
   return (await leader.call<TopicInfo>(topicRequest('GET', topic))).stats;
 }
 
-/** Options for publishing or receiving messages in batches through `/v1`. */
-interface Bulk {
+interface Backlog {
   readonly topic: string;
   readonly messages: number;
+  /** Size of each body, including the quotes around the JSON string. */
+  readonly messageBytes: number;
   readonly connections: number;
 }
 
 const PUBLISH_BATCH = 500;
-const RECEIVE_BATCH = 100;
 
-/** Publishes identical bodies as fast as possible. `messageBytes` includes the quotes around the JSON string. */
-export function fillTopic(
-  cluster: Ports,
-  bulk: Bulk & {
-    readonly messageBytes: number;
-    readonly delayMs?: number;
-    readonly nextKey?: (() => string) | undefined;
-  },
-): Promise<LoadResult> {
-  const message = { body: 'm'.repeat(Math.max(0, bulk.messageBytes - 2)), delayMs: bulk.delayMs };
+/** Publishes identical bodies in batches, as fast as possible. */
+export async function fillTopic(cluster: Ports, backlog: Backlog): Promise<void> {
+  const message = { body: 'm'.repeat(Math.max(0, backlog.messageBytes - 2)) };
   const encode = (count: number) =>
-    topicRequest('POST', `${bulk.topic}/messages`, {
-      messages: times(count, () => ({ ...message, key: bulk.nextKey?.() })),
-    });
-  const fullBatch = bulk.nextKey ? undefined : encode(PUBLISH_BATCH);
-  let left = bulk.messages;
-  return onConnections(cluster, bulk.connections, async (leader, tally) => {
+    topicRequest('POST', `${backlog.topic}/messages`, { messages: times(count, () => message) });
+  const fullBatch = encode(PUBLISH_BATCH);
+  let left = backlog.messages;
+  const publishRest = async () => {
+    using leader = new LeaderConnection(cluster);
     while (left > 0) {
       const count = Math.min(left, PUBLISH_BATCH);
       left -= count;
-      await leader.call(fullBatch && count === PUBLISH_BATCH ? fullBatch : encode(count));
-      tally.requests += count;
+      await leader.call(count === PUBLISH_BATCH ? fullBatch : encode(count));
     }
-  });
-}
-
-/**
- * Receives and acks up to `bulk.messages` messages, stopping early if the topic is empty. Each receive request acks the
- * previous batch.
- */
-export function drainTopic(cluster: Ports, bulk: Bulk): Promise<LoadResult> {
-  let left = bulk.messages;
-  return onConnections(cluster, bulk.connections, async (leader, tally) => {
-    let tokens: string[] = [];
-    while (left > 0) {
-      left -= RECEIVE_BATCH;
-      const body = { max: RECEIVE_BATCH, waitMs: 0, settle: { ack: tokens } };
-      const request = topicRequest('POST', `${bulk.topic}/receive`, body);
-      const { messages } = await leader.call<{ messages: { token: string }[] }>(request);
-      tokens = messages.map(({ token }) => token);
-      tally.requests += tokens.length;
-      if (tokens.length === 0) return;
-    }
-    if (tokens.length > 0) await leader.call(topicRequest('POST', `${bulk.topic}/ack`, { tokens }));
-  });
-}
-
-/** Runs `work` concurrently on `count` connections. In the result, `errors` counts failed attempts. */
-export async function onConnections(
-  cluster: Ports,
-  count: number,
-  work: (leader: LeaderConnection, tally: Tally) => Promise<void>,
-): Promise<LoadResult> {
-  const tally = new Tally();
-  const runOne = async () => {
-    using leader = new LeaderConnection(cluster, (status) => tally.fail(`status ${status}`));
-    await work(leader, tally);
   };
-  await Promise.all(times(count, runOne));
-  return tally.result();
+  await Promise.all(times(backlog.connections, publishRest));
 }

@@ -13,13 +13,10 @@ const BUCKETS = 20_000;
  * would distort the results at a million samples per second.
  */
 export class Tally {
-  /** Number of responses with any status. The response to a batch is counted once for each message in the batch. */
+  /** Number of successful calls. A batch is counted once for each of its messages. */
   requests = 0;
-  non2xx = 0;
-  /** Number of broken connections and failed calls. */
+  /** Number of failed calls. */
   errors = 0;
-  /** Number of scheduled requests that were never sent because no connection was free. */
-  unsent = 0;
   #firstError: string | undefined;
   readonly #buckets = new Uint32Array(BUCKETS);
   readonly #elapsedMs = stopwatch();
@@ -38,7 +35,7 @@ export class Tally {
 
   result() {
     const seconds = this.#elapsedMs() / 1000;
-    const { requests, non2xx, errors, unsent } = this;
+    const { requests, errors } = this;
     const total = this.#buckets.reduce((a, b) => a + b);
     const msAt = (percent: number) => {
       let rank = Math.ceil((percent / 100) * total);
@@ -49,9 +46,7 @@ export class Tally {
     return {
       requests,
       seconds,
-      non2xx,
       errors,
-      unsent,
       firstError: this.#firstError,
       ...latencies,
     };
@@ -95,25 +90,6 @@ export async function closedLoop(
   return tally.result();
 }
 
-/** Distributions of the intervals between requests. `poisson` models many independent clients. */
-export const SPACINGS = ['constant', 'poisson'] as const;
-type Spacing = (typeof SPACINGS)[number];
-
-/** A request rate that does not depend on how fast the server responds. */
-export interface Pace {
-  readonly perSecond: number;
-  readonly spacing: Spacing;
-}
-
-/**
- * Returns a function that generates the intervals between requests, in milliseconds. `random` must behave like
- * `Math.random`.
- */
-export function gapsOf(pace: Pace, random: () => number): () => number {
-  const meanMs = 1000 / pace.perSecond;
-  return pace.spacing === 'constant' ? () => meanMs : () => -Math.log(1 - random()) * meanMs;
-}
-
 /**
  * Expected lateness of Node.js timers, in milliseconds. A delay of up to this length is not counted as server latency,
  * unless the request also had to wait for a free connection.
@@ -128,14 +104,14 @@ const TIMER_MS = 1;
 export async function openLoop(
   callers: readonly Caller[],
   seconds: number,
-  pace: Pace,
+  callsPerSecond: number,
 ): Promise<LoadResult> {
   const tally = new Tally();
   const free = [...callers];
-  const gapMs = gapsOf(pace, Math.random);
+  const gapMs = 1000 / callsPerSecond;
   const startMs = performance.now();
   const endMs = startMs + seconds * 1000;
-  let dueMs = startMs + gapMs();
+  let dueMs = startMs + gapMs;
 
   const send = async (call: Caller, fromMs: number) => {
     await call(1);
@@ -145,7 +121,7 @@ export async function openLoop(
     sendDue(nowMs, free.length > 1 ? TIMER_MS : 0);
   };
   const sendDue = (nowMs: number, toleranceMs: number) => {
-    for (; dueMs <= nowMs && dueMs < endMs; dueMs += gapMs()) {
+    for (; dueMs <= nowMs && dueMs < endMs; dueMs += gapMs) {
       const call = free.shift();
       if (call === undefined) return;
       send(call, Math.min(nowMs, dueMs + toleranceMs)).catch((error) => tally.fail(error));
@@ -158,8 +134,7 @@ export async function openLoop(
   }
   // For each request that was never sent, record the time from when it was due to the end of the load. This is a lower
   // bound on the request's latency.
-  for (; dueMs < endMs; dueMs += gapMs()) {
-    tally.unsent++;
+  for (; dueMs < endMs; dueMs += gapMs) {
     tally.record(endMs - dueMs, 0);
   }
   await poll('the last response', () => free.length + tally.errors === callers.length, {

@@ -1,13 +1,6 @@
 import type { Activity } from '../cluster/activity.ts';
-import type { Cluster } from '../cluster/cluster.ts';
 import { median, type Row, sum } from '../figures.ts';
-import {
-  mappedMib,
-  privateMib,
-  type UsageReport,
-  untilQuiet,
-  watchUsage,
-} from '../machine/usage.ts';
+import { mappedMib, privateMib, type UsageReport, untilQuiet } from '../machine/usage.ts';
 import type { Run } from '../run.ts';
 import { type LoadResult, perSecond } from './load-loop.ts';
 
@@ -63,18 +56,9 @@ export async function runRounds(
   }
 }
 
-/** Measures load that is generated in this process instead of a worker. */
-export async function measureInProcess(
-  cluster: Cluster,
-  work: () => Promise<LoadResult>,
-): Promise<Measurement> {
-  const read = watchUsage((await cluster.members()).map(({ pid }) => pid));
-  return { load: await work(), ...read() };
-}
-
 /** Returns whether there was at least one response and every request succeeded. */
 function isValid({ load }: Measurement): boolean {
-  return load.requests > 0 && load.non2xx + load.errors === 0;
+  return load.requests > 0 && load.errors === 0;
 }
 
 /**
@@ -84,8 +68,8 @@ function isValid({ load }: Measurement): boolean {
 export function checkRounds(run: Pick<Run, 'print' | 'fail'>, all: readonly Rounds[]): void {
   for (const { title, measurements } of all) {
     for (const { load } of measurements.filter((each) => !isValid(each))) {
-      const { requests, non2xx, errors, firstError = '' } = load;
-      const counts = `${requests} responses, ${non2xx} non-2xx, ${errors} errors`;
+      const { requests, errors, firstError = '' } = load;
+      const counts = `${requests} responses, ${errors} errors`;
       run.print(`! Ignoring a round of "${title}" (${counts}). ${firstError}`.trimEnd());
     }
     if (!measurements.some(isValid)) run.fail(`No round of "${title}" completed without errors.`);
@@ -144,14 +128,14 @@ export function costCells(measurements: readonly Measurement[]): Row {
   const medianBy = (metric: (each: Measurement) => number) => medianOf(measurements, metric);
   const last = measurements.at(-1)?.processes ?? [];
   return {
-    'servers µs': medianBy(serversUsOf),
-    'by node': usByNodeOf(measurements),
-    'servers %': medianBy(({ processes }) => sum(processes.map(({ cpuPercent }) => cpuPercent))),
-    'loader %': medianBy((each) => each.loaderCpuPercent),
-    'others %': medianBy((each) => each.othersCpuPercent),
-    'own MiB': last.map(privateMib).map(Math.round),
-    mapped: sum(last.map(mappedMib)),
-    valid: `${measurements.filter(isValid).length}/${measurements.length}`,
+    'CPU µs/msg': medianBy(serversUsOf),
+    'per node': usByNodeOf(measurements),
+    'server CPU %': medianBy(({ processes }) => sum(processes.map(({ cpuPercent }) => cpuPercent))),
+    'client CPU %': medianBy((each) => each.loaderCpuPercent),
+    'other CPU %': medianBy((each) => each.othersCpuPercent),
+    'private MiB': last.map(privateMib).map(Math.round),
+    'mapped MiB': sum(last.map(mappedMib)),
+    'valid rounds': `${measurements.filter(isValid).length}/${measurements.length}`,
   };
 }
 

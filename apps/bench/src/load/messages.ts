@@ -1,29 +1,21 @@
-import { MIB } from '../figures.ts';
+import { times } from '../figures.ts';
 import { createRandom, jsonBytes, makeOrders, type Order } from './orders.ts';
 
-/**
- * The kinds of message that benchmarks can publish:
- * - `alike`: identical text messages.
- * - `orders`: varied JSON objects.
- * - `10k`, `100k` and `1m`: JSON documents of the named size.
- * - `bytes`: binary data.
- */
-export const MESSAGE_KINDS = ['alike', 'orders', '10k', '100k', '1m', 'bytes'] as const;
+/** The kinds of message that benchmarks can publish: varied JSON objects, 10 KB JSON documents and 10 KB of binary data. */
+export const MESSAGE_KINDS = ['orders', '10k', 'bytes'] as const;
 export type MessageKind = (typeof MESSAGE_KINDS)[number];
 
 /** A message body before serialization. */
-export type Body = string | Order | Buffer;
-
-const ALIKE_BYTES = 100;
+export type Body = Order | Buffer;
 
 /**
  * Number of distinct sample orders to cycle through. Together they take a few MB, which is more than the CPU caches
  * hold.
  */
 const ORDERS = 2000;
-const DOCUMENTS_BYTES = 2_000_000;
-const DOCUMENTS_MIN = 4;
-const BINARY_BYTES = 10_000;
+/** Number and size of the sample documents and binary messages. */
+const LARGE_MESSAGES = 200;
+const LARGE_BYTES = 10_000;
 
 /** Maximum total size of the messages that one client has in flight. Batches of large messages are shortened to fit. */
 const IN_FLIGHT_BYTES_MAX = 8 * 1024 * 1024;
@@ -32,24 +24,24 @@ const SEED = 20;
 
 /** A list of message bodies that are published round-robin. */
 export class Messages {
-  readonly bodies: readonly Body[];
+  readonly #bodies: readonly Body[];
   /** Mean size of a body. Objects are measured as UTF-8 JSON. */
   readonly meanBytes: number;
   readonly #isJson: boolean;
   #next = 0;
 
   constructor(bodies: readonly Body[]) {
-    this.bodies = bodies;
+    this.#bodies = bodies;
     const bytes = bodies.reduce((sum, body) => sum + encodeBody(body).length, 0);
     this.meanBytes = bytes / bodies.length;
-    this.#isJson = typeof bodies[0] === 'object' && !Buffer.isBuffer(bodies[0]);
+    this.#isJson = !Buffer.isBuffer(bodies[0]);
   }
 
   /** Returns the next body, wrapping around after the last one. */
   next(): Body {
-    const body = this.bodies[this.#next];
+    const body = this.#bodies[this.#next];
     if (body === undefined) throw new RangeError('The list of message bodies is empty.');
-    this.#next = (this.#next + 1) % this.bodies.length;
+    this.#next = (this.#next + 1) % this.#bodies.length;
     return body;
   }
 
@@ -74,7 +66,7 @@ export class Messages {
 /** Serializes a body for a system that accepts only raw bytes. */
 export function encodeBody(body: Body): Buffer {
   if (Buffer.isBuffer(body)) return body;
-  return Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));
+  return Buffer.from(JSON.stringify(body));
 }
 
 /** The payload of a job in a queue that stores only JSON objects. */
@@ -87,33 +79,21 @@ export const fromJobData = (data: JobData): Body =>
   'base64' in data ? Buffer.from(data.base64, 'base64') : data.body;
 
 const BODIES: Record<MessageKind, () => Body[]> = {
-  alike: () => ['m'.repeat(ALIKE_BYTES)],
   orders: () => makeOrders(ORDERS, SEED),
-  '10k': () => makeDocuments(10_000),
-  '100k': () => makeDocuments(100_000),
-  '1m': () => makeDocuments(MIB),
+  '10k': () => times(LARGE_MESSAGES, (at) => makeDocument(LARGE_BYTES, at + 1)),
   bytes: makeBinaries,
 };
 
-const cache = new Map<MessageKind | number, Messages>();
+const cache = new Map<MessageKind, Messages>();
 
-/**
- * Returns the sample messages of the given kind. If `kind` is a number, returns identical text messages of that many
- * bytes. The result is cached.
- */
-export function messagesOf(kind: MessageKind | number): Messages {
-  const messages =
-    cache.get(kind) ?? new Messages(typeof kind === 'number' ? ['m'.repeat(kind)] : BODIES[kind]());
+/** Returns the sample messages of the given kind. The result is cached. */
+export function messagesOf(kind: MessageKind): Messages {
+  const messages = cache.get(kind) ?? new Messages(BODIES[kind]());
   cache.set(kind, messages);
   return messages;
 }
 
-/** Generates documents whose JSON is exactly `bytes` long. */
-function makeDocuments(bytes: number): Order[] {
-  const count = Math.max(DOCUMENTS_MIN, Math.round(DOCUMENTS_BYTES / bytes));
-  return Array.from({ length: count }, (_, at) => makeDocument(bytes, at + 1));
-}
-
+/** Generates a document whose JSON is exactly `bytes` long. */
 function makeDocument(bytes: number, number: number): Order {
   const document = { export: number, orders: [] as Order[], end: '' };
   let left = bytes - jsonBytes(document);
@@ -130,7 +110,5 @@ function makeDocument(bytes: number, number: number): Order {
 
 function makeBinaries(): Buffer[] {
   const random = createRandom(SEED);
-  return Array.from({ length: DOCUMENTS_BYTES / BINARY_BYTES }, () =>
-    Buffer.from(Array.from({ length: BINARY_BYTES }, () => random.upTo(256))),
-  );
+  return times(LARGE_MESSAGES, () => Buffer.from(times(LARGE_BYTES, () => random.upTo(256))));
 }

@@ -14,16 +14,13 @@ export interface ClientTarget {
   readonly ports: readonly number[];
   /** Path to a built checkout whose SDK is used instead of this build's (RRMQ only). */
   readonly from?: string | undefined;
-  /** Name of the topic, queue, stream or key. */
+  /** Name of the topic, queue or stream. */
   readonly topic: string;
-  /** A message kind, or the size of identical text messages in bytes. */
-  readonly messages: MessageKind | number;
-  /** Number of distinct keys to spread the messages across (RRMQ and pg-boss only). */
+  readonly messages: MessageKind;
+  /** Number of distinct keys to spread the messages across (RRMQ only). */
   readonly keys?: number | undefined;
   /** Whether each message has a new key, instead of one of `keys` (RRMQ only). */
   readonly uniqueKeys?: boolean | undefined;
-  /** Whether each message has attributes (RRMQ only). */
-  readonly attributes?: boolean | undefined;
   /** The name of every job (RRMQ and BullMQ only). */
   readonly jobName?: string | undefined;
   /** Whether each message has a unique deduplication ID (RRMQ and BullMQ only). */
@@ -38,14 +35,10 @@ export interface ClientTarget {
   readonly concurrency?: number | undefined;
 }
 
-export interface Publisher {
+/** An adapter for a system's own client library, configured for maximum throughput. */
+export interface QueueClient {
   /** Publishes one message and resolves when the system confirms it. */
   readonly publish: () => Promise<unknown>;
-  readonly close: () => Promise<unknown>;
-}
-
-/** An adapter for a system's own client library, configured for maximum throughput. */
-export interface QueueClient extends Publisher {
   /**
    * The client's fastest way to publish. `calls` is the number of concurrent `send` calls, and `messages` is the maximum
    * number of messages that each call publishes.
@@ -55,6 +48,7 @@ export interface QueueClient extends Publisher {
   readonly consume: (handled: (messages: number) => void, signal: AbortSignal) => Promise<void>;
   /** Publishes one job and resolves with its result (RRMQ and BullMQ only). */
   readonly publishAndWait?: () => Promise<unknown>;
+  readonly close: () => Promise<unknown>;
 }
 
 /** Number of concurrent batch publishes. */
@@ -62,10 +56,9 @@ const BATCHES = 8;
 const BATCH_MESSAGES = 1000;
 
 /** Maximum number of messages that a consumer handles concurrently. */
-export const CONCURRENCY = 10_000;
+const CONCURRENCY = 10_000;
 
 const SEED = 20;
-const REGIONS = ['eu', 'us', 'asia'];
 
 /** Returns a small result, like the receipt of an external service. */
 export const resultOf = (id: string | undefined): object => ({
@@ -88,7 +81,7 @@ export const REAL_JOB = {
 } as const;
 
 /** Keeps every completed message for the duration of a run. */
-export const KEEP_ALL = { retention: { completedMs: 86_400_000 } };
+const KEEP_ALL = { retention: { completedMs: 86_400_000 } };
 
 /** Returns the bulk settings for a client that has a method to publish a batch. */
 export function bulkOf(messages: Messages, send: Caller): QueueClient['bulk'] {
@@ -97,7 +90,7 @@ export function bulkOf(messages: Messages, send: Caller): QueueClient['bulk'] {
 }
 
 /** Returns a function that picks one of `count` keys at random. */
-export function randomKeys(count: number): () => string {
+function randomKeys(count: number): () => string {
   const random = createRandom(SEED);
   return () => `customer-${random.upTo(count)}`;
 }
@@ -111,13 +104,11 @@ export async function loadConnect(from: string | undefined): Promise<typeof conn
 
 /** Opens an `@rrmq/client` adapter that publishes in batches and consumes with a handler. */
 export async function openRrmq(target: ClientTarget): Promise<QueueClient> {
-  const { keys, attributes, dedup, jobName, retained } = target;
+  const { keys, dedup, jobName, retained } = target;
   const messages = messagesOf(target.messages);
-  const random = createRandom(SEED + 1);
   const nextKey = target.uniqueKeys ? randomUUID : keys ? randomKeys(keys) : undefined;
   const fields = () => ({
     ...(nextKey ? { key: nextKey() } : {}),
-    ...(attributes ? { attributes: { region: random.pick(REGIONS), attempt: '1' } } : {}),
     ...(jobName ? { name: jobName } : {}),
     ...(dedup ? { dedupId: randomUUID() } : {}),
   });

@@ -1,14 +1,11 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Members } from '../cluster/server-process.ts';
-import type { WriteMeter } from '../machine/disk.ts';
 import { type UsageReport, watchUsage } from '../machine/usage.ts';
 import type { Run } from '../run.ts';
 import type { ClientJob } from './client-load.ts';
-import type { HttpLoad } from './http-load.ts';
 import type { Jobs, WorkerMessage } from './jobs.ts';
 import type { Measurement } from './measurement.ts';
-import { messagesOf } from './messages.ts';
 
 type Input<Name extends keyof Jobs> = Parameters<Jobs[Name]>[0];
 type Output<Name extends keyof Jobs> = Awaited<ReturnType<Jobs[Name]>>;
@@ -22,9 +19,12 @@ export class Worker {
   readonly #child: ChildProcess;
   readonly #exited: Promise<unknown>;
 
-  constructor(run: Run, program = process.argv[1] ?? '') {
+  constructor(run: Run) {
     // JSON serialization would turn `NaN` and `Infinity` into `null`.
-    this.#child = fork(program, ['worker'], { execArgv: [], serialization: 'advanced' });
+    this.#child = fork(process.argv[1] ?? '', ['worker'], {
+      execArgv: [],
+      serialization: 'advanced',
+    });
     this.pid = this.#child.pid ?? 0;
     this.#exited = once(this.#child, 'exit');
     run.defer(() => this.#child.kill('SIGKILL') && this.#exited);
@@ -65,62 +65,9 @@ export class Worker {
     return { load, ...(usage ?? read()) };
   }
 
-  /** Measures HTTP load against the leader. */
-  measureHttp(members: Members, load: HttpLoad): Promise<Measurement> {
-    return this.measure(members, 'loadByHttp', { ...load, port: members[0].port });
-  }
-
   /** Measures load sent through a system's client library. */
   measureClient(members: Members, job: Omit<ClientJob, 'ports'>): Promise<Measurement> {
     const ports = members.map(({ port }) => port);
     return this.measure(members, 'loadByClient', { ...job, ports });
   }
-}
-
-export async function startEcho(
-  run: Run,
-  kind: Input<'serveEcho'> = 'node:http',
-): Promise<Members> {
-  const worker = new Worker(run);
-  return [{ pid: worker.pid, port: await worker.call('serveEcho', kind) }];
-}
-
-interface FlowSettings {
-  readonly worker: Worker;
-  readonly members: () => Promise<Members>;
-  readonly job: Omit<ClientJob, 'ports' | 'work' | 'seconds' | 'messagesMax'>;
-  readonly written: WriteMeter;
-  /** Maximum number of bytes to publish in one measurement. */
-  readonly bytesMax: number;
-  /** Time limit for consuming, as a multiple of the measurement duration. Consuming ends earlier if the topic is empty. */
-  readonly consumeTimeFactor: number;
-}
-
-/**
- * Returns a factory for measurements that share one client and topic. The `consume` workload receives the messages that
- * the other workloads published.
- */
-export function clientFlow({
-  worker,
-  members,
-  job,
-  written,
-  bytesMax,
-  consumeTimeFactor,
-}: FlowSettings) {
-  const messages = messagesOf(job.messages);
-  let waiting = 0;
-  return (work: ClientJob['work']) => async (seconds: number) => {
-    const consumes = work === 'consume';
-    const limits = consumes
-      ? { seconds: consumeTimeFactor * seconds, messagesMax: waiting }
-      : { seconds, messagesMax: messages.countOf(bytesMax) };
-    const servers = await members();
-    written.begin(consumes ? 'consuming' : 'publishing');
-    const measurement = await worker.measureClient(servers, { ...job, work, ...limits });
-    const { requests } = measurement.load;
-    waiting += consumes ? -requests : requests;
-    if (!consumes) written.published(requests * messages.meanBytes);
-    return measurement;
-  };
 }

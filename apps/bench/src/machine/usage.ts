@@ -12,10 +12,6 @@ export interface Usage {
   readonly residentBytes: number;
   /** Private resident memory, such as the heap and stacks. Excludes mapped files. */
   readonly anonymousBytes: number;
-  /** Bytes that the process wrote to the page cache, minus any that it truncated before they reached the disk. */
-  readonly diskWriteBytes: number;
-  /** Number of write system calls, to both sockets and files. */
-  readonly writeCalls: number;
 }
 
 /** Resource usage during an interval. Percentages are relative to one core. */
@@ -53,10 +49,8 @@ export function watchUsage(pids: readonly number[], loaderPid = process.pid): ()
       const now = read(earlier.pid);
       const cpuMs = now.cpuMs - earlier.cpuMs;
       const mainCpuMs = now.mainCpuMs - earlier.mainCpuMs;
-      const diskWriteBytes = now.diskWriteBytes - earlier.diskWriteBytes;
-      const writeCalls = now.writeCalls - earlier.writeCalls;
       const cpuPercent = cpuMs / onePercentMs;
-      return { ...now, cpuMs, mainCpuMs, cpuPercent, diskWriteBytes, writeCalls };
+      return { ...now, cpuMs, mainCpuMs, cpuPercent };
     });
     return {
       processes: used.slice(0, pids.length),
@@ -78,21 +72,19 @@ export async function untilQuiet(msMax: number): Promise<void> {
 
 /** Returns a process's resource usage since it started. */
 export function readUsage(pid: number): Usage {
-  const [status, io] = [readProc(`${pid}/status`), readProc(`${pid}/io`)];
+  const status = readProc(`${pid}/status`);
   return {
     cpuMs: parseCpuMs(readProc(`${pid}/stat`)),
     mainCpuMs: parseCpuMs(readProc(`${pid}/task/${pid}/stat`)),
     residentBytes: parseField(status, 'VmRSS') * 1024,
     anonymousBytes: parseField(status, 'RssAnon') * 1024,
-    diskWriteBytes: parseField(io, 'write_bytes') - parseField(io, 'cancelled_write_bytes'),
-    writeCalls: parseField(io, 'syscw'),
   };
 }
 
 /** Number of times to read a process family while its members keep changing. */
 const FAMILY_READS_MAX = 10;
 
-/** Returns the usage of a process and its present and past children. PostgreSQL serves each connection in a child. */
+/** Returns the usage of a process and its present and past children. Redis rewrites its log in a child. */
 function readFamilyUsage(pid: number): Usage {
   const listChildren = () => readProc(`${pid}/task/${pid}/children`);
   for (let reads = 1; ; reads++) {
@@ -109,8 +101,6 @@ function readFamilyUsage(pid: number): Usage {
       mainCpuMs: total('mainCpuMs') + exitedCpuMs,
       residentBytes: total('residentBytes'),
       anonymousBytes: total('anonymousBytes'),
-      diskWriteBytes: total('diskWriteBytes'),
-      writeCalls: total('writeCalls'),
     };
   }
 }
@@ -127,13 +117,13 @@ function readProc(file: string): string {
 }
 
 /** Sums the user time in `field` of `/proc/<pid>/stat` and the system time after it. Field 2, the name, may contain spaces. */
-export function parseCpuMs(stat: string, field = OWN_FIELD): number {
+function parseCpuMs(stat: string, field = OWN_FIELD): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[field - 3]) + Number(fields[field - 2])) * MS_PER_CLOCK_TICK;
 }
 
 /** Parses the number that follows `<name>:` at the start of a line. */
-export function parseField(text: string, name: string): number {
+function parseField(text: string, name: string): number {
   return Number(new RegExp(String.raw`^${name}:\s+(\d+)`, 'm').exec(text)?.[1]);
 }
 
@@ -141,7 +131,7 @@ export function parseField(text: string, name: string): number {
  * Sums the busy time in the first line of `/proc/stat`, whose fields are user, nice, system, idle, iowait, irq, softirq
  * and steal.
  */
-export function parseBusyMs(stat: string): number {
+function parseBusyMs(stat: string): number {
   const fields = stat.slice(0, stat.indexOf('\n')).trim().split(/\s+/).slice(1).map(Number);
   const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0, steal = 0] = fields;
   return (user + nice + system + irq + softirq + steal) * MS_PER_CLOCK_TICK;

@@ -1,7 +1,6 @@
 // Measures the delay of streamed job output, and the memory that stalled readers cost.
 import { connect } from '@rrmq/client';
 import { Cluster } from '../cluster/cluster.ts';
-import { CPU_PROF_FLAG, showProfile } from '../cluster/profile.ts';
 import { times } from '../figures.ts';
 import { flag, NODES_FLAG, type OptionsOf } from '../flags.ts';
 import { perSecond } from '../load/load-loop.ts';
@@ -26,18 +25,15 @@ export const OUTPUT_FLAGS = {
   outputMib: flag.count('Size of the output that a stalled reader requests, in MiB', 7).or(7),
   valueBytes: flag.count('Size of each value in that output, in bytes', 1_000_000).or(1000),
   nodes: NODES_FLAG,
-  cpuProf: CPU_PROF_FLAG,
 };
 type Options = OptionsOf<typeof OUTPUT_FLAGS>;
 
 export async function runOutput(run: Run, options: Options): Promise<void> {
-  const { nodes, cpuProf } = options;
   for (const name of options.cases) {
     await run.withChildRun(async (child) => {
-      const cluster = await Cluster.start(child, { nodes, cpuProf });
+      const cluster = await Cluster.start(child, options);
       if (name === 'stalled') await runStalledReaders(run, cluster, options);
       else report(run, await streamTokens(child, cluster, options), options);
-      if (cpuProf !== undefined) await showProfile(run, cluster, cpuProf);
     });
   }
 }
@@ -80,7 +76,7 @@ function report(
       'received/s': perSecond(load),
       ...latencyCells([measured]),
       target: `p50 < ${P50_TARGET_MS}`,
-      'others %': othersCpuPercent,
+      'other CPU %': othersCpuPercent,
     },
   ]);
   run.table(

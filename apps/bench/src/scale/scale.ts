@@ -56,7 +56,7 @@ export async function runScale(run: Run, options: Options): Promise<void> {
       cluster: each.title,
       ratio: ratioOf(each, baseline),
       'real jobs/s': medianOf(each.measurements, rateOf),
-      'servers µs': medianOf(each.measurements, serversUsOf),
+      'CPU µs/msg': medianOf(each.measurements, serversUsOf),
       'peak private MiB': each === loaded ? filledPeakMib() : emptyPeakMib(),
     })),
   );

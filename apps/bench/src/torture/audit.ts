@@ -34,7 +34,7 @@ export async function auditCounts({ run, cluster, ledger, count }: Trial): Promi
 export function checkCounts(ledger: Ledger, account: Account, byNode: readonly TopicStats[]): void {
   const { topic, totals } = account;
   const unseen = totals['unknown pops'];
-  const added = totals.confirmed + totals['of those there'];
+  const added = totals.confirmed + totals['unknown but seen'];
   // Ignore the message rates, which depend on what each node has seen since it started.
   const texts = byNode.map((stats) => JSON.stringify({ ...stats, rates: undefined }));
   if (new Set(texts).size > 1)
@@ -81,6 +81,6 @@ export function checkStates(ledger: Ledger, outputs: readonly string[]): Row[] {
       throw new Error(`The output of "rrmq-node verify" has no state hash:\n${output}`);
     return state;
   });
-  if (new Set(states).size > 1) ledger.note('other state', states.join('; '));
+  if (new Set(states).size > 1) ledger.note('state hash mismatch', states.join('; '));
   return states.map((state, node) => ({ node, 'stored state': state }));
 }

@@ -1,18 +1,18 @@
-/** The kinds of violation that the ledger can detect. `labels.ts` has display text for some of them. */
+/** The kinds of violation that the ledger can detect. */
 export const VIOLATIONS = [
   'lost',
-  'invented',
+  'unexpected message',
   'published twice',
-  'duplicate misjudged',
+  'wrong deduplication result',
   'popped twice',
   'acked twice',
-  'acked and dead',
+  'acked and dead-lettered',
   'delivered after its ack',
-  'held by two',
+  'overlapping leases',
   'out of order',
-  'wrong death',
+  'wrong dead-letter reason',
   'wrong count',
-  'other state',
+  'state hash mismatch',
   'failed call',
   'wrong result',
   'long stall',
@@ -23,7 +23,7 @@ export const VIOLATIONS = [
   'missing in backup',
   'not a prefix',
   'lost before the lag',
-  'keeps growing',
+  'unbounded growth',
 ] as const;
 export type Violation = (typeof VIOLATIONS)[number];
 
@@ -105,7 +105,7 @@ export class Account {
     duplicates: 0,
     refused: 0,
     unknown: 0,
-    'of those there': 0,
+    'unknown but seen': 0,
     delivered: 0,
     consumed: 0,
     'handled again': 0,
@@ -148,7 +148,11 @@ export class Account {
   confirmed(number: number, receipt?: Receipt): void {
     const duplicate = receipt?.duplicate ?? false;
     if (duplicate !== (this.#rules.isDuplicate?.(number) ?? false)) {
-      this.#note('duplicate misjudged', number, `was confirmed with duplicate = ${duplicate}`);
+      this.#note(
+        'wrong deduplication result',
+        number,
+        `was confirmed with duplicate = ${duplicate}`,
+      );
     }
     this.#mark(number, duplicate ? ABSENT : CONFIRMED);
     this.totals[duplicate ? 'duplicates' : 'confirmed']++;
@@ -190,7 +194,8 @@ export class Account {
       delivery > newest
         ? startMs >= this.#leaseEndMs.get(number)
         : delivery < newest && endMs <= this.#leaseStartMs.get(number);
-    if (!isExclusive) this.#note('held by two', number, `in deliveries ${newest} and ${delivery}`);
+    if (!isExclusive)
+      this.#note('overlapping leases', number, `in deliveries ${newest} and ${delivery}`);
     if (delivery <= newest) return;
     this.#delivery.set(number, delivery);
     this.#leaseStartMs.set(number, startMs);
@@ -226,7 +231,7 @@ export class Account {
       (reason === 'expired' && this.#rules.mayExpire?.(number));
     if (!isExpected)
       this.#note(
-        'wrong death',
+        'wrong dead-letter reason',
         number,
         `was dead-lettered with reason "${reason}" after ${failures} failures`,
       );
@@ -237,19 +242,19 @@ export class Account {
     let allowedLosses = this.totals['unknown pops'];
     for (let number = 0; number < this.#size; number++) {
       if (this.#has(number, CONSUMED) && this.#has(number, DEAD))
-        this.#note('acked and dead', number);
+        this.#note('acked and dead-lettered', number);
       if (this.#has(number, CONFIRMED)) {
         if (!this.#has(number, CONSUMED | DEAD) && allowedLosses-- <= 0) this.#note('lost', number);
       } else if (this.#has(number, ABSENT)) {
         if (this.#has(number, SEEN))
           this.#note(
-            'invented',
+            'unexpected message',
             number,
             'was delivered although its publish was rejected or deduplicated',
           );
       } else if (this.#has(number, SENT)) {
         this.totals.unknown++;
-        if (this.#has(number, SEEN)) this.totals['of those there']++;
+        if (this.#has(number, SEEN)) this.totals['unknown but seen']++;
       }
     }
     this.#checkPopOrder();
@@ -282,7 +287,7 @@ export class Account {
    */
   #see(number: number, sequence?: number): boolean {
     if (!this.#has(number, SENT)) {
-      this.#note('invented', number, 'was never sent');
+      this.#note('unexpected message', number, 'was never sent');
       return false;
     }
     this.#mark(number, SEEN);

@@ -81,7 +81,7 @@ const TARGETS = [
   ['kill: ms until an ack', 99, 1000],
   ['stop: ms until an ack', 99, 1500],
   ['partition: ms until an ack', 99, 1500],
-  ['term: longest publish, ms above the usual', 100, 100],
+  ['term: longest publish, ms above the median', 100, 100],
   ['client faults: stall, ms', 100, 3000],
 ] as const;
 
@@ -131,13 +131,15 @@ export async function runTorture(run: Run, options: TortureOptions): Promise<voi
     );
   } finally {
     // Print partial results even if the run was aborted, because the results help to explain the abort.
-    run.table(samples.rows('figure'));
+    run.table(samples.rows('measurement'));
     run.table(targetRows(samples));
-    run.table([...events.keys()].toSorted().map((event) => ({ event, times: events.get(event) })));
+    run.table([...events.keys()].toSorted().map((event) => ({ event, count: events.get(event) })));
     run.table(ledger.accounts.map(({ topic, totals }) => ({ topic, ...totals })));
     for (const example of ledger.examples) run.fail(example);
   }
-  run.table(VIOLATIONS.map((kind) => ({ ledger: kind, times: ledger.violations.get(kind) ?? 0 })));
+  run.table(
+    VIOLATIONS.map((kind) => ({ violation: kind, count: ledger.violations.get(kind) ?? 0 })),
+  );
   if (ledger.violations.size === 0) run.print('No violations found.');
 }
 
@@ -193,15 +195,20 @@ export function sampleCalls(samples: Samples, fault: FaultName, before: Calls, d
   for (const kind of ['publish', 'pop'] as const) {
     const medianMs = median(before.tookMs[kind]);
     const longestMs = percentile(during.tookMs[kind], 100);
-    samples.add(`${fault}: longest ${kind}, ms above the usual`, Math.max(0, longestMs - medianMs));
-    samples.add(`usual ${kind}, ms`, medianMs);
+    samples.add(
+      `${fault}: longest ${kind}, ms above the median`,
+      Math.max(0, longestMs - medianMs),
+    );
+    samples.add(`median ${kind}, ms`, medianMs);
   }
 }
 
 export function targetRows(samples: Samples): Row[] {
   return TARGETS.flatMap(([name, percent, max]) => {
-    const is = percentile(samples.of(name), percent);
-    const verdict = is <= max ? 'reached' : 'missed';
-    return Number.isNaN(is) ? [] : [{ aim: `${name}, p${percent}`, is, 'at most': max, verdict }];
+    const measured = percentile(samples.of(name), percent);
+    const verdict = measured <= max ? 'reached' : 'missed';
+    return Number.isNaN(measured)
+      ? []
+      : [{ target: `${name}, p${percent}`, measured, max, verdict }];
   });
 }

@@ -63,7 +63,7 @@ export async function fillDisk({ cluster, ledger, samples, mountPoint }: Trial):
     }
     return !(await isAccepted());
   };
-  await samples.time('disk: ms until a refusal', () =>
+  await samples.time('disk: ms until a publish was rejected', () =>
     poll('a disk-full error', shrinkUntilRejected),
   );
   for (let popped = 0; popped < POPS_WHILE_FULL; popped++) {
@@ -71,7 +71,7 @@ export async function fillDisk({ cluster, ledger, samples, mountPoint }: Trial):
       ledger.note('failed call', 'a pop returned no message while the disk was full');
   }
   await resize(NORMAL_SIZE);
-  await samples.time('disk: ms from room until an ack', () =>
+  await samples.time('disk: ms from freeing space to an ack', () =>
     poll('a successful publish after freeing disk space', isAccepted),
   );
   while (await popNext(client, account));

@@ -32,7 +32,7 @@ async function failOver(trial: Trial, name: string, inject: InjectFault): Promis
   const { atMs } = await poll('another node to become the leader', findElection, {
     timeoutMs: RECOVERY_MS_MAX,
   });
-  trial.samples.add(`${name}: ms until another node led`, atMs - injectedAtMs);
+  trial.samples.add(`${name}: ms until a new leader`, atMs - injectedAtMs);
   await undo();
 }
 
@@ -107,7 +107,7 @@ export async function killAll(trial: Trial): Promise<void> {
     sample('ms until caught up');
     const found = await countStored();
     const detail = `the topic had ${stored} messages before all nodes were killed and ${found} afterward`;
-    if (found !== stored) ledger.note(found < stored ? 'lost' : 'invented', detail);
+    if (found !== stored) ledger.note(found < stored ? 'lost' : 'unexpected message', detail);
   }
 }
 
@@ -119,8 +119,8 @@ export async function restartEach(trial: Trial): Promise<void> {
   const { cluster, ledger, samples } = trial;
   for (const node of cluster.nodes) {
     if (node === (await cluster.leader())) trial.count('fault rolling hit the leader');
-    await samples.time('rolling: ms until a node left', () => terminate(ledger, node));
-    await samples.time('rolling: ms until it was back', () => restartAndCatchUp(trial, node));
+    await samples.time('rolling: ms until a node exited', () => terminate(ledger, node));
+    await samples.time('rolling: ms to restart and catch up', () => restartAndCatchUp(trial, node));
     await delay(PAUSE_MS);
   }
 }
@@ -130,20 +130,24 @@ export async function changeMembers(trial: Trial): Promise<void> {
   const { cluster, ledger, samples } = trial;
   for (let joined = 0; joined < 2; joined++) {
     await samples.time('members: ms until a new node listened', () => cluster.join());
-    await samples.time('members: ms more until it voted', () => cluster.untilCaughtUp());
+    await samples.time('members: additional ms until it was a voter', () =>
+      cluster.untilCaughtUp(),
+    );
   }
 
   const [leader, ...followers] = await cluster.members();
   const killed = [leader, ...followers.slice(-1)];
   const [ackMs] = await Promise.all([msUntilAck(trial), ...killed.map((node) => node.kill())]);
   samples.add('members: ms from two kills until an ack', ackMs);
-  await samples.time('members: ms until both were back', () => restartAndCatchUp(trial, ...killed));
+  await samples.time('members: ms to restart both and catch up', () =>
+    restartAndCatchUp(trial, ...killed),
+  );
 
   const members = await cluster.members();
   const removed = members.slice(0, 2);
   await samples.time('members: ms to remove two', () => remove(trial, removed));
   await cluster.setMembers(members.slice(2));
-  await samples.time('members: ms more until a leader', () => cluster.leader());
+  await samples.time('members: additional ms until a new leader', () => cluster.leader());
   await cluster.untilCaughtUp();
   await Promise.all(removed.map((node) => terminate(ledger, node)));
 }

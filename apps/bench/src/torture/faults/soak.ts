@@ -15,7 +15,7 @@ const SLACK_MIB = 2;
 const SAMPLES_MIN = 6;
 
 /** The disk and memory measurements that must stop growing under constant load. */
-const BOUNDED = ['log MiB', 'store on disk MiB', 'own MiB'] as const;
+const BOUNDED = ['log MiB', 'store on disk MiB', 'private MiB'] as const;
 
 /** Publish throughput since the previous sample, and each node's disk and memory usage. */
 type Sample = Record<(typeof BOUNDED)[number], number[]> & { 'acks/s': number };
@@ -40,11 +40,11 @@ export async function soak(trial: Trial): Promise<void> {
       'pops/s': pops(),
       backlog: flood.total('confirmed') - flood.total('consumed'),
       failed: flood.failures,
-      'others %': othersCpuPercent,
+      'other CPU %': othersCpuPercent,
       'log MiB': data.map(({ logBytes }) => logBytes / MIB),
       'store MiB': data.map(({ storeBytes }) => storeBytes / MIB),
       'store on disk MiB': data.map(({ storeAllocatedBytes }) => storeAllocatedBytes / MIB),
-      'own MiB': processes.map(privateMib),
+      'private MiB': processes.map(privateMib),
       'mapped MiB': processes.map(mappedMib),
     });
   }
@@ -64,16 +64,21 @@ export function checkGrowth(ledger: Ledger, samples: readonly Sample[]): Row[] {
   const trend = (name: string, of: (sample: Sample) => number) => {
     const middle = mean(samples.slice(-2 * third, -third).map(of));
     const last = mean(samples.slice(-third).map(of));
-    return { 'mean by thirds': name, middle, last, 'change %': 100 * (last / middle - 1) };
+    return {
+      'mean per third of the run': name,
+      middle,
+      last,
+      'change %': 100 * (last / middle - 1),
+    };
   };
   const sizes = BOUNDED.flatMap((size) =>
     (samples[0]?.[size] ?? []).map((_, node) =>
       trend(`${size} of node ${node}`, (sample) => sample[size][node] ?? NaN),
     ),
   );
-  for (const { 'mean by thirds': name, middle, last } of sizes) {
+  for (const { 'mean per third of the run': name, middle, last } of sizes) {
     if (last - middle > Math.max(SLACK_MIB, middle * CHANGE_MAX)) {
-      ledger.note('keeps growing', `${name}, from ${formatCell(middle)} to ${formatCell(last)}`);
+      ledger.note('unbounded growth', `${name}, from ${formatCell(middle)} to ${formatCell(last)}`);
     }
   }
   return [trend('acks/s', (sample) => sample['acks/s']), ...sizes];

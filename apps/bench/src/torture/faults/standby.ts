@@ -193,7 +193,8 @@ export function checkTakeover(ledger: Ledger, history: History, survivors: Survi
     ledger.note('not a prefix', `${survivors.pops - pops.length} messages are gone without a pop`);
   for (const [position, { number, sequence }] of survivors.messages.entries()) {
     const write = publishes[number];
-    if (write === undefined) ledger.note('invented', `the standby holds unsent message ${number}`);
+    if (write === undefined)
+      ledger.note('unexpected message', `the standby holds unsent message ${number}`);
     else if (kept.has(write))
       ledger.note('published twice', `the standby holds ${write.name} twice`);
     else kept.add(write);

@@ -1,6 +1,5 @@
 import { sum, times } from '../../figures.ts';
 import { encodeRequest } from '../../load/connection.ts';
-import { putCall } from '../../load/http-load.ts';
 import { LeaderConnection, NOT_SENT, type Ports } from '../../load/leader-connection.ts';
 import { poll, stopwatch } from '../../waiting.ts';
 import type { Account } from '../ledger.ts';
@@ -111,8 +110,8 @@ export class Flood {
 
 async function put(leader: LeaderConnection, account: Account, bytes: number): Promise<boolean> {
   const number = account.sending();
-  const call = putCall(account.topic, makeMessage(number, bytes));
-  const { status } = await leader.send(encodeRequest(...call));
+  const body = JSON.stringify({ topic: account.topic, message: makeMessage(number, bytes) });
+  const { status } = await leader.send(encodeRequest('PUT /message', body));
   if (status === 200) account.confirmed(number);
   else if (NO_EFFECT.has(status)) account.refused(number);
   return status === 200;

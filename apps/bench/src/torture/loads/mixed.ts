@@ -45,7 +45,7 @@ export async function startMixed(trial: Trial): Promise<Load> {
   const account = ledger.open('mixed', rulesOf(producers));
   await cluster.createTopics([account.topic], SETTINGS);
   const onFailure = (status: number) =>
-    count(`mixed: retry after ${status > NO_RESPONSE ? status : 'no answer'}`);
+    count(`mixed: retry after ${status > NO_RESPONSE ? status : 'no response'}`);
   const published = () => account.totals.confirmed + account.totals.duplicates;
   const state = { allowed: 0, isStopped: false };
 
