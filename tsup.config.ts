@@ -68,7 +68,6 @@ const program: Options = {
  */
 const compiledProgram: Options = {
   ...common,
-  entry: ['src/main.ts', 'src/program.ts'],
   format: ['cjs'],
   noExternal: [/^(?!esbuild$)/],
   removeNodeProtocol: false, // `loadLate` matches on the `node:` prefix.

@@ -5,7 +5,7 @@ const server: Options = {
   ...(shared as Options),
   entry: {
     main: 'src/main.ts',
-    'embedded-thread': 'src/embedded/thread-main.ts',
+    'embedded-thread': 'src/embedded-thread.ts',
     program: 'src/bundle.ts',
   },
   clean: ['!embedded.*js'],

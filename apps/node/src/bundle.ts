@@ -4,7 +4,7 @@ type SaveCodeCache = () => Promise<void>;
 
 /** Runs the `rrmq-node` command. */
 export async function runProgram(saveCodeCache: SaveCodeCache): Promise<void> {
-  await (await import('./program.ts')).runProgram(saveCodeCache);
+  await (await import('./commands/program.ts')).runProgram(saveCodeCache);
 }
 
 /** Runs the node of an embedded queue in the current worker thread. */

@@ -33,16 +33,16 @@ import {
   type RaftNodeOptions,
 } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { updateEmbeddedAddress } from './embedded/embedded-directory.ts';
-import { logEvent } from './event-log.ts';
-import { listenAddresses } from './endpoints.ts';
-import { startLeaderTasks } from './leader-tasks.ts';
-import { type ListenPlan, listen, requireFreePorts } from './listening.ts';
-import { resolver } from './name-resolver.ts';
+import { updateEmbeddedAddress } from './storage/directory-marker.ts';
+import { logEvent } from './background/event-log.ts';
+import { listenAddresses } from './network/endpoints.ts';
+import { startLeaderTasks } from './background/leader-tasks.ts';
+import { type ListenPlan, listen, requireFreePorts } from './network/listening.ts';
+import { resolver } from './network/name-resolver.ts';
 import { queryPeer } from './peers/peer-query.ts';
-import { startReclaiming } from './reclaiming.ts';
-import type { Secrets } from './secrets.ts';
-import type { Settings } from './settings.ts';
+import { startReclaiming } from './background/reclaiming.ts';
+import type { Secrets } from './settings/secrets.ts';
+import type { Settings } from './settings/settings.ts';
 
 /** Everything needed to start a node. */
 export interface NodePlan extends Pick<ListenPlan, 'origin' | 'held'> {

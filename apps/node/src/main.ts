@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { CompiledProgram } from './compiled-program.ts';
-import type { runProgram } from './program.ts';
+import type { runProgram } from './commands/program.ts';
 
 /** Loads the bundled program, reusing the V8 code cache if an earlier run saved a cache. */
 const program = new CompiledProgram(fileURLToPath(new URL('program.cjs', import.meta.url)));

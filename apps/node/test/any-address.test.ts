@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { isAnyAddress } from '../src/endpoints.ts';
+import { isAnyAddress } from '../src/network/endpoints.ts';
 
 describe('isAnyAddress', () => {
   it.each(['0.0.0.0', '::', '0', '0:0:0:0:0:0:0:0'])(

@@ -1,7 +1,12 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { type ConfigFile, parseConfig, parseIndex, readConfigFile } from '../src/config-file.ts';
-import { ExitCode, NodeFailure } from '../src/node-failure.ts';
+import {
+  type ConfigFile,
+  parseConfig,
+  parseIndex,
+  readConfigFile,
+} from '../src/settings/config-file.ts';
+import { ExitCode, NodeFailure } from '../src/process/node-failure.ts';
 import { TempFolder } from './support/temp-folder.ts';
 
 const parse = (value: unknown) => parseConfig(JSON.stringify(value), 'c.json');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeId } from '@rrmq/raft';
 import { pino } from 'pino';
-import { logEvent } from '../src/event-log.ts';
+import { logEvent } from '../src/background/event-log.ts';
 
 describe('the disk space log message', () => {
   it('is accurate on any node, since one full disk does not stop publishing', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { formatLine, journalLine } from '../src/logger.ts';
+import { formatLine, journalLine } from '../src/process/logger.ts';
 
 describe('a formatted log line', () => {
   it('has the time of day, level, message and remaining fields', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { addressesFacing } from '../src/loopback-name.ts';
+import { addressesFacing } from '../src/network/loopback-name.ts';
 
 const CIDRS = ['127.0.0.1/8', '::1/128', 'fe80::1/64', '10.0.0.1/24', 'fd00::1/64', '192.0.2.1/24'];
 const interfaces = CIDRS.map((cidr) => ({ address: cidr.replace(/\/.*/, ''), cidr }));

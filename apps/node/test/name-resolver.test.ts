@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { NameResolver } from '../src/name-resolver.ts';
+import { NameResolver } from '../src/network/name-resolver.ts';
 import { TestNames, canNameNodes } from './support/test-names.ts';
 import { until } from './support/until.ts';
 

@@ -7,7 +7,8 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import { ApplyFailed, AssertionFailed, logIndex } from '@rrmq/raft';
-import { ExitCode, explainFailure } from '../src/node-failure.ts';
+import { ExitCode } from '../src/process/node-failure.ts';
+import { explainFailure } from '../src/storage/explain-failure.ts';
 
 const RECEIVE = encodeCommand({
   kind: 'once',

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { Output } from '../src/output.ts';
+import { Output } from '../src/process/output.ts';
 import { TempFolder } from './support/temp-folder.ts';
 import { PATIENCE_MS, until } from './support/until.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { remoteName } from '../src/data-directory.ts';
+import { remoteName } from '../src/storage/data-directory.ts';
 
 it.each([
   [0x6969, 'NFS'],

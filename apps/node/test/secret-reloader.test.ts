@@ -2,7 +2,12 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { pino } from 'pino';
 import { generate } from 'selfsigned';
-import { SecretReloader, type SecretSettings, type Secrets, readSecrets } from '../src/secrets.ts';
+import {
+  SecretReloader,
+  type SecretSettings,
+  type Secrets,
+  readSecrets,
+} from '../src/settings/secrets.ts';
 import { TempFolder } from './support/temp-folder.ts';
 import { until } from './support/until.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { NodeFailure } from '../src/node-failure.ts';
-import { type SettingSources, resolveSettings, unknownKeys } from '../src/settings.ts';
+import { NodeFailure } from '../src/process/node-failure.ts';
+import { type SettingSources, resolveSettings, unknownKeys } from '../src/settings/settings.ts';
 
 const resolve = (sources: Partial<SettingSources>) =>
   resolveSettings({

@@ -10,10 +10,10 @@ export {
   type RrmqClient,
   type WorkerInfo,
 } from './client.ts';
-export { type Consumer } from './consuming/consumer.ts';
+export { type Consumer } from './consuming/receiving/consumer.ts';
 export { type ConsumeOptions, type HandleOptions } from './consuming/consuming.ts';
 export { type DeadLetters, type Redriven, type RedriveOptions } from './admin/dead-letters.ts';
-export { type Delivery } from './consuming/delivery.ts';
+export { type Delivery } from './consuming/jobs/delivery.ts';
 export {
   type AckOptions,
   type Dependency,
@@ -21,7 +21,7 @@ export {
   type NackOptions,
   type ReleaseOptions,
 } from './handlers/job.ts';
-export { type SettleRequest } from './consuming/manual-settling.ts';
+export { type SettleRequest } from './consuming/settling/manual-settling.ts';
 export {
   type FlowInfo,
   type FlowReceipt,
@@ -76,8 +76,8 @@ export {
 } from './common/topic-definition.ts';
 export { defineJob, type JobDefinition, type JobDefinitions } from './common/named-jobs.ts';
 export { type NamedTopic } from './named-topic.ts';
-export { type DeadJob } from './consuming/dead-hook.ts';
-export { type Middleware } from './consuming/middleware.ts';
+export { type DeadJob } from './consuming/running/dead-hook.ts';
+export { type Middleware } from './consuming/running/middleware.ts';
 export { type Handlers } from './consuming/named-handlers.ts';
 export { type FollowUp } from './publishing/follow-ups.ts';
 export {
@@ -87,7 +87,7 @@ export {
   Reject,
   RetryLater,
   Snooze,
-} from './consuming/handler-consumer.ts';
+} from './consuming/running/handler-consumer.ts';
 export {
   type Backoff,
   type MessageFields,

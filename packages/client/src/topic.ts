@@ -14,7 +14,7 @@ import {
   requireFeature,
 } from './transport/feature-support.ts';
 import type { Waits } from './waiting/waits.ts';
-import type { Consumer } from './consuming/consumer.ts';
+import type { Consumer } from './consuming/receiving/consumer.ts';
 import {
   type ConsumeOptions,
   type ConsumerParts,
@@ -22,18 +22,18 @@ import {
   startHandlerConsumer,
   startLoopConsumer,
 } from './consuming/consuming.ts';
-import type { Delivery } from './consuming/delivery.ts';
-import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
-import { type SettleRequest, settleTokens } from './consuming/manual-settling.ts';
-import { applyMiddleware } from './consuming/middleware.ts';
+import type { Delivery } from './consuming/jobs/delivery.ts';
+import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
+import { type SettleRequest, settleTokens } from './consuming/settling/manual-settling.ts';
+import { applyMiddleware } from './consuming/running/middleware.ts';
 import {
   type Handlers,
   areHandlers,
   checkConsumeCall,
   dispatchByName,
 } from './consuming/named-handlers.ts';
-import { noteWait } from './consuming/handler-context.ts';
-import { createReporter } from './consuming/error-reporting.ts';
+import { noteWait } from './consuming/jobs/handler-context.ts';
+import { createReporter } from './consuming/jobs/error-reporting.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
 import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './admin/job-filter.ts';
 import { type JobRef, encodeRef } from './common/job-ref.ts';
@@ -67,7 +67,7 @@ import { OPTIONS } from './common/option-names.ts';
 import { type CallOptions, roundDelay } from './common/options.ts';
 import { type PublishOptions, notAnArray } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
-import { validatingResults } from './consuming/result-validation.ts';
+import { validatingResults } from './consuming/running/result-validation.ts';
 import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
 import { DURABLE_STEPS, REPEATED_SIGNALS, fetchSteps } from './steps/step-requests.ts';
 import type { JobStatus, JobStep } from './steps/step-types.ts';

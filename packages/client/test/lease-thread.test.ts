@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { TOKEN_LENGTH } from '@rrmq/contract';
-import { LeaseThread, SharedLeaseTable } from '../src/consuming/lease-thread.ts';
+import { LeaseThread, SharedLeaseTable } from '../src/consuming/leases/lease-thread.ts';
 import { until } from './support/fixture.ts';
 import { V1Node, json } from './support/v1-node.ts';
 

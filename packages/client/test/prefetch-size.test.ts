@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { PrefetchSize } from '../src/consuming/prefetch-size.ts';
+import { PrefetchSize } from '../src/consuming/receiving/prefetch-size.ts';
 
 describe('The prefetch size', () => {
   it('starts at the concurrency and stays there if those messages are taken quickly', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ReceiveWindow } from '../src/consuming/receive-window.ts';
+import { ReceiveWindow } from '../src/consuming/receiving/receive-window.ts';
 
 const FULL = { requested: 1000, received: 1000, bytes: 700_000, wasAwaited: true };
 

@@ -1,14 +1,14 @@
 // Supported API.
 
-export { type HttpLimits, defaultHttpLimits } from './limits.ts';
-export type { HttpPort, PortTls } from './port.ts';
+export { type HttpLimits, defaultHttpLimits } from './replies/limits.ts';
+export type { HttpPort, PortTls } from './wire/port.ts';
 export {
   type HttpServer,
   type HttpServerOptions,
   type NodeTls,
   createHttpServer,
 } from './server.ts';
-export type { NodeInfo } from './serving-node.ts';
+export type { NodeInfo } from './node/serving-node.ts';
 
 // Internal: only other RRMQ packages use these names, and they may change.
 

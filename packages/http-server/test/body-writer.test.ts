@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { BodyWriter, combinePieces } from '../src/json/body-writer.ts';
-import { BodyPieces } from '../src/reply.ts';
+import { BodyPieces } from '../src/replies/reply.ts';
 
 const part = fc.record({
   kind: fc.constantFrom('byte', 'text', 'base64', 'bytes'),

@@ -5,8 +5,8 @@ import { type Socket, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { PEER_PROTOCOL } from '@rrmq/raft';
-import { defaultHttpLimits } from '../src/limits.ts';
-import { HttpPort } from '../src/port.ts';
+import { defaultHttpLimits } from '../src/replies/limits.ts';
+import { HttpPort } from '../src/wire/port.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
 
 const LIMIT = 2;

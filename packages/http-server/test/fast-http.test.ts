@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { nodeId } from '@rrmq/raft';
 import { assert, asyncProperty, integer, uniqueArray } from 'fast-check';
-import { FastHttpRequest } from '../src/fast-http/request.ts';
+import { FastHttpRequest } from '../src/wire/fast-http/request.ts';
 import { type NodeUnderTest, received, startNode } from './support/node-under-test.ts';
 
 const STARTED = 'http.server.request.start';

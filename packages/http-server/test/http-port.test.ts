@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { type AddressInfo, type Socket, connect, createServer } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
-import { defaultHttpLimits } from '../src/limits.ts';
-import { HttpPort } from '../src/port.ts';
+import { defaultHttpLimits } from '../src/replies/limits.ts';
+import { HttpPort } from '../src/wire/port.ts';
 
 const TCP_TABLE = '/proc/net/tcp';
 const CLIENTS = 1_000;

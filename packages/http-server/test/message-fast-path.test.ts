@@ -5,7 +5,7 @@ import { parseBySchema, parseMessage } from '../src/calls/publishing/new-message
 import { fastParseMessages } from '../src/calls/publishing/message-fast-path.ts';
 import { takeBodies } from '../src/json/content.ts';
 import { parsePublish } from '../src/json/parse-json.ts';
-import { ErrorReply } from '../src/reply.ts';
+import { ErrorReply } from '../src/replies/reply.ts';
 
 const text = fc.oneof(
   { weight: 8, arbitrary: fc.string({ minLength: 1, maxLength: 90, size: 'max' }) },

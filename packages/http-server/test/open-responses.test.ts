@@ -2,7 +2,7 @@ import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { expect, test } from '@jest/globals';
 import * as fc from 'fast-check';
-import { OpenResponses } from '../src/connections.ts';
+import { OpenResponses } from '../src/wire/connections.ts';
 
 test('OpenResponses contains exactly the responses that were added and not deleted', () => {
   fc.assert(

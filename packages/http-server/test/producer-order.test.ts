@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { formatProducerHeaders } from '@rrmq/contract';
 import { NodeTimers } from '@rrmq/raft';
-import { HELD_BYTES_MAX, HOLD_MS, ProducerOrder, TRACKED_MAX } from '../src/producer-order.ts';
+import { HELD_BYTES_MAX, HOLD_MS, ProducerOrder, TRACKED_MAX } from '../src/node/producer-order.ts';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls, refusal } from './support/v1-topic-calls.ts';
 

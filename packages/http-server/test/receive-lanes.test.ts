@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { ReceiveLanes } from '../src/slow-clients/receive-lanes.ts';
+import { ReceiveLanes } from '../src/wire/slow-clients/receive-lanes.ts';
 
 const ID = 'a'.repeat(32);
 

@@ -4,8 +4,8 @@ import { get, request } from 'node:https';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { generate } from 'selfsigned';
-import { defaultHttpLimits } from '../src/limits.ts';
-import { HttpPort, type PortTls } from '../src/port.ts';
+import { defaultHttpLimits } from '../src/replies/limits.ts';
+import { HttpPort, type PortTls } from '../src/wire/port.ts';
 
 let tls: PortTls;
 let port: HttpPort;

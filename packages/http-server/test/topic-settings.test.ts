@@ -10,7 +10,7 @@ import { FEATURES } from '@rrmq/contract/features';
 import { type JsonSchema, openApiDocument } from '@rrmq/contract/openapi';
 import { type TopicSettings, commandVersion, defaultTopicSettings } from '@rrmq/queue';
 import { settingsOf } from '../src/calls/topics/topic-body.ts';
-import { ErrorReply } from '../src/reply.ts';
+import { ErrorReply } from '../src/replies/reply.ts';
 
 const paths: readonly string[] = topicSettings.map(({ path }) => path);
 

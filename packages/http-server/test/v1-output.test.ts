@@ -6,7 +6,7 @@ import {
   OUTPUT_EVENT_OVERHEAD_BYTES,
   OUTPUT_VALUE_BYTES_MAX,
 } from '@rrmq/contract';
-import { EventStream } from '../src/event-stream.ts';
+import { EventStream } from '../src/wire/event-stream.ts';
 import { EventClient } from './support/event-client.ts';
 import { JOB, JobCalls, type Json, RUN } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';

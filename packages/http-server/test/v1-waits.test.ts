@@ -1,6 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { nodeId } from '@rrmq/raft';
-import { ReadPacer } from '../src/read-pacer.ts';
+import { ReadPacer } from '../src/node/read-pacer.ts';
 import { type Answer, until } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Agent } from 'node:http';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { Deadlines, type DeadlineEntry } from '../src/deadlines.ts';
+import { Deadlines, type DeadlineEntry } from '../src/node/deadlines.ts';
 import { received, send, startNode, until } from './support/node-under-test.ts';
 
 const put = (message: string, more = ''): string => {

@@ -1,6 +1,6 @@
-import { hasParentChannel, whenParentIsGone } from '../lifetime.ts';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
-import { exitsOnHangup, isNohup } from '../output.ts';
+import { hasParentChannel, whenParentIsGone } from '../process/lifetime.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { exitsOnHangup, isNohup } from '../process/output.ts';
 import { DevCluster, type DevNode, hasData } from './dev-cluster.ts';
 import {
   type DevFlags,

@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path';
 import type { NodeAddress } from '@rrmq/raft';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
-import { requireFreePort } from '../ports.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { requireFreePort } from '../network/ports.ts';
 
 /**
  * Maximum size of a local cluster. More nodes are not useful on one machine. The count must also stay below

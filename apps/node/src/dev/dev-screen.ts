@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
-import { standardError, standardOutput } from '../output.ts';
+import { standardError, standardOutput } from '../process/output.ts';
 import type { DevNode } from './dev-cluster.ts';
 import { type DevPlan, shortPath } from './dev-plan.ts';
 

@@ -1,5 +1,5 @@
 import { headers, parseErrorHeader } from '@rrmq/contract';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 
 /** The topic used by the self-check. It is deleted afterward, because a restore needs a cluster without topics. */
 const CHECK_TOPIC = 'rrmq-check';

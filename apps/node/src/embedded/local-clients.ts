@@ -1,4 +1,4 @@
-// Runs in the caller's thread. The SDK's side of this link is `packages/client/src/consuming/embedded-link.ts`.
+// Runs in the caller's thread. The SDK's side of this link is `packages/client/src/consuming/running/embedded-link.ts`.
 import type { Activity, ClientQuery } from './protocol.ts';
 
 const QUEUES = Symbol.for('rrmq.embedded-queues.v1');

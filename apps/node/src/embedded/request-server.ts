@@ -2,7 +2,7 @@
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { assert } from '@rrmq/raft';
 import type { RunningNode } from '../compose.ts';
-import { standardOutput } from '../output.ts';
+import { standardOutput } from '../process/output.ts';
 import { problemOf, startEmbeddedNode } from './embedded-node.ts';
 import type { Activity, ClientQuery, FromNode, NodeOptions, Request, ToNode } from './protocol.ts';
 import { QueueClock } from './queue-clock.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { CLEANUP_SLACK_MS } from '../leader-tasks.ts';
+import { CLEANUP_SLACK_MS } from '../background/leader-tasks.ts';
 import type { RunningNode } from '../compose.ts';
 import {
   type Activity,

@@ -5,11 +5,11 @@ import {
   INTERNAL_PORT_OFFSET,
   DEFAULT_PORT,
   listenAddresses,
-} from '../endpoints.ts';
-import { resolver } from '../name-resolver.ts';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
-import { type AddressOrigin, type HeldPort, holdPort } from '../ports.ts';
-import { flagName } from '../settings.ts';
+} from '../network/endpoints.ts';
+import { resolver } from '../network/name-resolver.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { type AddressOrigin, type HeldPort, holdPort } from '../network/ports.ts';
+import { flagName } from '../settings/settings.ts';
 
 /** Without `--port`, a joining node searches upward from this port for a free pair of client and peer ports. */
 const FIRST_PORT = DEFAULT_PORT;

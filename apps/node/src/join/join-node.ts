@@ -1,8 +1,8 @@
 import { type JoiningNode, NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { holdsLog } from '../data-directory.ts';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
-import { warnOfAnyAddress } from '../ports.ts';
+import { holdsLog } from '../storage/data-directory.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { warnOfAnyAddress } from '../network/ports.ts';
 import {
   type HeldAddress,
   type WantedAddress,
@@ -17,7 +17,7 @@ import {
   forgetJoined,
   readJoined,
   writeJoined,
-} from './joined-file.ts';
+} from '../storage/joined-file.ts';
 
 export interface JoinPlan {
   /** URL of any node in the cluster. Only needed on the first start. */

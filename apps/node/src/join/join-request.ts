@@ -2,9 +2,9 @@ import { setTimeout } from 'node:timers/promises';
 import { type ProblemCode, isProblemCode, problemCodes, problemSchema } from '@rrmq/contract';
 import { type Method, RequestError, type Response, got } from 'got';
 import type { Logger } from 'pino';
-import { resolver } from '../name-resolver.ts';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
-import { type Joined, type Membership, membershipSchema } from './joined-file.ts';
+import { resolver } from '../network/name-resolver.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { type Joined, type Membership, membershipSchema } from '../storage/joined-file.ts';
 
 /** How long to keep retrying the join request. An election or another membership change normally finishes within seconds. */
 const JOIN_MS_MAX = 60_000;

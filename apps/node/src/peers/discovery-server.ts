@@ -5,9 +5,9 @@ import { createServer as createTcpServer } from 'node:net';
 import { nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
-import { resolver } from '../name-resolver.ts';
-import { type AddressOrigin, listenFailure } from '../ports.ts';
-import type { Secrets } from '../secrets.ts';
+import { resolver } from '../network/name-resolver.ts';
+import { type AddressOrigin, listenFailure } from '../network/ports.ts';
+import type { Secrets } from '../settings/secrets.ts';
 
 export const WAITING_PATH = '/first-members';
 

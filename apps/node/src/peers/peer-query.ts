@@ -1,8 +1,8 @@
 import { type LookupFunction, isIP } from 'node:net';
 import type { NodeAddress } from '@rrmq/raft';
-import { endpointText } from '../endpoints.ts';
-import { resolver } from '../name-resolver.ts';
-import type { Secrets } from '../secrets.ts';
+import { endpointText } from '../network/endpoints.ts';
+import { resolver } from '../network/name-resolver.ts';
+import type { Secrets } from '../settings/secrets.ts';
 
 /**
  * Timeout for querying a peer. A readiness probe may be waiting for the result, and Kubernetes probes time out after

@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path';
 import { DirectoryLocked, NodeDisk, type NodeEvent, SUPERSEDED_FILE } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { writeJsonAtomically } from '../data-directory.ts';
-import { ExitCode, NodeFailure } from '../node-failure.ts';
+import { writeJsonAtomically } from '../storage/data-directory.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 
 /** Marker file in the data directory that makes the next run join as a new member. */
 const REJECTED_MARKER_FILE = 'refused.json';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { nodeAddressSchema } from '@rrmq/contract';
 import { SUPERSEDED_FILE } from '@rrmq/raft';
 import * as z from 'zod';
-import { readJsonFile, writeJsonAtomically } from '../data-directory.ts';
+import { readJsonFile, writeJsonAtomically } from '../storage/data-directory.ts';
 
 /**
  * File that names the older cluster after the marker has been moved aside with the data. Without it, a node whose

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { NodeStoreHost, QueueMachine } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { JoinedNode } from '../support/joined-node.ts';

@@ -4,7 +4,7 @@ import { get } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { JoinedNode } from '../support/joined-node.ts';

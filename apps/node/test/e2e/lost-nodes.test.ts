@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';

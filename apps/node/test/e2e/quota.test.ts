@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { preload } from '../support/preload.ts';
 import { Program } from '../support/program.ts';
 import { createTopic, pop, publish } from '../support/root-api-calls.ts';

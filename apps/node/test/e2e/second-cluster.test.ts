@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import type { ClusterView } from '@rrmq/contract';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { Program } from '../support/program.ts';
 import { TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';

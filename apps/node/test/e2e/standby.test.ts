@@ -2,7 +2,7 @@ import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type RrmqError, connect } from '@rrmq/client';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
 import { DistantAddress } from '../support/distant-address.ts';
 import { freePorts } from '../support/free-ports.ts';

@@ -12,7 +12,7 @@ import {
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/node-failure.ts';
+import { ExitCode } from '../../src/process/node-failure.ts';
 import { Load } from '../support/load.ts';
 import { Program } from '../support/program.ts';
 import { getStatus } from '../support/root-api-calls.ts';

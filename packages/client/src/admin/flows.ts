@@ -17,7 +17,7 @@ import type { NewMessage } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { noteWait } from '../consuming/handler-context.ts';
+import { noteWait } from '../consuming/jobs/handler-context.ts';
 import { randomUUID } from '../platform/runtime.ts';
 import {
   type AddressedMessage,

@@ -4,7 +4,7 @@ import { describeUnknownName } from '../common/named-jobs.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import type { ConsumeOptions } from './consuming.ts';
-import type { Handler } from './handler-consumer.ts';
+import type { Handler } from './running/handler-consumer.ts';
 
 /** One handler for each job name. */
 export type Handlers<Body = unknown, Result = unknown> = Readonly<

@@ -1,9 +1,9 @@
 /** Adds validation and tracing to the three ways of receiving: handlers, `for await` loops and `receive`. */
-import type { Consumer } from './consumer.ts';
+import type { Consumer } from './receiving/consumer.ts';
 import type { ConsumeOptions } from './consuming.ts';
-import { Delivery } from './delivery.ts';
-import { createReporter } from './error-reporting.ts';
-import { type Handler, Reject } from './handler-consumer.ts';
+import { Delivery } from './jobs/delivery.ts';
+import { createReporter } from './jobs/error-reporting.ts';
+import { type Handler, Reject } from './running/handler-consumer.ts';
 import { isSnooze } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
 import { reasonOf } from '../common/error.ts';

@@ -3,8 +3,8 @@ import type { IncomingMessage } from 'node:http';
 import type { Access, ProblemCode } from '@rrmq/contract';
 import type { QueueView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
-import { quote } from '../error-text.ts';
-import { ErrorReply } from '../reply.ts';
+import { quote } from '../replies/error-text.ts';
+import { ErrorReply } from '../replies/reply.ts';
 import { LocalClients } from './local-client.ts';
 import {
   ANONYMOUS,

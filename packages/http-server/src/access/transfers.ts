@@ -1,6 +1,6 @@
 // The access rule for message content: a token reads only what it may receive, and writes only where it may publish.
 // Every request that carries content beyond the scope of its endpoint describes that as a `Transfer`.
-import { ErrorReply } from '../reply.ts';
+import { ErrorReply } from '../replies/reply.ts';
 import { forbidden } from './guard.ts';
 import type { Grant } from './tokens.ts';
 

@@ -9,14 +9,15 @@ import type {
   Refused,
 } from '@rrmq/queue';
 import type { AccessGuard } from '../access/guard.ts';
-import type { Call } from '../call.ts';
+import type { Call } from '../request/call.ts';
 import { receiveError } from '../calls/consuming/receive.ts';
-import { confirm, propose, retrySoon } from '../calls/shared/proposals.ts';
-import { NOT_COMMITTED_IN_TIME, leadershipMoved } from '../errors.ts';
-import { type ErrorSubject, commandError } from '../queue-errors.ts';
-import { type ErrorReply, type Reply, lengthOf } from '../reply.ts';
-import type { NodeInfo, Scheme } from '../serving-node.ts';
-import { SEND_BUDGET_EXCEEDED } from '../slow-clients/send-budget.ts';
+import { confirm, propose, retrySoon } from '../request/proposals.ts';
+import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
+import { leadershipMoved } from '../request/leader-errors.ts';
+import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
+import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
+import type { NodeInfo, Scheme } from '../node/serving-node.ts';
+import { SEND_BUDGET_EXCEEDED } from '../wire/slow-clients/send-budget.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;

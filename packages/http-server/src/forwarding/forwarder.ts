@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import { RECEIVE_WAIT_MS_MAX, V1_TIMEOUT_MS, headers, v1Endpoints } from '@rrmq/contract';
-import type { Call } from '../call.ts';
-import { readParameter } from '../parameters.ts';
-import { INTERNAL_ERROR, NO_LEADER, groupErrors } from '../errors.ts';
-import { ErrorReply, type Reply } from '../reply.ts';
-import { hasBody, readBody } from '../request-body.ts';
-import type { ServingNode } from '../serving-node.ts';
-import { HOPS_MAX, forwardedRequestHead, hopsOf } from './hop-headers.ts';
+import type { Call } from '../request/call.ts';
+import { readParameter } from '../request/parameters.ts';
+import { INTERNAL_ERROR, NO_LEADER, groupErrors } from '../replies/errors.ts';
+import { ErrorReply, type Reply } from '../replies/reply.ts';
+import { hasBody, readBody } from '../wire/request-body.ts';
+import type { ServingNode } from '../node/serving-node.ts';
+import { HOPS_MAX, forwardedRequestHead, hopsOf } from '../wire/hop-headers.ts';
 import {
   type AttemptResult,
   relayReply,

@@ -2,8 +2,8 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { Agent as TlsAgent, request as requestTls } from 'node:https';
 import { type LookupFunction, isIP } from 'node:net';
 import type { GroupStatus, NodeAddress } from '@rrmq/raft';
-import { type Scheme, type ServingNode, baseUrl } from '../serving-node.ts';
-import { RELAYED_PATH } from '../slow-clients/relayed-responses.ts';
+import { type Scheme, type ServingNode, baseUrl } from '../node/serving-node.ts';
+import { RELAYED_PATH } from '../wire/slow-clients/relayed-responses.ts';
 
 /** Number of times to check for a new leader before resending a request to the same leader. */
 const LEADER_CHECKS_MAX = 5;

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { relayLine } from '../slow-clients/relayed-responses.ts';
-import type { ArrivalListener, ResponseTracker } from '../slow-clients/response-tracker.ts';
-import { LARGE_RESPONSE_BYTES_MIN } from '../slow-clients/send-queues.ts';
+import { relayLine } from '../wire/slow-clients/relayed-responses.ts';
+import type { ArrivalListener, ResponseTracker } from '../wire/slow-clients/response-tracker.ts';
+import { LARGE_RESPONSE_BYTES_MIN } from '../wire/slow-clients/send-queues.ts';
 import type { LeaderLink } from './leader-link.ts';
 
 /**

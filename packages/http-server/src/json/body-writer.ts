@@ -1,5 +1,5 @@
 import type { DeliveryRun } from '@rrmq/queue';
-import { BodyPieces } from '../reply.ts';
+import { BodyPieces } from '../replies/reply.ts';
 
 /** Ranges of this size or more are sent from their own buffer, because a copy costs more than a separate write. */
 const REFERENCED_BYTES_MIN = 4096;

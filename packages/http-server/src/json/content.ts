@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
 import { BYTES_CODING, type V1Endpoint, headers, splitPayload } from '@rrmq/contract';
-import { quote } from '../error-text.ts';
-import { ErrorReply, invalidBody } from '../reply.ts';
-import { hasBody } from '../request-body.ts';
+import { quote } from '../replies/error-text.ts';
+import { ErrorReply, invalidBody } from '../replies/reply.ts';
+import { hasBody } from '../wire/request-body.ts';
 import type { KnownEnds } from './json-reader.ts';
 import {
   JsonBytes,

@@ -2,8 +2,8 @@
 import { StringDecoder } from 'node:string_decoder';
 import { type JobFields, messageId } from '@rrmq/queue';
 import { explainDroppedResult, isDroppedResult } from '@rrmq/queue/internal';
-import { overridesBody } from '../calls/shared/retry-fields.ts';
-import { typedAttributesBody } from '../calls/shared/typed-attributes.ts';
+import { overridesBody } from './retry-fields.ts';
+import { typedAttributesBody } from './typed-attributes.ts';
 
 export const flowId = (flow: number): string => `flow-${flow}`;
 

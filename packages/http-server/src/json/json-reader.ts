@@ -1,5 +1,5 @@
 import { explainJsonError, findForeignFormat, readFileText } from '@rrmq/contract';
-import { asSentence, withPeriod } from '../error-text.ts';
+import { asSentence, withPeriod } from '../replies/error-text.ts';
 import { type KnownEnd, nameEnd, spaceEnd, valueEnd } from './value-end.ts';
 
 /** End offsets of previously scanned values, keyed by start offset. */

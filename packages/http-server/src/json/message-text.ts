@@ -12,7 +12,7 @@ import {
   messageId,
 } from '@rrmq/queue';
 import { isRetrying, toWallTime } from '@rrmq/queue/internal';
-import type { BodyPieces } from '../reply.ts';
+import type { BodyPieces } from '../replies/reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
 import { JSON_TYPE } from './content.ts';
 import { explainFatalFailure, explainOrigin } from './death-reason.ts';

@@ -1,6 +1,6 @@
 // Lets a request exceed the size limit by the encoding of its messages, so that a body of the full size fits in any form.
-import type { ErrorReply } from '../reply.ts';
-import { tooLarge } from '../request-body.ts';
+import type { ErrorReply } from '../replies/reply.ts';
+import { tooLarge } from '../wire/request-body.ts';
 import type { Content } from './content.ts';
 import { JsonBytes } from './parse-json.ts';
 

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { BytePiece } from '@rrmq/queue';
-import { quote } from '../error-text.ts';
+import { quote } from '../replies/error-text.ts';
 import { findDuplicateField } from './duplicate-fields.ts';
 import { Byte, JsonReader, type KnownEnds } from './json-reader.ts';
 import { JSON_DEPTH_MAX, type KnownEnd, beginScan, scan } from './value-end.ts';

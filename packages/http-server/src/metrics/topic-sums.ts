@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { hasDeliveryLimits } from '@rrmq/contract';
 import type { QueueView, TopicStats } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
-import { sizesOf } from '../topic-sizes.ts';
+import { sizesOf } from '../json/topic-sizes.ts';
 import { type Sample, counter, gauge } from './exposition.ts';
 
 /** Maximum number of topics that get their own `topic` label in the metrics. Each such topic produces about 20 samples. */

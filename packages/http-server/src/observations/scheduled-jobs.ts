@@ -7,7 +7,7 @@ import {
   isParked,
 } from '@rrmq/queue';
 import type { SchedulePage } from '@rrmq/contract';
-import { findCause } from '../calls/messages/reason-groups.ts';
+import { findCause } from '../reasons/reason-groups.ts';
 
 type JobBody = NonNullable<SchedulePage['schedules'][number]['runs'][number]['job']>;
 

@@ -14,7 +14,7 @@ import {
   rangeOfToken,
 } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
-import { clientAddressOf } from '../forwarding/hop-headers.ts';
+import { clientAddressOf } from '../wire/hop-headers.ts';
 import { timeText } from '../json/message-text.ts';
 import type { AttemptRates } from './attempt-rates.ts';
 import type { History } from './history.ts';

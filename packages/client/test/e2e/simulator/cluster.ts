@@ -4,8 +4,8 @@ import {
 } from '../../../../../apps/node/test/support/simulated-node.ts';
 import { type RrmqClient, connectWith } from '../../../src/client.ts';
 import { type ConnectOptions, parseOptions } from '../../../src/common/options.ts';
-import { Isolation } from '../../../src/consuming/isolation.ts';
-import { LeaseThread } from '../../../src/consuming/lease-thread.web.ts';
+import { Isolation } from '../../../src/consuming/running/isolation.ts';
+import { LeaseThread } from '../../../src/consuming/leases/lease-thread.web.ts';
 import type { Process, Simulation } from './simulation.ts';
 import { SimulatedTransport } from './transport.ts';
 

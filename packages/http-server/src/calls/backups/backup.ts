@@ -10,11 +10,11 @@ import {
   encodeBackupTrailer,
 } from '@rrmq/contract';
 import type { MachineSnapshot } from '@rrmq/raft';
-import type { Call } from '../../call.ts';
-import { withPeriod } from '../../error-text.ts';
-import { ErrorReply } from '../../reply.ts';
-import { endWhenIdle } from '../../slow-clients/send-queues.ts';
-import type { Handlers } from '../../v1-api.ts';
+import type { Call } from '../../request/call.ts';
+import { withPeriod } from '../../replies/error-text.ts';
+import { ErrorReply } from '../../replies/reply.ts';
+import { endWhenIdle } from '../../wire/slow-clients/send-queues.ts';
+import type { Handlers } from '../../request/handler-types.ts';
 
 /**
  * Maximum number of concurrent backups per node. Each backup keeps a snapshot of the store open, and there is rarely a

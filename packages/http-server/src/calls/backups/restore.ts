@@ -21,12 +21,12 @@ import {
 } from '@rrmq/queue';
 import { planIdSkip } from '@rrmq/queue/internal';
 import type { CommandEffect, Outcome, ReadOutcome, Term } from '@rrmq/raft';
-import { withPeriod } from '../../error-text.ts';
-import { checkVersion, willHaveSoon } from '../../cluster-version.ts';
-import { groupErrors } from '../../errors.ts';
-import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
-import type { ServingNode } from '../../serving-node.ts';
-import type { Handlers } from '../../v1-api.ts';
+import { withPeriod } from '../../replies/error-text.ts';
+import { checkVersion, willHaveSoon } from '../../node/cluster-version.ts';
+import { groupErrors } from '../../replies/errors.ts';
+import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
+import type { Handlers } from '../../request/handler-types.ts';
 import { type TokensBefore, captureTokens, restoredBody } from './restored-body.ts';
 
 const NOT_A_BACKUP = new ErrorReply(

@@ -1,8 +1,8 @@
 import { type QueueView, RESUMED_MAX, type Schedule, resumeTime } from '@rrmq/queue';
-import type { Call, MaybeReply } from '../../call.ts';
-import { commandError } from '../../queue-errors.ts';
-import { jsonReply } from '../../reply.ts';
-import { confirm, propose } from '../shared/proposals.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { commandError } from '../../request/queue-errors.ts';
+import { jsonReply } from '../../replies/reply.ts';
+import { confirm, propose } from '../../request/proposals.ts';
 import { logTimeOf } from '../topics/topic-body.ts';
 
 /** Returns the names of the topics that are paused by a restore. */

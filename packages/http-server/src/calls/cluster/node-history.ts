@@ -1,6 +1,6 @@
 import type { NodeEventBody, NodeReport } from '@rrmq/contract';
 import type { NodeEvent } from '@rrmq/raft';
-import type { ServingNode } from '../../serving-node.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
 import { dataOf, isStreamedEvent } from './cluster-events.ts';
 import { clusterView } from './cluster.ts';
 

@@ -7,11 +7,11 @@ import type {
 } from '@rrmq/contract';
 import type { ClientToken } from '@rrmq/queue';
 import { NO_ACCESS, newToken } from '../../access/tokens.ts';
-import { commandError, queueError } from '../../queue-errors.ts';
-import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
-import type { Handlers } from '../../v1-api.ts';
-import { confirm, propose } from '../shared/proposals.ts';
-import { pageOf } from '../shared/reads.ts';
+import { commandError, queueError } from '../../request/queue-errors.ts';
+import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import type { Handlers } from '../../request/handler-types.ts';
+import { confirm, propose } from '../../request/proposals.ts';
+import { pageOf } from '../../request/reads.ts';
 
 const EXPIRY_IN_PAST = invalidBody('expiresAt must be in the future.');
 const NO_CLUSTER_SECRET = invalidBody(

@@ -1,8 +1,8 @@
 import { rangeOfToken } from '@rrmq/queue';
-import type { Call, MaybeReply } from '../../call.ts';
-import { jsonReply } from '../../reply.ts';
-import type { Input } from '../../v1-api.ts';
-import { withTopic } from '../shared/proposals.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { jsonReply } from '../../replies/reply.ts';
+import type { Input } from '../../request/handler-types.ts';
+import { withTopic } from '../../request/proposals.ts';
 import { parseLeaseToken } from './settlements.ts';
 
 /** Reports the leases that have ended. Signatures are not verified, because the caller may also peek at the messages. */

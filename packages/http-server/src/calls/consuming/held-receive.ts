@@ -3,8 +3,8 @@ import type { Socket } from 'node:net';
 import { RECEIVE_WAIT_MS_MAX, hasDeliveryLimits } from '@rrmq/contract';
 import { HOLD } from '@rrmq/contract/internal';
 import type { TopicSettings } from '@rrmq/queue';
-import type { Call } from '../../call.ts';
-import { FastHttpResponse } from '../../fast-http/response.ts';
+import type { Call } from '../../request/call.ts';
+import { FastHttpResponse } from '../../wire/fast-http/response.ts';
 
 /** Interim responses are due at multiples of this time, so that one wake-up of the process serves many consumers. */
 const ALIGNMENT_MS = 250;

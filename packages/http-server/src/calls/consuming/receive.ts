@@ -20,8 +20,8 @@ import {
   leaseTerms,
   prefetchReserveMs,
 } from '@rrmq/queue';
-import type { MaybeReply, Call } from '../../call.ts';
-import { checkFeature } from '../../cluster-version.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { checkFeature } from '../../node/cluster-version.ts';
 import { JsonText } from '../../json/message-text.ts';
 import {
   MINIMAL_APPLIED,
@@ -31,15 +31,16 @@ import {
   wantsMinimal,
   wantsNoLease,
   wantsRawBodies,
-} from '../../parameters.ts';
-import { commandError, queueError } from '../../queue-errors.ts';
-import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../../errors.ts';
-import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../reply.ts';
-import { newSecret } from '../../serving-node.ts';
-import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
-import type { Input } from '../../v1-api.ts';
-import { afterPurge, commit, propose } from '../shared/proposals.ts';
-import { maxFailuresBody } from '../shared/retry-fields.ts';
+} from '../../request/parameters.ts';
+import { commandError, queueError } from '../../request/queue-errors.ts';
+import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
+import { groupError, leadershipMoved } from '../../request/leader-errors.ts';
+import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../replies/reply.ts';
+import { newSecret } from '../../node/serving-node.ts';
+import { SEND_BUDGET_EXCEEDED } from '../../wire/slow-clients/send-budget.ts';
+import type { Input } from '../../request/handler-types.ts';
+import { afterPurge, commit, propose } from '../../request/proposals.ts';
+import { maxFailuresBody } from '../../json/retry-fields.ts';
 import { HeldReceive } from './held-receive.ts';
 import { settledText } from './settle.ts';
 import { settlementsOf } from './settlements.ts';

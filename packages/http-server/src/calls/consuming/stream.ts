@@ -1,14 +1,14 @@
 import { STREAM_CREDIT_DEFAULT } from '@rrmq/contract';
 import type { Delivery, MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue';
-import type { MaybeReply, Call } from '../../call.ts';
-import { quote } from '../../error-text.ts';
-import { EventStream, encodeEvent } from '../../event-stream.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
+import { EventStream, encodeEvent } from '../../wire/event-stream.ts';
 import { JsonText } from '../../json/message-text.ts';
-import { leadershipMoved } from '../../errors.ts';
-import { ErrorReply } from '../../reply.ts';
-import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
-import type { Input } from '../../v1-api.ts';
-import { withTopic } from '../shared/proposals.ts';
+import { leadershipMoved } from '../../request/leader-errors.ts';
+import { ErrorReply } from '../../replies/reply.ts';
+import { SEND_BUDGET_EXCEEDED } from '../../wire/slow-clients/send-budget.ts';
+import type { Input } from '../../request/handler-types.ts';
+import { withTopic } from '../../request/proposals.ts';
 import { receiveError } from './receive.ts';
 import { findJobsWithSteps } from './step-hints.ts';
 

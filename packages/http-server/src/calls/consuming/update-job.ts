@@ -1,9 +1,9 @@
 import { bufferOf } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
-import { ErrorReply, jsonReply } from '../../reply.ts';
-import type { Handlers } from '../../v1-api.ts';
+import { ErrorReply, jsonReply } from '../../replies/reply.ts';
+import type { Handlers } from '../../request/handler-types.ts';
 import { newMessage } from '../publishing/new-messages.ts';
-import { commit, withTopic } from '../shared/proposals.ts';
+import { commit, withTopic } from '../../request/proposals.ts';
 import { parseLeaseToken } from './settlements.ts';
 
 /** Changes the body or the priority of a message under its lease. */

@@ -7,8 +7,8 @@ import {
   type TopicView,
   messageId,
 } from '@rrmq/queue';
-import type { Call } from '../../call.ts';
-import { quote } from '../../error-text.ts';
+import type { Call } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
 import { timeText } from '../../json/message-text.ts';
 import { logTimeOf } from '../topics/topic-body.ts';
 import { formatCount, formatDoubledRate, formatNumber, formatRate, shellWord } from './wording.ts';

@@ -1,8 +1,8 @@
 // Finds the problems of nodes and schedules.
 import { type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
-import { quote } from '../../error-text.ts';
-import type { ServingNode } from '../../serving-node.ts';
+import { quote } from '../../replies/error-text.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
 import { BRIEF_MS, type Finding } from './finding.ts';
 import { shellWord } from './wording.ts';
 

@@ -1,6 +1,6 @@
 // Decides whether the failures in a topic are an outage or only occasional retries.
 import { SEARCH_BYTES_MAX } from '@rrmq/contract';
-import { quote } from '../../error-text.ts';
+import { quote } from '../../replies/error-text.ts';
 import { weightAfter } from '../../observations/attempt-rates.ts';
 import { DEAD_MS, type FailedJob, lastTimeOf } from './failure-sample.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';

@@ -1,9 +1,9 @@
 // Reads the recent failures of a topic from the replicated state, so that a new leader sees an outage at once.
 import { type PeekRange, type PeekedMessage, messageId } from '@rrmq/queue';
 import { nameOf } from '../../observations/workers.ts';
-import { idText, parseMessageId } from '../messages/job-lookup.ts';
-import { asParked, findDeadLetterTopics, parkedFrom } from '../messages/parked-jobs.ts';
-import { type Cause, findCause } from '../messages/reason-groups.ts';
+import { idText, parseMessageId } from '../selecting/job-lookup.ts';
+import { asParked, findDeadLetterTopics, parkedFrom } from '../selecting/parked-jobs.ts';
+import { type Cause, findCause } from '../../reasons/reason-groups.ts';
 import type { Examined } from './finding.ts';
 
 /** The size of each part of a sample. */

@@ -1,14 +1,14 @@
 import type { Diagnosis } from '@rrmq/contract';
 import { type FlowStep, type PeekedMessage, isParked, messageId } from '@rrmq/queue';
-import { quote } from '../../error-text.ts';
+import { quote } from '../../replies/error-text.ts';
 import { flowId } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
-import { unknownTopic } from '../../queue-errors.ts';
-import { ErrorReply, jsonReply } from '../../reply.ts';
-import type { Handlers } from '../../v1-api.ts';
-import { findJob, idText } from '../messages/job-lookup.ts';
-import { findDeadLetterTopics } from '../messages/parked-jobs.ts';
-import { serveRead } from '../shared/reads.ts';
+import { unknownTopic } from '../../request/queue-errors.ts';
+import { ErrorReply, jsonReply } from '../../replies/reply.ts';
+import type { Handlers } from '../../request/handler-types.ts';
+import { findJob, idText } from '../selecting/job-lookup.ts';
+import { findDeadLetterTopics } from '../selecting/parked-jobs.ts';
+import { serveRead } from '../../request/reads.ts';
 import {
   type Subject,
   explainConsumers,

@@ -1,9 +1,9 @@
 import type { V1ReplyOf } from '@rrmq/contract';
-import type { Call } from '../../call.ts';
-import { leadershipMoved } from '../../errors.ts';
+import type { Call } from '../../request/call.ts';
+import { leadershipMoved } from '../../request/leader-errors.ts';
 import { timeText } from '../../json/message-text.ts';
-import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
-import type { Input } from '../../v1-api.ts';
+import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Input } from '../../request/handler-types.ts';
 import { selectTopic } from '../topics/observations.ts';
 import type { Problems } from './problems.ts';
 

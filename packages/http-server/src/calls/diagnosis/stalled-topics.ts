@@ -1,10 +1,10 @@
 // Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
 import { hasDeliveryLimits } from '@rrmq/contract';
 import { messageId } from '@rrmq/queue';
-import { quote } from '../../error-text.ts';
+import { quote } from '../../replies/error-text.ts';
 import { nameOf } from '../../observations/workers.ts';
-import { parkedFrom } from '../messages/parked-jobs.ts';
-import { findCause } from '../messages/reason-groups.ts';
+import { parkedFrom } from '../selecting/parked-jobs.ts';
+import { findCause } from '../../reasons/reason-groups.ts';
 import { explainPause, runNowCommand } from './backlog.ts';
 import { SAMPLE } from './failure-sample.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';

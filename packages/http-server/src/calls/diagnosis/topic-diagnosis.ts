@@ -1,12 +1,12 @@
 import type { Diagnosis } from '@rrmq/contract';
 import type { TopicView } from '@rrmq/queue';
-import { quote } from '../../error-text.ts';
-import { unknownTopic } from '../../queue-errors.ts';
-import { jsonReply } from '../../reply.ts';
-import type { Handlers } from '../../v1-api.ts';
-import { findReadableHolders, parkedFrom } from '../messages/parked-jobs.ts';
-import { SCAN_BATCH } from '../messages/selection.ts';
-import { serveRead } from '../shared/reads.ts';
+import { quote } from '../../replies/error-text.ts';
+import { unknownTopic } from '../../request/queue-errors.ts';
+import { jsonReply } from '../../replies/reply.ts';
+import type { Handlers } from '../../request/handler-types.ts';
+import { findReadableHolders, parkedFrom } from '../selecting/parked-jobs.ts';
+import { SCAN_BATCH } from '../selecting/selection.ts';
+import { serveRead } from '../../request/reads.ts';
 import {
   type Subject,
   explainConsumers,

@@ -1,6 +1,6 @@
 import type { NewStepBody } from '@rrmq/contract';
-import { quote } from '../../error-text.ts';
-import { type ErrorReply, invalidBody } from '../../reply.ts';
+import { quote } from '../../replies/error-text.ts';
+import { type ErrorReply, invalidBody } from '../../replies/reply.ts';
 
 type Step = Pick<NewStepBody, 'name' | 'after'>;
 type Graph = readonly (readonly number[])[];

@@ -1,11 +1,11 @@
 import type { FlowSummary } from '@rrmq/contract';
 import type { Flow, FlowSnapshot, FlowStep, QueueView } from '@rrmq/queue';
-import type { Call } from '../../call.ts';
+import type { Call } from '../../request/call.ts';
 import { fieldsText, flowId, storedText } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
-import { readableFlow } from '../../released-clients.ts';
-import { idText } from '../messages/job-lookup.ts';
-import { encodeBoundedSteps } from '../watching/status-text.ts';
+import { readableFlow } from '../../replies/released-clients.ts';
+import { idText } from '../selecting/job-lookup.ts';
+import { encodeBoundedSteps } from '../../json/status-text.ts';
 
 export function summaryOf({ request, node: { queue: clocks } }: Call, flow: Flow): FlowSummary {
   const { number, name, state, createdAt, finishedAt, size, completed, failed, cancelled } =

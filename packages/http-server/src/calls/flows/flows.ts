@@ -1,19 +1,19 @@
 import { type FlowSummary, PAGE_LIMIT_DEFAULT } from '@rrmq/contract';
 import { RECEIVE_BYTES_MAX } from '@rrmq/queue';
 import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
-import type { Call, MaybeReply } from '../../call.ts';
-import { quote } from '../../error-text.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
 import { flowId, storedText } from '../../json/job-text.ts';
-import { commandError, queueError } from '../../queue-errors.ts';
-import { statesShownAs } from '../../released-clients.ts';
-import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
+import { commandError, queueError } from '../../request/queue-errors.ts';
+import { statesShownAs } from '../../replies/released-clients.ts';
+import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
 import { selectListed, withCascade } from '../cascades/cascade-counts.ts';
 import { readSteps } from '../cascades/cascade-walk.ts';
-import { findJob } from '../messages/job-lookup.ts';
-import { serveRead } from '../shared/reads.ts';
-import { confirm, propose } from '../shared/proposals.ts';
-import { serveLongPoll } from '../watching/long-polls.ts';
+import { findJob } from '../selecting/job-lookup.ts';
+import { serveRead } from '../../request/reads.ts';
+import { confirm, propose } from '../../request/proposals.ts';
+import { serveLongPoll } from '../../request/long-polls.ts';
 import {
   deniedLocation,
   deniedOrigin,

@@ -1,8 +1,8 @@
-import type { Call, MaybeReply } from '../../call.ts';
-import { jsonReply } from '../../reply.ts';
-import type { Input } from '../../v1-api.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { jsonReply } from '../../replies/reply.ts';
+import type { Input } from '../../request/handler-types.ts';
 import { parseLeaseToken } from '../consuming/settlements.ts';
-import { commit, withTopic } from '../shared/proposals.ts';
+import { commit, withTopic } from '../../request/proposals.ts';
 
 /** Leases a suspended job again to the worker whose handler has continued. */
 export function resumeJob(call: Call, { topic, body }: Input<'resumeJob'>): MaybeReply {

@@ -1,9 +1,9 @@
 import { crc32 } from 'node:zlib';
-import type { Call, MaybeReply } from '../../call.ts';
-import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
-import type { Input } from '../../v1-api.ts';
-import { findJob } from '../messages/job-lookup.ts';
-import { type Scan, serveScan } from '../messages/scanning.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Input } from '../../request/handler-types.ts';
+import { findJob } from '../selecting/job-lookup.ts';
+import { type Scan, serveScan } from '../selecting/scanning.ts';
 
 export const getOutputChecksums = (call: Call, input: Input<'getOutputChecksums'>): MaybeReply =>
   serveScan(call, input, () => listChecksums(call, input.topic));

@@ -2,11 +2,11 @@
 import { type FlowStep, type JobId, type QueueView, isParked } from '@rrmq/queue';
 import type { OutputPosition } from '@rrmq/queue/internal';
 import { forbidden } from '../../access/guard.ts';
-import type { Call } from '../../call.ts';
-import { quote } from '../../error-text.ts';
-import { type WaitTarget, flowTarget } from '../../outcome-waits.ts';
-import { unknownMessage, unknownTopic } from '../../queue-errors.ts';
-import { ErrorReply } from '../../reply.ts';
+import type { Call } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
+import { type WaitTarget, flowTarget } from '../../node/outcome-waits.ts';
+import { unknownMessage, unknownTopic } from '../../request/queue-errors.ts';
+import { ErrorReply } from '../../replies/reply.ts';
 import {
   currentIdOf,
   idText,
@@ -14,7 +14,7 @@ import {
   originalIdOf,
   parseDedupId,
   parseMessageId,
-} from '../messages/job-lookup.ts';
+} from '../selecting/job-lookup.ts';
 
 /** A cursor has the form `<history>-<flow>-<page>-<index>`. A restore changes the history, and can shorten an output. */
 export const cursorPrefix = ({ history }: QueueView, flow: number): string =>

@@ -8,9 +8,15 @@ import {
   type Subscription,
   attributeNamesIn,
 } from '@rrmq/queue';
-import { quote } from '../../error-text.ts';
-import { type ErrorReply, RETRY_SOON, type Reply, headOf, invalidBody } from '../../reply.ts';
-import type { ServingNode } from '../../serving-node.ts';
+import { quote } from '../../replies/error-text.ts';
+import {
+  type ErrorReply,
+  RETRY_SOON,
+  type Reply,
+  headOf,
+  invalidBody,
+} from '../../replies/reply.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
 
 /** Returns the direct and indirect subscriptions to a topic, nearest first. */
 function subscriptionsTo(queue: QueueView, source: string): Subscription[] {

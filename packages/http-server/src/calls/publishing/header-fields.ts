@@ -2,12 +2,12 @@
 import { isUtf8 } from 'node:buffer';
 import { ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, headers, newMessageSchema } from '@rrmq/contract';
 import type { Attributes, NewMessage } from '@rrmq/queue';
-import type { Call } from '../../call.ts';
-import { quote } from '../../error-text.ts';
-import { readParameter } from '../../parameters.ts';
-import { ErrorReply, invalidParameter } from '../../reply.ts';
+import type { Call } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
+import { readParameter } from '../../request/parameters.ts';
+import { ErrorReply, invalidParameter } from '../../replies/reply.ts';
 import { filteredNames } from './fan-out.ts';
-import { type ParsedMessage, groupJobOptions, isOrdered } from '../shared/retry-fields.ts';
+import { type ParsedMessage, groupJobOptions, isOrdered } from '../../json/retry-fields.ts';
 
 const numbers = ['priority', 'delayMs', 'ttlMs', 'maxFailures', 'maxCrashes'] as const;
 const texts = ['key', 'dedupId'] as const;

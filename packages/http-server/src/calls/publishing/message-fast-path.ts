@@ -11,7 +11,7 @@ import {
 import type { NewMessage } from '@rrmq/queue';
 import { JSON_TYPE, OCTETS_TYPE, type TrailingBodies } from '../../json/content.ts';
 import { JsonBytes, isJson, isObject, stripBom } from '../../json/parse-json.ts';
-import { isOrdered, maxFailuresOf } from '../shared/retry-fields.ts';
+import { isOrdered, maxFailuresOf } from '../../json/retry-fields.ts';
 
 /** A string without surrogates is well-formed. Other strings are validated by the schema. */
 const SURROGATE = /[\ud800-\udfff]/;

@@ -17,14 +17,15 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
-import type { MaybeReply, Call } from '../../call.ts';
-import { checkFeature } from '../../cluster-version.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { checkFeature } from '../../node/cluster-version.ts';
 import { explainLine } from '../../json/json-reader.ts';
 import { parsePublish, stripBom } from '../../json/parse-json.ts';
 import { SPACES } from '../../json/value-end.ts';
-import { PRODUCER_HEADERS } from '../../parameters.ts';
-import { commandError, unknownTopic } from '../../queue-errors.ts';
-import { NOT_COMMITTED_IN_TIME, groupError } from '../../errors.ts';
+import { PRODUCER_HEADERS } from '../../request/parameters.ts';
+import { commandError, unknownTopic } from '../../request/queue-errors.ts';
+import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
+import { groupError } from '../../request/leader-errors.ts';
 import {
   ErrorReply,
   type Reply,
@@ -32,9 +33,9 @@ import {
   invalidBody,
   invalidParameter,
   jsonReply,
-} from '../../reply.ts';
-import { BODY_BUDGET_EXCEEDED } from '../../request-body.ts';
-import type { Input } from '../../v1-api.ts';
+} from '../../replies/reply.ts';
+import { BODY_BUDGET_EXCEEDED } from '../../wire/request-body.ts';
+import type { Input } from '../../request/handler-types.ts';
 import { checkUniqueJobs } from './fan-out.ts';
 import {
   type HeaderFields,
@@ -42,7 +43,7 @@ import {
   parseHeaderFields,
   withHeaderFields,
 } from './header-fields.ts';
-import { undelayedCount } from '../shared/proposals.ts';
+import { undelayedCount } from '../../request/proposals.ts';
 import { checkDeliverAt, parseMessage, withTraceContext } from './new-messages.ts';
 
 /** Number of bytes read ahead while a batch is being committed. This also bounds the size of the next batch. */

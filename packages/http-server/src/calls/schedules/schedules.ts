@@ -16,12 +16,12 @@ import {
 } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
-import type { MaybeReply, Call } from '../../call.ts';
-import { quote } from '../../error-text.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
 import { schedulesAfter } from '../../observations/scheduled-jobs.ts';
-import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
-import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
-import { keepsNewerSettings } from '../../released-clients.ts';
+import { checkEtag, etagHead, shownEtag } from '../../request/preconditions.ts';
+import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
+import { keepsNewerSettings } from '../../replies/released-clients.ts';
 import {
   ErrorReply,
   type Reply,
@@ -29,15 +29,15 @@ import {
   invalidParameter,
   jsonReply,
   jsonTextReply,
-} from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
-import { type Scan, serveScan } from '../messages/scanning.ts';
+} from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
+import { type Scan, serveScan } from '../selecting/scanning.ts';
 import { newMessage } from '../publishing/new-messages.ts';
-import { serveRead } from '../shared/reads.ts';
-import { findRepeated } from '../shared/repeats.ts';
+import { serveRead } from '../../request/reads.ts';
+import { findRepeated } from '../../request/repeats.ts';
 import { checkProposal } from '../topics/dry-runs.ts';
 import { isFailing, scheduleJson, summaryOf, timingOf } from './schedule-body.ts';
-import { commitOrRetry, confirm, propose, withIdempotencyKey } from '../shared/proposals.ts';
+import { commitOrRetry, confirm, propose, withIdempotencyKey } from '../../request/proposals.ts';
 import { logTimeOf } from '../topics/topic-body.ts';
 
 /**

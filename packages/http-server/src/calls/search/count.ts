@@ -1,12 +1,12 @@
 // Counts the messages that a search finds. Only a filter other than the topic and the state needs a scan.
 import type { PeekRange, QueueView, TopicView } from '@rrmq/queue';
-import type { Call } from '../../call.ts';
-import { type Reply, jsonReply } from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
-import { checkFilter, createFilter } from '../messages/filters.ts';
-import { findReadableHolders, parkedFilter } from '../messages/parked-jobs.ts';
-import { type Scan, checkScannedTopic, serveScan, topicsFrom } from '../messages/scanning.ts';
-import { type Place, scanPlaces } from '../messages/topic-scan.ts';
+import type { Call } from '../../request/call.ts';
+import { type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
+import { checkFilter, createFilter } from '../selecting/filters.ts';
+import { findReadableHolders, parkedFilter } from '../selecting/parked-jobs.ts';
+import { type Scan, checkScannedTopic, serveScan, topicsFrom } from '../selecting/scanning.ts';
+import { type Place, scanPlaces } from '../selecting/topic-scan.ts';
 
 /** Limits of one scan. */
 const SCAN_MESSAGES_MAX = 200_000;

@@ -1,9 +1,9 @@
 // Searches the jobs and flows of all topics. The cursor holds a pass and a position, so any node can continue a search.
-import { type Reply, invalidParameter } from '../../reply.ts';
-import type { Call } from '../../call.ts';
-import type { Handlers } from '../../v1-api.ts';
-import { checkFilter } from '../messages/filters.ts';
-import { type Scan, checkScannedTopic, serveScan } from '../messages/scanning.ts';
+import { type Reply, invalidParameter } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
+import type { Handlers } from '../../request/handler-types.ts';
+import { checkFilter } from '../selecting/filters.ts';
+import { type Scan, checkScannedTopic, serveScan } from '../selecting/scanning.ts';
 import { flowsFrom } from './flow-passes.ts';
 import {
   completedByKey,

@@ -1,9 +1,9 @@
 import type { TopicPage } from '@rrmq/contract';
 import { NotInLog } from '@rrmq/raft';
-import type { MaybeReply, Call } from '../../call.ts';
-import { type Reply, jsonReply } from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
-import { serveRead, pageOf } from '../shared/reads.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
+import { serveRead, pageOf } from '../../request/reads.ts';
 import { statsBody } from './topic-body.ts';
 import { type RankedTopic, TopicRankings } from './topic-ranking.ts';
 

@@ -1,12 +1,12 @@
 import type { HistoryBody, WorkerList } from '@rrmq/contract';
 import type { TopicView } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
-import type { Call } from '../../call.ts';
+import type { Call } from '../../request/call.ts';
 import { STEP_MS } from '../../observations/series.ts';
-import { unknownTopic } from '../../queue-errors.ts';
-import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
-import { confirm } from '../shared/proposals.ts';
+import { unknownTopic } from '../../request/queue-errors.ts';
+import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
+import { confirm } from '../../request/proposals.ts';
 
 /** Maximum number of workers in a response. */
 const LISTED_MAX = 1000;

@@ -1,16 +1,16 @@
 import type { SubscribeBody, SubscriptionBody } from '@rrmq/contract';
 import { type Subscription, findMatchProblem, subscriptionEtag } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
-import type { Call, MaybeReply } from '../../call.ts';
-import { quote, topicPath } from '../../error-text.ts';
-import { parseTopic } from '../../parameters.ts';
-import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
-import { queueError, unknownTopic } from '../../queue-errors.ts';
-import { knowsSubscriptionOptions } from '../../released-clients.ts';
-import { ErrorReply, invalidBody, jsonReply } from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
-import { serveRead } from '../shared/reads.ts';
-import { commitOrRetry, confirm } from '../shared/proposals.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { quote, topicPath } from '../../replies/error-text.ts';
+import { parseTopic } from '../../request/parameters.ts';
+import { checkEtag, etagHead, shownEtag } from '../../request/preconditions.ts';
+import { queueError, unknownTopic } from '../../request/queue-errors.ts';
+import { knowsSubscriptionOptions } from '../../replies/released-clients.ts';
+import { ErrorReply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
+import { serveRead } from '../../request/reads.ts';
+import { commitOrRetry, confirm } from '../../request/proposals.ts';
 
 export const subscriptionCalls = {
   subscribe,

@@ -29,15 +29,15 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import { assert } from '@rrmq/raft';
-import type { Call } from '../../call.ts';
+import type { Call } from '../../request/call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { isObject } from '../../json/parse-json.ts';
-import { unknownTopic } from '../../queue-errors.ts';
-import { keepsNewerSettings, readableTopic } from '../../released-clients.ts';
-import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
-import type { ServingNode } from '../../serving-node.ts';
-import { sizesOf } from '../../topic-sizes.ts';
-import { maxFailuresBody, maxFailuresOf } from '../shared/retry-fields.ts';
+import { unknownTopic } from '../../request/queue-errors.ts';
+import { keepsNewerSettings, readableTopic } from '../../replies/released-clients.ts';
+import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
+import { sizesOf } from '../../json/topic-sizes.ts';
+import { maxFailuresBody, maxFailuresOf } from '../../json/retry-fields.ts';
 import { limitsBody, parseLimits, withoutDefaultBurst } from './topic-limits.ts';
 
 type Consistency = V1ParameterValue<'consistency'>;

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { V1ParameterValue } from '@rrmq/contract';
 import { passesFilter } from '../../observations/filters.ts';
-import type { ServingNode } from '../../serving-node.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
 import { logTimeOf } from './topic-body.ts';
 
 type Sort = V1ParameterValue<'sort'> | 'created';

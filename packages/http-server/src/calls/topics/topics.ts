@@ -9,15 +9,15 @@ import {
   commandFeature,
 } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
-import type { MaybeReply, Call } from '../../call.ts';
-import { type Precondition, isMet, parsePrecondition } from '../../preconditions.ts';
-import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
-import { ErrorReply, invalidBody, jsonReply } from '../../reply.ts';
-import type { Handlers, Input } from '../../v1-api.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { type Precondition, isMet, parsePrecondition } from '../../request/preconditions.ts';
+import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
+import { ErrorReply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
 import { replyWith, selectInState, withCascade } from '../cascades/cascade-counts.ts';
-import { type Success, commit, confirm, propose, withTopic } from '../shared/proposals.ts';
-import { serveRead } from '../shared/reads.ts';
-import { findRepeated } from '../shared/repeats.ts';
+import { type Success, commit, confirm, propose, withTopic } from '../../request/proposals.ts';
+import { serveRead } from '../../request/reads.ts';
+import { findRepeated } from '../../request/repeats.ts';
 import {
   etagOf,
   messagesIn,

@@ -1,11 +1,11 @@
 import { NotInLog } from '@rrmq/raft';
-import type { Call } from '../../call.ts';
-import { EventStream } from '../../event-stream.ts';
-import type { Wait } from '../../outcome-waits.ts';
-import { ErrorReply } from '../../reply.ts';
-import { LARGE_RESPONSE_BYTES_MIN } from '../../slow-clients/send-queues.ts';
-import { REPLACED } from '../shared/reads.ts';
-import { admitWaiter } from './long-polls.ts';
+import type { Call } from '../../request/call.ts';
+import { EventStream } from '../../wire/event-stream.ts';
+import type { Wait } from '../../node/outcome-waits.ts';
+import { ErrorReply } from '../../replies/reply.ts';
+import { LARGE_RESPONSE_BYTES_MIN } from '../../wire/slow-clients/send-queues.ts';
+import { REPLACED } from '../../request/reads.ts';
+import { admitWaiter } from '../../request/long-polls.ts';
 
 /** How often a stream sends a keep-alive, checks that its node still has a leader, and retries its large events. */
 const CHECK_MS = 500;

@@ -9,14 +9,14 @@ import {
   isParked,
 } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
-import type { Call } from '../../call.ts';
+import type { Call } from '../../request/call.ts';
 import { explainDeath, explainOrigin } from '../../json/death-reason.ts';
-import { quote, topicPath } from '../../error-text.ts';
+import { quote, topicPath } from '../../replies/error-text.ts';
 import { storedText } from '../../json/job-text.ts';
 import { JsonText } from '../../json/message-text.ts';
-import { unknownMessage, unknownTopic } from '../../queue-errors.ts';
-import { readableMessage } from '../../released-clients.ts';
-import { ErrorReply } from '../../reply.ts';
+import { unknownMessage, unknownTopic } from '../../request/queue-errors.ts';
+import { readableMessage } from '../../replies/released-clients.ts';
+import { ErrorReply } from '../../replies/reply.ts';
 import { targetsOfFlow } from '../flows/flow-lookup.ts';
 import { describeJobStep } from '../flows/step-text.ts';
 import {
@@ -26,9 +26,9 @@ import {
   originalIdOf,
   parseDedupId,
   parseMessageId,
-} from '../messages/job-lookup.ts';
-import type { Reader, Reading, Watchable } from './long-polls.ts';
-import { encodeBoundedSteps } from './status-text.ts';
+} from '../selecting/job-lookup.ts';
+import type { Reader, Reading, Watchable } from '../../request/long-polls.ts';
+import { encodeBoundedSteps } from '../../json/status-text.ts';
 
 /** A job as its publisher sees it. */
 interface SeenJob extends FoundJob {

@@ -1,14 +1,14 @@
 import type { V1BodyOf } from '@rrmq/contract';
-import type { Call, MaybeReply } from '../../call.ts';
-import { encodeEvent } from '../../event-stream.ts';
-import type { Wait } from '../../outcome-waits.ts';
-import { ErrorReply } from '../../reply.ts';
-import type { Input } from '../../v1-api.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { encodeEvent } from '../../wire/event-stream.ts';
+import type { Wait } from '../../node/outcome-waits.ts';
+import { ErrorReply } from '../../replies/reply.ts';
+import type { Input } from '../../request/handler-types.ts';
 import { flowReader } from '../flows/flow-lookup.ts';
-import { whenFresh } from '../shared/reads.ts';
+import { whenFresh } from '../../request/reads.ts';
 import { Feed, type Source } from './feed.ts';
 import { jobReader } from './job-readers.ts';
-import { type Reader, TOO_MANY_WAITS } from './long-polls.ts';
+import { type Reader, TOO_MANY_WAITS } from '../../request/long-polls.ts';
 
 type Reference = V1BodyOf<'waitForMany'>['waits'][number];
 

@@ -1,0 +1,89 @@
+import {
+  DueWorkRunner,
+  HistoryPurger,
+  PrefetchReleaser,
+  type QueueMachine,
+  type QueueResult,
+  ScheduleRunner,
+  StateComparer,
+  VersionRaiser,
+} from '@rrmq/queue';
+import { NodeTimers, type Ports, type RaftNode } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import type { Settings } from '../settings/settings.ts';
+
+/** Expired dedup IDs and idempotency keys stay stored this long, so that a lone job's ID needs no log entry of its own. */
+export const CLEANUP_SLACK_MS = 1000;
+
+/** The parts of a node's plan that the leader tasks need. */
+interface TaskPlan {
+  readonly settings: Pick<Settings, 'reserveBytes'>;
+  readonly logger: Logger;
+  readonly onFailure: (error: Error) => void;
+  readonly overrides?: { readonly dueTimers?: Pick<Ports['timers'], 'after'> };
+}
+
+/** Starts the tasks that act while this node is the leader. */
+export function startLeaderTasks(
+  plan: TaskPlan,
+  node: RaftNode<QueueResult>,
+  machine: QueueMachine,
+): readonly { stop(): void }[] {
+  const timers = new NodeTimers();
+  const due = { group: node, queue: machine, timers: plan.overrides?.dueTimers ?? timers };
+  const leaderTasks = [
+    new VersionRaiser({ group: node, admin: node.admin, queue: machine, timers }),
+    new DueWorkRunner({ ...due, cleanupSlackMs: CLEANUP_SLACK_MS }),
+    new PrefetchReleaser(due),
+    new ScheduleRunner(due),
+    newComparer(plan, node, machine),
+    new HistoryPurger({
+      group: node,
+      admin: node.admin,
+      queue: machine,
+      timers,
+      reserveBytes: plan.settings.reserveBytes,
+      onPurge: purgeLogger(plan.logger),
+    }),
+  ];
+  for (const task of leaderTasks) task.start();
+  return leaderTasks;
+}
+
+function newComparer(
+  { logger, onFailure }: TaskPlan,
+  node: RaftNode<QueueResult>,
+  machine: QueueMachine,
+): StateComparer {
+  return new StateComparer({
+    group: node,
+    admin: node.admin,
+    queue: machine,
+    onOdd: (error) => void transferLeadershipThen(node, () => onFailure(error)),
+    onDoubt: (nodes) => {
+      const text = `The queue state on node ${nodes.join(', ')} differs from this leader's state. Too few nodes responded to determine which state is correct.`;
+      logger.error({ event: 'states-differ', nodes }, text);
+    },
+  });
+}
+
+/** Transfers leadership before calling `end`, so the other nodes don't have to wait for an election timeout. */
+async function transferLeadershipThen(node: RaftNode<QueueResult>, end: () => void): Promise<void> {
+  await node.handOver();
+  end();
+}
+
+/** Minimum interval between warnings about purged history. A busy node with a full disk purges several times per second. */
+const PURGE_WARNING_MS = 60_000;
+
+function purgeLogger(logger: Logger): (topics: readonly string[], bytes: number) => void {
+  let warnedAt = -Infinity;
+  return (topics, bytes) => {
+    const isDue = performance.now() - warnedAt >= PURGE_WARNING_MS;
+    if (isDue) warnedAt = performance.now();
+    const [topic] = topics;
+    const text = `Disk space is low, so the leader is purging about ${Math.ceil(bytes / 2 ** 20)} MiB of the oldest completed messages, starting with topic ${JSON.stringify(topic)}. Enlarge the disk, or lower the retention of the topics.`;
+    const fields = { event: 'history-purged', topic, topics: topics.length, bytes };
+    logger[isDue ? 'warn' : 'debug'](fields, text);
+  };
+}

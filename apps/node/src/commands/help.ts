@@ -1,0 +1,209 @@
+import { Option } from 'commander';
+import { environmentName, flagName, logFormats, logLevels } from '../settings/settings.ts';
+
+export const HELP_FOOTER = `
+Examples:
+  rrmq-node dev                            Run a local three-node cluster
+  rrmq-node --peers mq1,mq2,mq3            Start a cluster (run on each host)
+  rrmq-node config.json 0                  Start the first node in config.json
+  rrmq-node config.json 2 --data-dir /var/lib/rrmq
+  rrmq-node --join http://10.0.0.1:7001    Add a node to a running cluster
+  rrmq-node --data-dir rrmq-data/joined    Restart a node that has joined
+  rrmq-node verify /var/lib/rrmq           Check a stopped node's data
+
+Config file:
+  {"addresses":[{"ip":"10.0.0.1","port":7001,"internal_port":7101},
+                {"ip":"10.0.0.2","port":7001,"internal_port":7101},
+                {"ip":"10.0.0.3","port":7001,"internal_port":7101}]}
+
+  Clients connect to "port". Peers connect to "internal_port", which defaults
+  to "port". The file can also set options in camel case, such as "dataDir".
+  Flags override environment variables, which override the file. All relative
+  paths are resolved against the working directory.
+
+Exit codes:
+  0  Clean shutdown
+  1  Unexpected error or forced shutdown
+  2  Invalid arguments or configuration
+  3  Port unavailable
+  4  Data directory is in use or belongs to another node
+  5  Corrupt data
+  6  Disk error
+  7  Could not join the cluster, or an older cluster exists`;
+
+/** The argument is empty for a flag that takes no value. */
+type SettingHelp = readonly [name: string, argument: string, text: string, defaultText: string];
+
+/**
+ * The settings shown in `--help`, grouped by heading. The defaults and environment variables are given to Commander for
+ * display only. `resolveSettings` computes the actual values.
+ */
+const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
+  'Cluster options:': [
+    ['peers', 'hosts', 'Comma-separated initial members, each as host[:port[:peer-port]]', 'none'],
+    [
+      'expect',
+      'count',
+      'Number of initial members to wait for when --peers is a single DNS name that resolves to all nodes',
+      'none',
+    ],
+    [
+      'forceBootstrap',
+      '',
+      'Start a new cluster without waiting for every member in --peers. Use it for the first start only, on a majority of the members',
+      'false',
+    ],
+    [
+      'joinOnly',
+      '',
+      'Never start a new cluster. With an empty data directory, wait until a member in --peers responds, then join',
+      'false',
+    ],
+    [
+      'dropAfterMs',
+      'ms',
+      'Remove a member once it has been unreachable for this many milliseconds. Members listed in --peers are kept, and the cluster never shrinks below its initial size',
+      'never',
+    ],
+    ['heartbeatMs', 'ms', 'Interval between leader heartbeats, in milliseconds', '50'],
+    [
+      'electionTimeoutMs',
+      'ms',
+      'Minimum time without a heartbeat before an election, in milliseconds. The actual timeout is random, up to twice this value',
+      '300',
+    ],
+    [
+      'holdVersion',
+      'version',
+      'Cluster version to stay at during an upgrade ("current" or a number), so that you can roll back until you run "rrmq cluster finalize"',
+      'none',
+    ],
+  ],
+  'Network options:': [
+    [
+      'advertise',
+      'host',
+      'Address at which peers and clients reach this node',
+      "this node's entry in --peers or the config file",
+    ],
+    [
+      'listen',
+      'hosts',
+      'Comma-separated addresses to bind to. Use 0.0.0.0 or :: for all interfaces',
+      'the advertised address',
+    ],
+    [
+      'hostNames',
+      'names',
+      'Additional comma-separated host names that browsers use to reach this node',
+      'none',
+    ],
+    [
+      'pathPrefix',
+      'path',
+      'URL path prefix to accept behind a reverse proxy, such as /queue',
+      'none',
+    ],
+  ],
+  'Storage options:': [
+    ['dataDir', 'dir', "Directory for this node's data", 'a subdirectory of ./rrmq-data'],
+    [
+      'keepLogBytes',
+      'bytes',
+      'Amount of Raft log to retain so that lagging nodes can catch up without a snapshot, in bytes',
+      '256 MiB',
+    ],
+    [
+      'reserveBytes',
+      'bytes',
+      'Free disk space required to accept new messages, in bytes',
+      '64 MiB',
+    ],
+    [
+      'reclaimAfterMs',
+      'ms',
+      'Shrink the state file once at least half of it has been unused for this many milliseconds',
+      '30000',
+    ],
+  ],
+  'Security options:': [
+    [
+      'clusterSecretFile',
+      'file',
+      'File containing the cluster secret, which authenticates nodes to each other',
+      'no peer authentication',
+    ],
+    [
+      'adminTokenFile',
+      'file',
+      'File containing the token required for cluster changes and backups',
+      'accept these requests only from this machine',
+    ],
+    [
+      'allowOrigin',
+      'origins',
+      'Comma-separated web origins allowed to call the API (CORS), or *',
+      'none',
+    ],
+    [
+      'tlsKey',
+      'file',
+      'PEM private key for TLS on both ports. Requires --tls-cert and --tls-ca',
+      'no TLS',
+    ],
+    ['tlsCert', 'file', 'PEM certificate for this node', 'none'],
+    ['tlsCa', 'file', 'PEM certificate of the CA that signs all node certificates', 'none'],
+  ],
+  'Logging options:': [
+    ['logLevel', 'level', `Minimum log level: ${logLevels.join(', ')}`, 'info'],
+    [
+      'logFormat',
+      'format',
+      `Log format: ${logFormats.join(', ')}`,
+      'pretty on a terminal, otherwise json',
+    ],
+  ],
+};
+
+/** Returns the options of the main command, grouped under their help headings. */
+export function nodeOptions(): Option[] {
+  const settings = Object.entries(SETTINGS).flatMap(([heading, group]) =>
+    group.map(([name, argument, text, defaultText]) =>
+      new Option(
+        argument === '' ? flagName(name) : `${flagName(name)} <${argument}>`,
+        `${text} (default: ${defaultText}, env: ${environmentName(name)})`,
+      ).helpGroup(heading),
+    ),
+  );
+  return [...settings, ...joinOptions().map((option) => option.helpGroup('Join options:'))];
+}
+
+function joinOptions(): Option[] {
+  return [
+    new Option(
+      '--join <url>',
+      'Join a running cluster through the node at this URL. Only needed on the first start',
+    ),
+    new Option(
+      '--ip <ip>',
+      'Address to listen on and advertise (default: the local address used to reach the cluster)',
+    ),
+    new Option('--port <port>', 'Client port (default: the first free port, starting at 7001)'),
+    new Option('--internal-port <port>', 'Peer port (default: the client port plus 100)'),
+    new Option('--as <role>', 'Role after catching up: voter or learner (default: voter)').choices([
+      'voter',
+      'learner',
+    ]),
+    new Option(
+      '--replaces <id>',
+      'ID of a dead member to remove when this node becomes a voter (default: none)',
+    ),
+  ];
+}
+
+/** Formats an option's help text without the quoted default and list of choices that commander would append. */
+export function optionDescription({ description, defaultValue }: Option): string {
+  return defaultValue === undefined
+    ? description
+    : `${description} (default: ${String(defaultValue)})`;
+}

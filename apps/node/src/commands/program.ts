@@ -1,0 +1,121 @@
+import { Command, CommanderError } from 'commander';
+import { HELP_FOOTER, nodeOptions, optionDescription } from './help.ts';
+import { refuseIgnoredOptions } from './ignored-options.ts';
+import { readManifest } from '../manifest.ts';
+import { ExitCode } from '../process/node-failure.ts';
+
+interface ProgramOptions {
+  readonly version: string;
+  readonly saveCodeCache: () => Promise<void>;
+}
+
+export function buildProgram({ version, saveCodeCache }: ProgramOptions): Command {
+  const program = new Command('rrmq-node')
+    .description('Run one node of an RRMQ cluster.')
+    .version(version, '-V, --version', 'Print the version number')
+    .helpOption('-h, --help', 'Show this help')
+    .enablePositionalOptions()
+    // At 80 columns, the description column is narrower than commander's default minimum for wrapping.
+    .configureHelp({ minWidthToWrap: 20, optionDescription })
+    .argument('[config]', 'JSON file that lists the addresses of all nodes')
+    .argument(
+      '[index]',
+      'Position of this node in the config file, starting at 0 (optional with --advertise)',
+    )
+    .addHelpText('after', HELP_FOOTER)
+    .action(async (config: string | undefined, index: string | undefined, flags: Flags) => {
+      const { exitWith } = await import('./run-node.ts');
+      const { NodeFailure } = await import('../process/node-failure.ts');
+      try {
+        await start(config, index, { flags, version, saveCodeCache });
+      } catch (error) {
+        if (error instanceof NodeFailure) exitWith(error);
+        throw error;
+      }
+    });
+  for (const option of nodeOptions()) program.addOption(option);
+  addDev(program);
+  addOffline(program);
+  refuseIgnoredOptions(program);
+  return program;
+}
+
+/** Adds the commands that operate on a stopped node's data directory. */
+function addOffline(program: Command): void {
+  program
+    .command('verify')
+    .description("Check a stopped node's data directory for corruption")
+    .argument('<dir>', 'Data directory of the stopped node')
+    .action(async (directory: string) => {
+      const { verifyCommand } = await import('./verify.ts');
+      process.exitCode = await verifyCommand(directory);
+    });
+  program
+    .command('force-new-cluster')
+    .description(
+      'Make a stopped node the only member of its cluster after a majority of nodes are permanently lost',
+    )
+    .argument('<dir>', 'Data directory of the stopped node')
+    .option(
+      '--confirm <words>',
+      'Confirmation phrase. Run the command without this option to see the phrase',
+    )
+    .action(async (directory: string, options: { confirm?: string }) => {
+      const { forceNewClusterCommand } = await import('./force-new-cluster.ts');
+      process.exitCode = await forceNewClusterCommand(directory, { confirm: options.confirm });
+    });
+}
+
+type Flags = Readonly<Record<string, string | undefined>>;
+
+/** Starts a node from a config file, `--peers`, `--join` or an existing data directory. */
+async function start(
+  config: string | undefined,
+  index: string | undefined,
+  { flags, ...options }: ProgramOptions & { readonly flags: Flags },
+): Promise<void> {
+  const { runJoinedNode, runNode } = await import('./run-node.ts');
+  const { parseJoinFlags } = await import('../join/join-flags.ts');
+  const joining = parseJoinFlags({ config, flags });
+  if (joining !== undefined) await runJoinedNode({ ...joining, flags, ...options });
+  else await runNode({ configPath: config ?? '', indexText: index, flags, ...options });
+}
+
+function addDev(program: Command): void {
+  program
+    .command('dev')
+    .description('Run a local cluster for development until you press Ctrl-C')
+    .option('--nodes <count>', 'Number of nodes', '3')
+    .option(
+      '--base-port <port>',
+      'Client port of the first node. The other nodes use the ports that follow',
+      '7001',
+    )
+    .option('--data-dir <dir>', 'Directory for node data and log files', 'rrmq-data/dev')
+    .action(async (flags: { nodes: string; basePort: string; dataDir: string }) => {
+      const { devCommand } = await import('../dev/dev-command.ts');
+      const { exitProcess } = await import('../process/output.ts');
+      // Exit explicitly so that an unfinished self-check cannot keep the process alive.
+      exitProcess(await devCommand(flags));
+    });
+}
+
+/**
+ * Parses the command line and runs the command. `saveCodeCache` is called once a node has started and loaded all of its
+ * modules.
+ */
+export async function runProgram(saveCodeCache: () => Promise<void>): Promise<void> {
+  // EPIPE only means that a reader such as `head` closed the pipe early.
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') process.exitCode = ExitCode.failure;
+  });
+  try {
+    const program = buildProgram({ version: readManifest().version, saveCodeCache });
+    program.exitOverride();
+    for (const command of program.commands) command.exitOverride();
+    await program.parseAsync();
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    process.exitCode = error.exitCode === 0 ? ExitCode.done : ExitCode.usage;
+  }
+}

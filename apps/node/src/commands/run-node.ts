@@ -1,0 +1,340 @@
+import { isatty } from 'node:tty';
+import { type Member, type NodeAddress, clusterIdOf, membersOf, nodeId } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import { type NodePlan, type RunningNode, startNode } from '../compose.ts';
+import { parseIndex, readConfigFile } from '../settings/config-file.ts';
+import { warnOfRemoteDisk } from '../storage/data-directory.ts';
+import {
+  type DirectoryChoice,
+  directoryForConfigFile,
+  directoryForJoin,
+  directoryForPeers,
+} from '../storage/default-directory.ts';
+import {
+  type Endpoint,
+  withDefaultPorts,
+  endpointText,
+  listenAddresses,
+} from '../network/endpoints.ts';
+import { resolveHeldVersion } from '../storage/held-version.ts';
+import type { WantedAddress } from '../join/join-flags.ts';
+import { Lifetime } from '../process/lifetime.ts';
+import { openLog, warnOperator } from '../process/logger.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { explainFailure } from '../storage/explain-failure.ts';
+import { exitProcess, standardError } from '../process/output.ts';
+import { ownEntry, requireSameAddress } from '../network/own-address.ts';
+import { exitWhenRejected } from '../peers/rejected-member.ts';
+import { UnreachableMembers } from '../peers/unreachable-members.ts';
+import { warnOfAnyAddress } from '../network/ports.ts';
+import {
+  checkRemembered,
+  readRemembered,
+  rememberFiles,
+  withoutRepeatedSecrets,
+} from '../storage/secret-files.ts';
+import { SecretReloader, type Secrets, readSecrets } from '../settings/secrets.ts';
+import {
+  type SettingSources,
+  findSetting,
+  resolveSettings,
+  unknownKeys,
+} from '../settings/settings.ts';
+import { recordAddresses } from '../storage/stored-nodes.ts';
+import { Systemd } from '../process/systemd.ts';
+import { logSettingsChanges } from '../storage/settings-changes.ts';
+
+/** Inputs shared by all ways of starting a node. */
+interface StartCommand {
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly version: string;
+  /** Saves the V8 code cache. Called once the node has loaded all of its modules. */
+  readonly saveCodeCache: () => Promise<void>;
+}
+
+/** Arguments for a node started from a config file. */
+export interface NodeCommand extends StartCommand {
+  readonly configPath: string;
+  readonly indexText: string | undefined;
+}
+
+/** Arguments for a node started without a config file. */
+export interface JoinCommand extends StartCommand {
+  readonly url: string | undefined;
+  readonly wanted: WantedAddress;
+  readonly as: 'voter' | 'learner';
+  readonly replaces: number | undefined;
+  /** The join flags that were passed on the command line. */
+  readonly typed: readonly string[];
+}
+
+/**
+ * Starts a node from a config file and resolves once the node is listening. The process then runs until it receives a
+ * signal.
+ * @throws {NodeFailure} for errors that occur before the logger exists.
+ */
+export async function runNode(command: NodeCommand): Promise<void> {
+  const { configPath } = command;
+  const { addresses, settings: file, unknown } = readConfigFile(configPath);
+  const sources = sourcesOf(command, file, configPath);
+  const index = await indexOf(command, addresses, findSetting('advertise', sources));
+  const choice = givenDirectory(sources) ?? directoryForConfigFile(process.cwd(), addresses, index);
+  const setup = setUp(sources, choice, { node: index + 1 });
+  const { settings, logger, directory } = setup;
+  if (settings.peers !== undefined)
+    throw usageError('A config file cannot be combined with --peers.');
+  for (const key of [...unknown, ...unknownKeys(file)]) {
+    warnOfUnknownKey(logger, key, configPath);
+  }
+  const ips = addresses.map(({ ip }) => ip);
+  warnOfAnyAddress(logger, ips, configPath);
+  // With an explicit `--data-dir`, the stored membership overrides the config file's address list. Without that flag,
+  // the membership and the list cannot conflict, because each address list has its own default directory.
+  const first = firstMember(addresses, index, settings.dataDir !== undefined);
+  await run(command, setup, async (options) => {
+    const plan: NodePlan = { ...first, origin: 'config-file', ...options };
+    const running = await startNode(plan, () => {
+      if (settings.dataDir === undefined) recordAddresses(directory, addresses);
+    });
+    warnOfStoredMembership(logger, membersOf(addresses), running.node.status().members);
+    return running;
+  });
+}
+
+async function indexOf(
+  { indexText, configPath }: NodeCommand,
+  addresses: readonly NodeAddress[],
+  advertise: Endpoint | undefined,
+): Promise<number> {
+  const given = indexText === undefined ? undefined : parseIndex(indexText, addresses.length);
+  if (advertise === undefined) {
+    if (given !== undefined) return given;
+    throw usageError('The node index is missing. Usage: rrmq-node <config> <index>.');
+  }
+  const candidates = addresses.filter((_, index) => given === undefined || index === given);
+  const own = await ownEntry(candidates, advertise);
+  if (own !== undefined) return addresses.indexOf(own);
+  const which = given === undefined ? 'any address' : `address ${given}`;
+  throw usageError(
+    `--advertise ${endpointText(advertise)} does not match ${which} in ${configPath}.`,
+  );
+}
+
+function firstMember(
+  addresses: readonly NodeAddress[],
+  index: number,
+  storedWins: boolean,
+): Pick<NodePlan, 'address' | 'create' | 'held'> {
+  const address = addresses[index];
+  if (address === undefined) throw new RangeError(`no address has index ${index}`);
+  const members = membersOf(addresses);
+  const create = {
+    nodeId: nodeId(index + 1),
+    clusterId: clusterIdOf(members),
+    members,
+    storedWins,
+  };
+  return { address, create, held: [] };
+}
+
+/** Starts a node from `--peers`, `--join` or an existing data directory. Otherwise behaves like `runNode`. */
+export async function runJoinedNode(command: JoinCommand): Promise<void> {
+  const sources = sourcesOf(command, {}, 'no file');
+  const [peers, dataDir] = [findSetting('peers', sources), findSetting('dataDir', sources)];
+  if (peers === undefined && command.url === undefined && dataDir === undefined) {
+    throw usageError(
+      'No cluster was specified. Pass a config file and a node index, --peers <hosts>, or --join <url>.',
+    );
+  }
+  if (peers !== undefined && command.typed.length > 0) {
+    throw usageError(
+      `${command.typed.join(', ')} cannot be combined with --peers, which joins the cluster automatically.`,
+    );
+  }
+  const choice =
+    givenDirectory(sources) ??
+    (peers === undefined
+      ? directoryForJoin(process.cwd())
+      : directoryForPeers(process.cwd(), peers, findSetting('advertise', sources)));
+  const setup = setUp(sources, choice, {});
+  await run(command, setup, async (options, lifetime) => {
+    const [one, ...more] = peers ?? [];
+    if (one === undefined) return startJoined(command, options, lifetime);
+    return startAmongPeers([one, ...more], command, options, lifetime);
+  });
+}
+
+async function startJoined(
+  command: JoinCommand,
+  options: StartOptions,
+  lifetime: Lifetime,
+): Promise<RunningNode> {
+  const { joinNode } = await import('../join/join-node.ts');
+  const { withAdvertised } = await import('../join/join-flags.ts');
+  const { logger, secrets, settings } = options;
+  const { advertise, listen } = settings;
+  const wanted = { ...withAdvertised(command.wanted, advertise), listen };
+  const credentials = { adminToken: secrets.adminToken, ca: secrets.tls?.ca.toString() };
+  const joining = { ...command, ...options, ...credentials, wanted };
+  const joined = await lifetime.whileWaiting(() => joinNode(joining));
+  requireSameAddress(advertise, joined.address);
+  logger.setBindings({ node: joined.create.nodeId });
+  return startNode({ ...joined, origin: 'joined', ...options }, () => undefined);
+}
+
+async function startAmongPeers(
+  peers: readonly [Endpoint, ...Endpoint[]],
+  command: JoinCommand,
+  given: StartOptions,
+  lifetime: Lifetime,
+): Promise<RunningNode> {
+  const { discoverCluster } = await import('../peers/discovery.ts');
+  const options = { ...given, onEvent: exitWhenRejected(given.directory, given.onFailure) };
+  const { advertise, expect, dropAfterMs } = options.settings;
+  const discovery = await lifetime.whileWaiting(() => discoverCluster({ ...options, peers }));
+  let running: RunningNode;
+  if (discovery.kind === 'first') {
+    const first = firstMember(discovery.first, discovery.index, true);
+    requireSameAddress(advertise, first.address);
+    options.logger.setBindings({ node: first.create.nodeId });
+    running = await startNode({ ...first, origin: 'peers', ...options }, () => undefined);
+  } else {
+    const asked = discovery.kind === 'join' && { ...discovery, wanted: discovery.address };
+    running = await startJoined({ ...command, ...asked }, options, lifetime);
+  }
+  const first = expect ?? peers.map(withDefaultPorts);
+  if (dropAfterMs !== undefined) {
+    new UnreachableMembers({ node: running.node, first, logger: options.logger }).dropAfter(
+      dropAfterMs,
+    );
+  }
+  return running;
+}
+
+const usageError = (message: string): NodeFailure =>
+  new NodeFailure(message, ExitCode.usage, 'Run "rrmq-node --help" for usage.');
+
+function sourcesOf(
+  { flags }: StartCommand,
+  file: Readonly<Record<string, unknown>>,
+  filePath: string,
+): SettingSources {
+  return { flags, environment: process.env, file, filePath, isTerminal: isatty(1) };
+}
+
+function givenDirectory(sources: SettingSources): DirectoryChoice | undefined {
+  const directory = findSetting('dataDir', sources);
+  return directory === undefined ? undefined : { directory, unused: [] };
+}
+
+interface Setup extends Pick<NodePlan, 'logger' | 'directory' | 'settings' | 'secrets'> {
+  readonly heldVersion: number | undefined;
+  /** Saves the paths of the secret and TLS files for later runs. */
+  readonly remember: () => Promise<void>;
+}
+
+/** Resolves the settings, creates the logger, reads the secrets and warns about insecure configurations. */
+function setUp(
+  sources: SettingSources,
+  { directory, unused }: DirectoryChoice,
+  logFields: object,
+): Setup {
+  const remembered = readRemembered(directory);
+  const settings = resolveSettings(withoutRepeatedSecrets({ ...sources, remembered }));
+  const logger = openLog(settings, logFields);
+  for (const earlier of unused) {
+    const text = `${earlier} also contains data for this node's address, but the node uses ${directory}. Delete the unused directory when you no longer need its data.`;
+    const fields = { event: 'earlier-data', directory: earlier };
+    warnOperator(logger, fields, text);
+  }
+  checkRemembered(remembered, settings, logger);
+  const secrets = readSecrets(settings, (text) =>
+    warnOperator(logger, { event: 'open-secret' }, text),
+  );
+  if (secrets.tls !== undefined && secrets.clusterSecret === undefined) {
+    const text =
+      'TLS is enabled without a cluster secret, so anyone who can reach the peer port can impersonate a node. Set --cluster-secret-file.';
+    warnOperator(logger, { event: 'no-cluster-secret' }, text);
+  }
+  const remember = (): Promise<void> =>
+    rememberFiles(directory, settings, { configPath: sources.filePath, logger });
+  const heldVersion = resolveHeldVersion(settings, directory);
+  return { logger, directory, settings, secrets, heldVersion, remember };
+}
+
+interface StartOptions extends Setup, Pick<NodePlan, 'version'> {
+  readonly onFailure: (error: unknown) => void;
+  readonly onWaiting: (status: string) => void;
+}
+
+/**
+ * Starts a node and keeps the process alive until the node stops. Any fatal error is logged and mapped to an exit code.
+ */
+async function run(
+  { version, saveCodeCache }: StartCommand,
+  setup: Setup,
+  start: (options: StartOptions, lifetime: Lifetime) => Promise<RunningNode>,
+): Promise<void> {
+  const { logger, directory, settings, secrets, remember } = setup;
+  const crash = (error: unknown): void => {
+    const failure = explainFailure(error, { directory });
+    const stack = failure.isUserError ? {} : { err: failure.cause ?? failure };
+    logger.fatal({ event: 'failed', ...stack, code: failure.exitCode }, failure.message);
+    exitWith(failure);
+  };
+  const lifetime = new Lifetime({ logger, crash });
+  const systemd = new Systemd(logger);
+  const onWaiting = (status: string): void => systemd.waiting(status);
+  try {
+    const running = await start({ ...setup, version, onFailure: crash, onWaiting }, lifetime);
+    await remember();
+    const { address } = running;
+    await logSettingsChanges({ ...setup, version, address });
+    const { ip, port, internalPort } = address;
+    const startMs = Math.round(performance.now());
+    const where = { ip, port, internalPort, directory, pid: process.pid, startMs };
+    const scheme = secrets.tls === undefined ? 'http' : 'https';
+    const listen = settings.listen && listenAddresses(address, settings.listen).map(endpointText);
+    const on = listen === undefined ? '' : `${listen.join(', ')}, advertised as `;
+    logger.info(
+      { event: 'listening', ...where, listen },
+      `Listening on ${on}${scheme}://${ip}:${port}`,
+    );
+    systemd.ready();
+    void running.warm.then(saveCodeCache);
+    void warnOfRemoteDisk(logger, directory);
+    const renew = (renewed: Secrets): void => running.renew(renewed);
+    const reloader = new SecretReloader({ settings, secrets, logger, renew });
+    const stop = (): Promise<void> => {
+      systemd.stopping();
+      reloader.stop();
+      return running.stop();
+    };
+    await lifetime.started({ reload: () => reloader.reload(), stop });
+  } catch (error) {
+    crash(error);
+  }
+}
+
+/** Warns if the stored membership differs from the config file, which only defines the initial members. */
+function warnOfStoredMembership(
+  logger: Logger,
+  listed: readonly Member[],
+  stored: readonly Member[],
+): void {
+  if (clusterIdOf(stored) === clusterIdOf(listed)) return;
+  const members = stored.map(({ id, address: { ip, port } }) => `${id} ${ip}:${port}`).join(', ');
+  const text = `The addresses in the config file differ from the membership stored in the data directory. Using the stored membership: ${members}`;
+  const fields = { event: 'stored-membership', members: stored };
+  warnOperator(logger, fields, text);
+}
+
+/** Prints the error and its hint to standard error, then exits. */
+export function exitWith({ message, hint, exitCode }: NodeFailure): never {
+  standardError.write(`rrmq-node: ${message}\n${hint}\n`);
+  exitProcess(exitCode);
+}
+
+function warnOfUnknownKey(logger: Logger, key: string, file: string): void {
+  logger.warn({ event: 'unknown-setting', key }, `Ignoring unknown key in ${file}: ${key}`);
+}

@@ -1,0 +1,76 @@
+import { mkdirSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { NodeDisk } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import type * as z from 'zod';
+import { warnOperator } from '../process/logger.ts';
+
+/** Atomically writes a JSON file, then syncs it and its parent directories to disk. */
+export async function writeJsonAtomically(file: string, value: object): Promise<void> {
+  mkdirSync(dirname(file), { recursive: true });
+  const temp = `${file}.tmp`;
+  writeFileSync(temp, `${JSON.stringify(value, undefined, 2)}\n`, { flush: true });
+  renameSync(temp, file);
+  await new NodeDisk().syncParents(file);
+}
+
+/** Reads and validates a JSON file. Returns `undefined` if the file is missing or invalid. */
+export function readJsonFile<Value>(file: string, schema: z.ZodType<Value>): Value | undefined {
+  try {
+    return schema.parse(JSON.parse(readFileSync(file, 'utf8')));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns whether the directory contains a Raft log. */
+export function holdsLog(directory: string): boolean {
+  return logFilesIn(directory).length > 0;
+}
+
+export function logFilesIn(directory: string): string[] {
+  return namesIn(directory).filter((name) => /^\d+\.log$/.test(name));
+}
+
+/** Lists a directory. Returns an empty array if the directory cannot be read. */
+export function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory);
+  } catch {
+    return [];
+  }
+}
+
+/** Linux magic numbers of network file systems (see `man 2 statfs`). */
+const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
+  [0x6969, 'NFS'],
+  [0x517b, 'SMB'],
+  [0xff534d42, 'SMB'],
+  [0xfe534d42, 'SMB'],
+  [0x01021997, '9P'],
+  [0x5346414f, 'AFS'],
+  [0x00c36400, 'Ceph'],
+  [0x0bd00bd0, 'Lustre'],
+]);
+
+/**
+ * Warns if the directory is on a network file system. The LMDB documentation says: "Do not use LMDB databases on remote
+ * filesystems".
+ */
+export async function warnOfRemoteDisk(logger: Logger, directory: string): Promise<void> {
+  if (process.platform !== 'linux') return;
+  const stats = await statfs(directory).catch(() => undefined);
+  const name = remoteName(stats?.type ?? 0);
+  if (name === undefined) return;
+  const text = `Data directory ${directory} is on a network file system (${name}), which can corrupt the store. Stop the node, move the directory to a local disk, and set --data-dir to the new path.`;
+  const fields = { event: 'remote-disk', directory };
+  warnOperator(logger, fields, text);
+}
+
+/**
+ * Returns the name of the network file system with the given magic number, or `undefined` for a local file system. Some
+ * kernels sign-extend the number, so it is converted to an unsigned value first.
+ */
+export const remoteName = (type: number): string | undefined =>
+  NETWORK_FILE_SYSTEMS.get(type >>> 0);

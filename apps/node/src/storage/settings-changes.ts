@@ -1,0 +1,99 @@
+import { join } from 'node:path';
+import { UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
+import type { NodeAddress } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import * as z from 'zod';
+import { readJsonFile, writeJsonAtomically } from './data-directory.ts';
+import { endpointSchema, endpointText, withDefaultPorts } from '../network/endpoints.ts';
+import { type Settings, flagName } from '../settings/settings.ts';
+
+/** File in the data directory that records the previous run's settings. The file contains no secrets. */
+const PREVIOUS_SETTINGS_FILE = 'told.json';
+
+const recordedSchema = z.record(z.string(), z.string());
+
+interface Start {
+  readonly directory: string;
+  readonly version: string;
+  readonly address: NodeAddress;
+  readonly settings: Settings;
+  /** The result of `resolveHeldVersion`. */
+  readonly heldVersion: number | undefined;
+  readonly logger: Logger;
+}
+
+/**
+ * Logs which settings changed since the previous run, and saves the current settings. This helps operators diagnose
+ * changes in behavior.
+ */
+export async function logSettingsChanges(start: Start): Promise<void> {
+  const file = join(start.directory, PREVIOUS_SETTINGS_FILE);
+  const before = readPrevious(start.directory);
+  const current = describeSettings(start);
+  const changes = [...new Set(Object.keys({ ...before, ...current }))]
+    .filter((name) => before?.[name] !== current[name])
+    .map((name) => ({ name, was: before?.[name] ?? null, is: current[name] ?? null }));
+  if (changes.length === 0) return;
+  if (before !== undefined) {
+    const each = changes.map(({ name, was, is }) => `${name} ${was ?? 'none'} -> ${is ?? 'none'}`);
+    const text = `Settings changed since the previous run: ${each.join('; ')}`;
+    start.logger.info({ event: 'settings-changed', changes }, text);
+  }
+  // Ignore write errors, because a node with a full disk should still start.
+  await writeJsonAtomically(file, current).catch(() => undefined);
+}
+
+const readPrevious = (directory: string): Record<string, string> | undefined =>
+  readJsonFile(join(directory, PREVIOUS_SETTINGS_FILE), recordedSchema);
+
+/** Returns the address that the previous run advertised, if that run recorded its settings. */
+export function readPreviousAddress(directory: string): NodeAddress | undefined {
+  const { data } = endpointSchema.safeParse(readPrevious(directory)?.['--advertise']);
+  return data && withDefaultPorts(data);
+}
+
+/** Name under which a hold below version 5 is recorded, because the log does not record such a version. */
+const OLD_HOLD = 'held version';
+
+/** Returns the previous run's hold if it was below version 5. Returns `undefined` if that run recorded no settings. */
+export function readPreviousHold(directory: string): { heldVersion?: number } | undefined {
+  const previous = readPrevious(directory);
+  const heldVersion = Number(previous?.[OLD_HOLD]);
+  return previous && (Number.isInteger(heldVersion) ? { heldVersion } : {});
+}
+
+/** Settings that are recorded without special formatting. */
+const PLAIN = [
+  'expect',
+  'joinOnly',
+  'dropAfterMs',
+  'holdVersion',
+  'pathPrefix',
+  'hostNames',
+  'allowOrigin',
+  'heartbeatMs',
+  'electionTimeoutMs',
+  'keepLogBytes',
+  'reserveBytes',
+  'reclaimAfterMs',
+] as const;
+
+function describeSettings(start: Start): Record<string, string> {
+  const { version, address, settings, heldVersion = UNRECORDED_VERSION_MAX } = start;
+  const { listen, peers, tls, clusterSecret, adminToken } = settings;
+  const all = {
+    version,
+    'Node.js': process.versions.node,
+    TLS: tls && 'set',
+    'cluster secret': clusterSecret && 'set',
+    'admin token': adminToken && 'set',
+    [OLD_HOLD]: heldVersion < UNRECORDED_VERSION_MAX ? String(heldVersion) : undefined,
+    '--advertise': endpointText(address),
+    '--listen': listen?.map(endpointText).join(),
+    '--peers': peers?.map(endpointText).join(),
+    ...Object.fromEntries(PLAIN.map((name) => [flagName(name), settings[name]?.toString()])),
+  };
+  return Object.fromEntries(
+    Object.entries(all).flatMap(([name, text = '']) => (text === '' ? [] : [[name, text]])),
+  );
+}

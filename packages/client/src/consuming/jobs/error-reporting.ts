@@ -1,0 +1,90 @@
+import { type RrmqError, asSentence, reasonOf } from '../../common/error.ts';
+import { emitWarning } from '../../platform/runtime.ts';
+import type { Delivery } from './delivery.ts';
+import { describeFailure } from '../../handlers/failure-text.ts';
+
+type OnError<Body> = (error: unknown, delivery: Delivery<Body>) => unknown;
+
+/** The application's error callbacks. */
+interface ErrorCallbacks<Body> {
+  readonly onError?: OnError<Body> | undefined;
+  readonly onReceiveError?: ((error: RrmqError) => unknown) | undefined;
+}
+
+/** Reports a consumer's errors. None of these functions throws. */
+export interface ErrorReporter<Body> {
+  readonly handlerFailed: OnError<Body>;
+  /** Reports a failed settlement or a lost lease. */
+  readonly settleFailed: OnError<Body>;
+  /** Reports a result, a progress value or output that could not be stored. */
+  readonly valueLost: OnError<Body>;
+  readonly receiveFailed: (error: RrmqError) => void;
+}
+
+/** Creates a reporter that calls the application's callbacks, and emits a process warning where there is none. */
+export function createReporter<Body>(
+  topic: string,
+  { onError, onReceiveError }: ErrorCallbacks<Body>,
+): ErrorReporter<Body> {
+  const name = JSON.stringify(topic);
+  const warnOfHandler: OnError<Body> = (error, { id, attempt }) => {
+    const text = `The handler for message ${id} in topic ${name} failed on attempt ${attempt}. Pass onError to consume() to handle these errors.`;
+    emitWarning(text, 'RRMQ_HANDLER_FAILED', describeFailure(error));
+  };
+  let hasWarned = false;
+  // An outage can make thousands of settlements fail for the same reason, so only the first one is reported.
+  const warnOfSettlement: OnError<Body> = (error, { id }) => {
+    if (hasWarned) return;
+    hasWarned = true;
+    const text = `Message ${id} in topic ${name} could not be settled. ${asSentence(reasonOf(error))} This warning is shown once per consumer. Pass onError to consume() to handle these errors.`;
+    emitWarning(text, 'RRMQ_IN_VAIN');
+  };
+  let hasWarnedOfValue = false;
+  const warnOfValue: OnError<Body> = (error, delivery) => {
+    if (!hasWarnedOfValue) warnOfLostValue(topic, error, delivery);
+    hasWarnedOfValue = true;
+  };
+  const warnOfReceive = (error: RrmqError): void => {
+    const text = `The consumer of topic ${name} cannot receive messages and will keep retrying. ${asSentence(error.message)} Pass onReceiveError to consume() to handle these errors.`;
+    emitWarning(text, 'RRMQ_RECEIVE_FAILED');
+  };
+  return {
+    handlerFailed: guarded('onError', onError ?? warnOfHandler),
+    settleFailed: guarded('onError', onError ?? warnOfSettlement),
+    valueLost: guarded('onError', onError ?? warnOfValue),
+    receiveFailed: guarded('onReceiveError', onReceiveError ?? warnOfReceive),
+  };
+}
+
+/** Returns a function that warns once of a job that is about to outlast `extendForMs`, unless its timeout comes first. */
+export function createLimitWarning(
+  topic: string,
+  extendForMs: number,
+  jobTimeoutMs = Infinity,
+): (delivery: Delivery) => void {
+  let isSilent = jobTimeoutMs <= extendForMs;
+  return ({ id }) => {
+    if (isSilent) return;
+    isSilent = true;
+    const text = `Message ${id} in topic ${JSON.stringify(topic)} is close to the limit of extendForMs (${extendForMs} ms). After that, its signal is aborted and it runs again. Increase extendForMs, or set jobTimeoutMs instead, to allow longer jobs.`;
+    emitWarning(text, 'RRMQ_LONG_JOB');
+  };
+}
+
+/** Emits the warning for a result, a progress value or output that could not be stored. */
+export function warnOfLostValue(topic: string, error: unknown, { id }: Delivery): void {
+  const text = `The result, progress or output of message ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
+  emitWarning(text, 'RRMQ_VALUE_NOT_STORED');
+}
+
+/** Wraps a callback so that an exception or a rejected promise becomes a warning instead of breaking the consumer. */
+function guarded<Args extends unknown[]>(
+  name: string,
+  callback: (...args: Args) => unknown,
+): (...args: Args) => void {
+  const warn = (error: unknown): void => {
+    const text = `The ${name} callback of a consumer threw an error. The consumer continues.`;
+    emitWarning(text, 'RRMQ_CALLBACK_FAILED', describeFailure(error));
+  };
+  return (...args) => void new Promise((resolve) => resolve(callback(...args))).catch(warn);
+}

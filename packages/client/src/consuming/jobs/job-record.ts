@@ -1,0 +1,328 @@
+import { invalidCall } from '../../common/error.ts';
+import type { JobParts } from '../../handlers/job.ts';
+import type { LeaseOf, SettlementOf } from '../../handlers/settlements.ts';
+import {
+  JSON_TYPE,
+  type ReceivedMessage,
+  type RunPosition,
+} from '../../messages/detached-bodies.ts';
+import { type ReceivedText, bodyOf } from '../../messages/message-codec.ts';
+import { type Emitter, OutputWriter } from '../../output/output-writer.ts';
+import { copyBytes } from '../../platform/bytes.ts';
+import { performance } from '../../platform/timers.ts';
+import { type FollowUps, resultPayload } from '../../publishing/follow-ups.ts';
+import type { Execution } from '../../steps/execution.ts';
+import { LARGE_RESULTS, checkFeature } from '../../transport/feature-support.ts';
+import { type AckContent, Delivery, type DeliveryRecord } from './delivery.ts';
+import { withDroppedResult } from './dropped-result.ts';
+import type { ProgressReporter } from './progress-reporter.ts';
+
+export type SettleItem = SettlementOf<JobRecord>;
+export type Lease = LeaseOf<JobRecord>;
+
+export interface DeliverySettler {
+  readonly parts: JobParts;
+  /** Resolves when the cluster has committed the settlement. */
+  settle(item: SettleItem, record: JobRecord): Promise<void>;
+  progressOf(record: JobRecord): ProgressReporter;
+  /** Reports progress or output that could not be stored. Never throws. */
+  onValueError(error: unknown, record: JobRecord): void;
+  /** Set only for a consumer with a handler, because a loop cannot be suspended. */
+  readonly createExecution?: ((record: JobRecord) => Execution) | undefined;
+  /** Called when the cluster has confirmed an ack. */
+  readonly onAcked?: ((job: Delivery, result: unknown) => void) | undefined;
+  /** Called before a method of the job throws because of an invalid argument. */
+  onInvalidCall?(error: unknown, record: JobRecord): void;
+}
+
+/** What the deliveries of one receive response share. */
+export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'maxCrashes' | 'retains'> {
+  readonly settler: DeliverySettler;
+}
+
+/** Aborts `job.signal`. */
+export class JobController extends AbortController {
+  /** Whether the application has read `job.signal`. */
+  isWatched = false;
+}
+
+/** The SDK's private state for one delivery of a job. The application sees only `job`, which wraps this record. */
+export class JobRecord<Body = unknown> implements DeliveryRecord {
+  readonly #origin: Origin;
+  /** The message as received, until `job` is created. It stays longer only if `ackOf` needs the bytes of its body. */
+  #message: ReceivedMessage | undefined;
+  #job: Delivery<Body> | undefined;
+  token: string;
+  /** The delivery's position in a batch that shares a lease token. */
+  at: RunPosition | undefined;
+  /** Number of the job's leases that have expired in a row, including those that were only prefetched. */
+  readonly expiredLeases: number;
+  /** Whether the job had durable steps or signals when it was delivered. */
+  readonly hasSteps: boolean;
+  /** Set if the job has been redriven or moved. */
+  readonly originalPublishedAt: string | undefined;
+  /** The lease, while it is being extended automatically. */
+  lease: Lease | undefined;
+  /** Index in `lease.records`. */
+  leaseIndex = -1;
+  /** Index in the `SharedLeaseTable`, or `undefined` until the job is handed to user code. */
+  tableIndex: number | undefined;
+  /** Time the handler started. Set only if the topic has retention. */
+  #startedMs: number | undefined;
+  #controller: JobController | undefined;
+  /** Whether the application has read `job.isLastAttempt` as `true`. No step resets the failure count after that. */
+  hasPromisedLastAttempt = false;
+  isSettled = false;
+  reporter: ProgressReporter | undefined;
+  output: OutputWriter | undefined;
+  staged: FollowUps | undefined;
+  execution: Execution | undefined;
+  onRunEnd: DeliveryRecord['onRunEnd'];
+
+  constructor(message: ReceivedMessage, origin: Origin) {
+    this.#origin = origin;
+    this.#message = message;
+    this.token = message.token;
+    this.at = message.at;
+    this.expiredLeases = message.expiredLeases ?? 0;
+    this.hasSteps = message.hasSteps === true;
+    this.originalPublishedAt = message.originalPublishedAt;
+  }
+
+  /** The public job. The first read creates it and decodes its body, which a buffered message does not need. */
+  get job(): Delivery<Body> {
+    return (this.#job ??= this.#createJob(this.#message as ReceivedMessage));
+  }
+
+  get expiresAt(): string | undefined {
+    return (this.#message ?? this.job).expiresAt;
+  }
+
+  get parts(): JobParts {
+    return this.#origin.settler.parts;
+  }
+
+  get keepsResult(): boolean {
+    const { flow, id, originalId } = this.job;
+    return (
+      this.#origin.retains ||
+      flow !== undefined ||
+      originalId !== id ||
+      this.execution !== undefined
+    );
+  }
+
+  /** The `maxCrashes` that applies to the job, if any. */
+  get crashLimit(): number | undefined {
+    return this.job.maxCrashes ?? this.#origin.maxCrashes;
+  }
+
+  /** Whether one more crash makes the job a dead letter. */
+  get diesOfCrash(): boolean {
+    const limit = this.crashLimit;
+    return limit === undefined ? this.isLastAttempt() === true : this.job.crashes + 1 >= limit;
+  }
+
+  get controller(): JobController {
+    return (this.#controller ??= new JobController());
+  }
+
+  get wasAborted(): boolean {
+    return this.#controller?.signal.aborted === true;
+  }
+
+  /** Whether the handler may have stopped early because its signal was aborted. */
+  get wasInterrupted(): boolean {
+    return this.#controller?.isWatched === true && this.wasAborted;
+  }
+
+  /** Works like `job.isLastAttempt`, but for the SDK's own use, so it promises the handler nothing. */
+  isLastAttempt(failures = this.job.failures): boolean | undefined {
+    const { maxFailures: limit = this.#origin.maxFailures } = this.job;
+    return limit === undefined ? undefined : limit !== null && failures + 1 >= limit;
+  }
+
+  revealLastAttempt(): boolean | undefined {
+    const isLast = this.isLastAttempt(this.execution?.failures);
+    this.hasPromisedLastAttempt ||= isLast === true;
+    return this.execution?.hasFatalFailure === true || isLast;
+  }
+
+  watchSignal(): AbortSignal {
+    this.controller.isWatched = true;
+    return this.controller.signal;
+  }
+
+  /** Aborts `job.signal` to tell the handler to stop. */
+  abort(error: unknown): void {
+    this.controller.abort(error);
+  }
+
+  /**
+   * Returns the record to use once the message leaves the buffer. A body that arrived as raw bytes gets a new record,
+   * because this one may already be in V8's old generation, where it would delay the decoded body's garbage collection.
+   */
+  leaveBuffer(): JobRecord<Body> {
+    const { lease, leaseIndex } = this;
+    if (this.#message?.bytes === undefined || lease === undefined) return this;
+    const young = new JobRecord<Body>(this.#message, this.#origin);
+    lease.records[leaseIndex] = young;
+    young.lease = lease;
+    young.leaseIndex = leaseIndex;
+    this.lease = undefined;
+    return young;
+  }
+
+  /** Notes the time at which the job is handed to user code. */
+  start(nowMs: number): void {
+    if (this.#origin.retains) this.#startedMs = nowMs;
+  }
+
+  /** Adopts the token of the lease with which the suspended job was resumed. */
+  replaceToken(token: string): void {
+    this.token = token;
+    this.at = undefined;
+    // The job's token is a plain field, so that copies and JSON include it.
+    Object.assign(this.job, { token });
+  }
+
+  check<Value>(validate: () => Value): Value {
+    try {
+      return validate();
+    } catch (error) {
+      this.#origin.settler.onInvalidCall?.(error, this);
+      throw error;
+    }
+  }
+
+  requireExecution(): Execution {
+    this.execution ??= this.#origin.settler.createExecution?.(this);
+    if (this.execution !== undefined) return this.execution;
+    throw invalidCall(
+      'invalid-parameter',
+      'Durable steps need a handler, because a loop cannot be suspended. Use topic.consume(handler).',
+    );
+  }
+
+  /** `source` is set for the `emit` in the argument of a step function. */
+  emit(value: unknown, source?: Emitter): void {
+    const { settler } = this.#origin;
+    const isResumed = this.hasSteps && settler.createExecution !== undefined;
+    const emitter =
+      source ??
+      (this.execution === undefined ? { isReplaying: isResumed } : this.execution.emitter);
+    if (emitter === undefined) return;
+    const output = (this.output ??= new OutputWriter({
+      parts: settler.parts,
+      job: this.job,
+      isResumed,
+      onError: (error) => settler.onValueError(error, this),
+    }));
+    if (this.execution?.isAway === true) output.pause();
+    this.check(() => output.emit(value, emitter));
+  }
+
+  progress(value: unknown): Promise<void> {
+    if (this.isSettled) return Promise.resolve();
+    const { settler } = this.#origin;
+    // An earlier run may have reported this value, even before its first durable call.
+    if (this.hasSteps) this.execution ??= settler.createExecution?.(this);
+    if (this.execution?.holdProgress(() => void this.job.progress(value)) === true)
+      return Promise.resolve();
+    this.reporter ??= settler.progressOf(this);
+    return this.reporter.set(value);
+  }
+
+  ack(content?: AckContent): Promise<void> {
+    const acked = this.settle(() =>
+      content === undefined
+        ? this.ackOf()
+        : this.check(() => {
+            const item = this.ackOf(content.json, content.followUps);
+            return withDroppedResult(item, this.parts.api, content.dropped);
+          }),
+    );
+    const { onAcked } = this.#origin.settler;
+    // The settler reports a failed ack.
+    if (onAcked !== undefined)
+      acked.then(() => onAcked(this.job, content?.result)).catch(() => undefined);
+    return acked;
+  }
+
+  settle(create: (token: string) => SettleItem): Promise<void> {
+    const { settler } = this.#origin;
+    const reclaimed = this.execution?.reclaim();
+    if (reclaimed === undefined) return settler.settle(create(this.token), this);
+    const settled = reclaimed.then(() => settler.settle(create(this.token), this));
+    // Settlements are safe to call without `await`.
+    settled.catch(() => undefined);
+    return settled;
+  }
+
+  /**
+   * Builds the settlement for an ack. Call this before removing the record from its lease. The settlement can then
+   * use the lease's `recall` function instead of keeping the body in memory while the ack is in flight.
+   */
+  ackOf(result?: string, followUps = this.staged): SettleItem {
+    const { token: item, at } = this;
+    const startedMs = this.#startedMs;
+    const runMs = startedMs === undefined ? undefined : Math.floor(performance.now() - startedMs);
+    const payload = followUps === undefined ? resultPayload(result) : followUps.payload(result);
+    // If the job has a signal, keep this record so that the signal can still be aborted. `prepareAck` also needs it.
+    if (
+      this.#controller !== undefined ||
+      this.output !== undefined ||
+      payload?.hasLargeResult === true
+    )
+      return { kind: 'ack', item, at, runMs, payload, record: this, recall: undefined };
+    const recall = this.lease?.recall;
+    const record = recall === undefined ? this.#withoutBody() : undefined;
+    return { kind: 'ack', item, at, runMs, payload, record, recall };
+  }
+
+  /** Notes that `item` is about to be sent. Returns a promise if it must wait for output, progress or a validator. */
+  prepare(item: SettleItem): Promise<unknown> | undefined {
+    if (item.kind === 'extend') return undefined;
+    this.isSettled = true;
+    if (this.execution === undefined) this.output?.endEarly();
+    const reported = this.reporter?.flush();
+    // A failure is recorded even if its output cannot be stored.
+    const ready =
+      item.kind === 'ack' ? this.prepareAck(item) : this.output?.flush()?.catch(() => undefined);
+    return ready === undefined ? reported : waitForAll([reported, ready]);
+  }
+
+  /** Returns a promise if an ack has conditions that are not met yet. Call this again before each retry of the ack. */
+  prepareAck(item: SettleItem): Promise<unknown> | undefined {
+    if (item.kind !== 'ack') return undefined;
+    const { payload } = item;
+    const stored = this.output?.flush();
+    if (stored === undefined && payload?.hasLargeResult !== true) return payload?.validation;
+    const { api } = this.parts;
+    const supported = payload?.hasLargeResult ? checkFeature(api, LARGE_RESULTS) : undefined;
+    return waitForAll([stored, payload?.validation, supported]);
+  }
+
+  #createJob(message: ReceivedMessage): Delivery<Body> {
+    const { bytes } = message;
+    const isJson = message.contentType === JSON_TYPE;
+    // Bytes are copied so that keeping one message does not retain the whole response. A copy is also aligned for typed
+    // arrays, and the application can transfer it to a worker without affecting other messages.
+    const body = bytes === undefined || isJson ? bodyOf(message) : copyBytes(bytes);
+    const keepsBytes = bytes !== undefined && isJson && this.lease?.recall === undefined;
+    this.#message = keepsBytes ? { ...message, bytes: copyBytes(bytes) } : undefined;
+    // The body is not checked against the `Body` type at runtime.
+    return new Delivery(message, body as Body, this);
+  }
+
+  /** Returns a copy that holds the raw bytes instead of the decoded body, or this record if it has no such bytes. */
+  #withoutBody(): JobRecord {
+    return this.#message === undefined ? this : new JobRecord(this.#message, this.#origin);
+  }
+}
+
+/** Works like `Promise.all`, but rejects only after all promises have settled, so that a nack cannot overtake them. */
+async function waitForAll(promises: readonly (Promise<unknown> | undefined)[]): Promise<void> {
+  for (const each of await Promise.allSettled(promises.filter((promise) => promise !== undefined)))
+    if (each.status === 'rejected') throw each.reason;
+}

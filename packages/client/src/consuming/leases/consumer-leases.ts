@@ -1,0 +1,374 @@
+import { pathOf } from '../../transport/api-caller.ts';
+import { RrmqError, amended, hasCode, reasonOf } from '../../common/error.ts';
+import { isLiveObject } from '../../transport/body-json.ts';
+import { withDroppedResult } from '../jobs/dropped-result.ts';
+import { RawJson, encodeResult } from '../../messages/json-value.ts';
+import { clearInterval, performance, setInterval } from '../../platform/timers.ts';
+import { BLOCKED_ACKS_MAX, BlockedAcks, UNOBSERVED } from './blocked-acks.ts';
+import type { Delivery } from '../jobs/delivery.ts';
+import type { DeliverySettler, JobRecord, SettleItem } from '../jobs/job-record.ts';
+import { describeFailure } from '../../handlers/failure-text.ts';
+import type { JobParts } from '../../handlers/job.ts';
+import { LeaseChecker } from './lease-checker.ts';
+import { LeaseExtender } from './lease-extender.ts';
+import { type LeaseThreadPort, SharedLeaseTable } from './lease-thread.ts';
+import { ProgressReporter } from '../jobs/progress-reporter.ts';
+import type { SettleWaiter } from '../settling/settle-batch.ts';
+import {
+  isBlockedCode,
+  isBodyRefusal,
+  isLeaseCode,
+  lostError,
+  settleError,
+} from '../../handlers/settle-errors.ts';
+import { describeRiskyFeature } from '../../handlers/settlements.ts';
+import { type FailureListener, Settler, type SettlerHooks } from '../settling/settler.ts';
+
+/** Minimum size of the lease table. A `for await` loop has no concurrency setting but can hold many messages. */
+const LEASE_TABLE_SIZE_MIN = 64;
+
+/** Maximum number of durable handlers that wait without a slot. Beyond it, the oldest one is suspended early. */
+export const IDLE_RUNS_MAX = 1000;
+
+/** With leases shorter than this, a consumer first waits for the lease thread, which can take a second to start. */
+const SHORT_LEASE_MS = 5000;
+
+export interface ConsumerLeasesOptions extends JobParts {
+  /** Lease duration, or `undefined` to follow the topic's setting. */
+  readonly leaseMs: number | undefined;
+  readonly extendForMs: number;
+  /** Number of messages handled concurrently. */
+  readonly concurrency: number;
+  readonly thread: LeaseThreadPort;
+  /** Called when a settlement fails or a lease is lost. */
+  readonly onError: (error: unknown, job: Delivery) => void;
+  /** Called when a job has run for most of `extendForMs`. */
+  readonly onNearLimit: (job: Delivery) => void;
+  /** Called when a result, a progress value or output could not be stored. */
+  readonly onLostValue: (error: unknown, job: Delivery) => void;
+}
+
+/** Keeps the leases of one consumer alive, settles them, and reports the ones that are lost. */
+export class ConsumerLeases implements DeliverySettler {
+  readonly #options: ConsumerLeasesOptions;
+  readonly settler: Settler;
+  readonly extender: LeaseExtender;
+  readonly blockedAcks: BlockedAcks;
+  createExecution: DeliverySettler['createExecution'];
+  onAcked: DeliverySettler['onAcked'];
+  readonly #leaseTable: SharedLeaseTable;
+  readonly #checker: LeaseChecker;
+  #unwatch: (() => void) | undefined;
+  #watchedLeaseMs = 0;
+  /** The topic's default lease duration, if the consumer knows it. */
+  #topicLeaseMs: number | undefined;
+  /** The latest call that threw because of an invalid argument. Its error may end a `for await` loop. */
+  #invalidCall: { readonly error: unknown; readonly record: JobRecord } | undefined;
+  /** Errors already passed to `onError`. */
+  readonly #reported = new WeakSet<object>();
+  /**
+   * When to stop retrying background settlements. This deadline is set on shutdown, so that shutdown cannot wait
+   * forever.
+   */
+  #retryUntilMs = Infinity;
+  readonly #retrying = this.#createWaiter();
+
+  readonly #heldListener: FailureListener = {
+    errorOf: lostError,
+    failed: (error, item) => this.#report(error, item),
+  };
+  readonly #unheldListener: FailureListener = { ...this.#heldListener, errorOf: settleError };
+
+  constructor(options: ConsumerLeasesOptions, hooks: SettlerHooks) {
+    this.#options = options;
+    this.settler = new Settler(options, {
+      ...hooks,
+      holdAck: (ack, waiter, code) => this.blockedAcks.hold(ack, waiter, code),
+    });
+    this.#leaseTable = new SharedLeaseTable(tableSizeFor(options.concurrency));
+    this.blockedAcks = new BlockedAcks({
+      settler: this.settler,
+      leaseTable: this.#leaseTable,
+      leaseMs: () => this.extender.leaseMs,
+      onBlocked: (code, ack) => this.#reportBlocked(code, ack),
+      onDrained: hooks.onDrained,
+    });
+    this.extender = new LeaseExtender({
+      extendForMs: options.extendForMs,
+      onNearLimit: options.onNearLimit,
+      leaseTable: this.#leaseTable,
+      settler: this.settler,
+      prefetchSettler: new Settler({ ...options, isPrefetch: true }),
+      onLost: (error, record) => this.#lost(error, record),
+    });
+    this.#checker = new LeaseChecker({
+      ...options,
+      extender: this.extender,
+      onTopicLease: (leaseMs) => this.followTopic(leaseMs),
+    });
+  }
+
+  get parts(): JobParts {
+    return this.#options;
+  }
+
+  /** Whether so many settlements are waiting that no further handler should start. */
+  get isBacklogged(): boolean {
+    return this.settler.isBacklogged || this.blockedAcks.isFull;
+  }
+
+  get isStarted(): boolean {
+    return this.#unwatch !== undefined;
+  }
+
+  /** Starts extending leases by `leaseMs` at a time. Call this before the first receive request. */
+  async start(leaseMs: number, topicLeaseMs: number | undefined): Promise<void> {
+    this.#topicLeaseMs = topicLeaseMs;
+    this.#watchInThread(leaseMs);
+    if (leaseMs < SHORT_LEASE_MS) await this.#options.thread.started;
+    this.extender.start(leaseMs);
+    this.#checker.start();
+  }
+
+  /** Adopts the topic's current lease duration, unless the consumer has its own. */
+  followTopic(leaseMs: number | undefined): void {
+    if (leaseMs === undefined || leaseMs === this.#topicLeaseMs) return;
+    this.#topicLeaseMs = leaseMs;
+    if (this.#options.leaseMs !== undefined) return;
+    this.#watchInThread(leaseMs);
+    this.extender.start(leaseMs);
+  }
+
+  /** Makes room for the leases of more handlers. */
+  setConcurrency(concurrency: number): void {
+    this.#leaseTable.grow(tableSizeFor(concurrency));
+    if (this.isStarted) this.#watchInThread(this.#watchedLeaseMs);
+  }
+
+  /** Returns a waiter that retries transient errors, and reports the others. */
+  #createWaiter(onAcked?: () => void): SettleWaiter {
+    const resend = (item: SettleItem): void =>
+      this.settler.add(item, waiter, item.record && item.record.prepareAck(item));
+    const waiter: SettleWaiter = {
+      settled: (settlement, item) => {
+        if (!settlement.ok) this.#report(lostError(settlement.code, item), item);
+        else if (item.kind === 'ack') onAcked?.();
+      },
+      failed: (error, item) => {
+        const mayHelp = error instanceof RrmqError && error.retryable;
+        if (mayHelp && performance.now() < this.#retryUntilMs) resend(item);
+        else if (item.record !== undefined && isResultRefusal(error, item))
+          resend(this.#dropResult(error, item.record));
+        else this.#report(error, item);
+      },
+    };
+    return waiter;
+  }
+
+  #watchInThread(leaseMs: number): void {
+    const { extendForMs, thread, topic } = this.#options;
+    const path = pathOf('extend', topic);
+    const unwatch = this.#unwatch;
+    this.#watchedLeaseMs = leaseMs;
+    this.#unwatch = thread.watch({ ...this.#leaseTable.shared, path, leaseMs, extendForMs });
+    unwatch?.();
+  }
+
+  settle(item: SettleItem, record: JobRecord): Promise<void> {
+    const wasHeld = item.kind !== 'extend' && this.extender.drop(record);
+    const reported = item.kind === 'ack' ? item : { ...item, record };
+    const listener = wasHeld ? this.#heldListener : this.#unheldListener;
+    const settled = this.settler.settle(reported, this.#prepare(record, item), listener);
+    const leaseMs = item.kind === 'extend' ? (item.item.leaseMs ?? this.#topicLeaseMs) : undefined;
+    if (leaseMs !== undefined) {
+      const endsMs = performance.now() + leaseMs;
+      // The caller of `extend` handles a failure.
+      settled.then(() => this.extender.extended(record, endsMs)).catch(() => undefined);
+    }
+    return settled;
+  }
+
+  /**
+   * Settles a delivery in the background, retrying transient errors. Does nothing and returns `false` if the delivery
+   * is already settled or its lease is lost.
+   */
+  conclude(item: SettleItem, record: JobRecord, waiter = this.#retrying): boolean {
+    const isHeld = this.extender.drop(record);
+    if (isHeld) this.settler.add(item, waiter, this.#prepare(record, item));
+    return isHeld;
+  }
+
+  /** Prepares a settlement. The extender has dropped the lease, so this extends it while the last output is stored. */
+  #prepare(record: JobRecord, item: SettleItem): Promise<unknown> | undefined {
+    const ready = record.prepare(item);
+    if (ready === undefined || record.output === undefined) return ready;
+    const { leaseMs } = this.extender;
+    const extension = { kind: 'extend', item: { token: record.token, leaseMs } } as const;
+    const timer = setInterval(() => this.settler.add(extension, UNOBSERVED), leaseMs / 5);
+    const stop = (): void => clearInterval(timer);
+    ready.then(stop, stop);
+    return ready;
+  }
+
+  /**
+   * Acks a delivery whose handler returned `value`. If the value cannot be stored, the ack says why. A
+   * flow step is rejected instead, because its dependents would otherwise run with a missing result.
+   */
+  complete(record: JobRecord, value: unknown): void {
+    const { onAcked } = this;
+    const waiter = onAcked && this.#createWaiter(() => onAcked(record.job, value));
+    const hasResult = value !== undefined && record.keepsResult && record.lease !== undefined;
+    let item: SettleItem;
+    try {
+      item = record.ackOf(hasResult ? encodeResult(value) : undefined);
+    } catch (error) {
+      const incidental =
+        isVoidList(value) || (!(value instanceof RawJson) && isLiveObject(value, error));
+      item = this.#dropResult(error, record, incidental);
+    }
+    this.conclude(item, record, waiter);
+  }
+
+  /** Reports a result that cannot be stored, and returns the settlement that replaces its ack. */
+  #dropResult(error: unknown, record: JobRecord, incidental = false): SettleItem {
+    this.#options.onLostValue(error, record.job);
+    const reason = reasonOf(error);
+    if (record.job.flow === undefined) {
+      const ack = { ...record.ackOf(), record };
+      return withDroppedResult(ack, this.#options.api, { reason, incidental });
+    }
+    const text = `${reason} The handler has finished its work, which a redrive would repeat.`;
+    return {
+      kind: 'reject',
+      item: { token: record.token, reason: describeFailure(text) },
+      record,
+    };
+  }
+
+  progressOf(record: JobRecord): ProgressReporter {
+    const onError = (error: unknown): void => this.onValueError(error, record);
+    const send = (read: () => string): Promise<void> => this.settler.report(record.token, read);
+    return new ProgressReporter({ pending: this.#options.api.pending, send, onError });
+  }
+
+  onValueError(error: unknown, record: JobRecord): void {
+    if (!(error instanceof RrmqError && isLeaseCode(error.code)))
+      this.#options.onLostValue(error, record.job);
+    // If the delivery is already settled, that settlement reports the lost lease.
+    else this.lose(lostError(error.code), record);
+  }
+
+  /** Reports a lost lease, unless the delivery is already settled or the loss is known. */
+  lose(error: RrmqError, record: JobRecord): void {
+    this.#reported.add(error);
+    if (this.extender.drop(record)) this.#lost(error, record);
+  }
+
+  onInvalidCall(error: unknown, record: JobRecord): void {
+    this.#invalidCall = { error, record };
+  }
+
+  /** Releases a delivery in the background. See `conclude`. */
+  release(record: JobRecord): boolean {
+    return this.conclude({ kind: 'release', item: record.token }, record);
+  }
+
+  /** Returns whether `error` was already passed to `onError`. */
+  wasReported(error: unknown): boolean {
+    return typeof error === 'object' && error !== null && this.#reported.has(error);
+  }
+
+  /** Resolves when all settlements submitted so far have completed. */
+  async settled(): Promise<void> {
+    this.settler.flush();
+    await this.settler.idle();
+  }
+
+  /**
+   * Stops extending leases, so that unsettled messages are eventually redelivered. Waits for pending settlements, which
+   * are retried for up to the client's default timeout.
+   */
+  async end(): Promise<void> {
+    this.#retryUntilMs = performance.now() + this.#options.api.pending.timeoutMs;
+    if (this.#invalidCall !== undefined) {
+      const { error, record } = this.#invalidCall;
+      const item = { token: record.token, reason: failureReason(error) };
+      this.conclude({ kind: 'nack', item, record }, record);
+    }
+    this.#checker.stop();
+    this.extender.stop();
+    await this.settled();
+    this.#unwatch?.();
+  }
+
+  #report(error: unknown, settled: SettleItem): void {
+    const { kind } = settled;
+    const isRisky = describeRiskyFeature(settled) !== undefined;
+    // A failed extension or immediate release does not discard completed work, so the failure is not reported.
+    if (kind === 'extend' || (kind === 'release' && !isRisky)) return;
+    const record = findRecord(settled);
+    if (record === undefined) return;
+    const fallback = chooseFallback(error, settled);
+    if (fallback !== undefined) this.settler.add({ ...fallback, record }, this.#retrying);
+    this.#lost(error, record);
+  }
+
+  #reportBlocked(code: string, ack: SettleItem): void {
+    const record = findRecord(ack);
+    if (record === undefined) return;
+    const error = settleError(code, ack);
+    const text = `${error.reason} The consumer keeps the message and retries the ack.`;
+    this.#options.onError(amended(error, text, {}), record.job);
+  }
+
+  #lost(error: unknown, record: JobRecord): void {
+    // An extension fails if it arrives just after the request that suspends the job.
+    if (record.execution?.isAway === true) return;
+    if (typeof error === 'object' && error !== null) this.#reported.add(error);
+    record.abort(error);
+    this.#options.onError(error, record.job);
+  }
+}
+
+const tableSizeFor = (concurrency: number): number =>
+  Math.max(concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX + IDLE_RUNS_MAX;
+
+/** Recognizes the result of `Promise.all` over calls that return nothing, which holds no data to lose. */
+const isVoidList = (value: unknown): boolean =>
+  Array.isArray(value) && value.flat(2).every((item) => item === undefined);
+
+const findRecord = (item: SettleItem): JobRecord | undefined =>
+  (item.kind === 'ack' ? item.recall?.(item.item) : undefined) ?? item.record;
+
+/** Returns whether an older cluster or a proxy has refused an ack, probably because of its large result. */
+const isResultRefusal = (error: unknown, item: SettleItem): boolean =>
+  item.kind === 'ack' &&
+  item.payload?.hasLargeResult === true &&
+  (hasCode(error, 'member-outdated') || (error instanceof RrmqError && error.status === 413));
+
+/** Returns the settlement that ends a lease which a failed settlement has left in place, if there is such a lease. */
+function chooseFallback(error: unknown, failed: SettleItem): SettleItem | undefined {
+  const given = typeof failed.item === 'string' ? { token: failed.item } : failed.item;
+  const { token } = given;
+  if (error instanceof RangeError) {
+    const own = failed.kind === 'nack' ? (failed.item.reason ?? '') : '';
+    return {
+      kind: 'nack',
+      item: { token, reason: describeFailure(`${error.message}\n${own}`.trim()) },
+    };
+  }
+  if (!(error instanceof RrmqError) || isLeaseCode(error.code) || error.code === 'closed')
+    return undefined;
+  // The job is not at fault, so its failure count must not increase.
+  if (failed.kind === 'ack' && isBlockedCode(error.code)) return { kind: 'release', item: token };
+  const isRefused =
+    describeRiskyFeature(failed) === undefined
+      ? failed.kind === 'ack' && isBodyRefusal(error)
+      : !error.retryable;
+  // A nack records the reason, and keeps the delay of a refused release.
+  return isRefused ? { kind: 'nack', item: { ...given, reason: failureReason(error) } } : undefined;
+}
+
+/** Describes an error for a message's history. The stack trace of the SDK's own errors would explain nothing. */
+const failureReason = (error: unknown): string =>
+  describeFailure(error instanceof RrmqError ? error.reason : error);

@@ -1,0 +1,107 @@
+import type { Delivery } from '../jobs/delivery.ts';
+import type { JobRecord } from '../jobs/job-record.ts';
+import type { Prefetcher, PrefetcherHooks } from './prefetcher.ts';
+
+/** Creates a consumer's prefetcher. */
+export type MakePrefetcher<Body> = (hooks: PrefetcherHooks) => Prefetcher<Body>;
+
+type Next<Body> = IteratorResult<Delivery<Body>, undefined>;
+
+/** A pending `next()` call. */
+interface Waiter<Body> {
+  resolve(next: Next<Body>): void;
+  reject(error: unknown): void;
+}
+
+/**
+ * Delivers messages to a `for await (const delivery of consumer)` loop. You must settle each delivery with `ack`,
+ * `nack`, `release` or `reject`. Until then, the delivery's lease is extended automatically. Exiting the loop stops the
+ * consumer.
+ *
+ * Transient errors, such as those during a failover, are retried. Permanent errors such as `unknown-topic` are thrown
+ * from the loop.
+ */
+export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposable {
+  readonly #prefetcher: Prefetcher<Body>;
+  readonly #waiters: Waiter<Body>[] = [];
+  #stopped: Promise<void> | undefined;
+
+  constructor(makePrefetcher: MakePrefetcher<Body>) {
+    this.#prefetcher = makePrefetcher({
+      onChange: () => this.#serve(),
+      freeSlots: () => this.#waiters.length,
+    });
+  }
+
+  /** Returns an iterator. If several loops use the same consumer, each message goes to only one loop. */
+  [Symbol.asyncIterator](): AsyncIterator<Delivery<Body, Result>, undefined, undefined> {
+    return {
+      next: () => this.#next(),
+      return: async () => {
+        await this.stop();
+        return { done: true, value: undefined };
+      },
+    };
+  }
+
+  /**
+   * Ends all loops and releases prefetched messages. Resolves when pending settlements have completed. You can still
+   * settle deliveries that a loop has already received, but their leases are no longer extended.
+   */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#prefetcher.end();
+    return this.#stopped;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  #next(): Promise<Next<Body>> {
+    const record = this.#prefetcher.take();
+    if (record !== undefined) return this.#deliver(record);
+    return new Promise((resolve, reject) => {
+      this.#waiters.push({ resolve, reject });
+      if (this.#prefetcher.isStopped) this.#serve();
+    });
+  }
+
+  #deliver(record: JobRecord<Body>): Promise<Next<Body>> {
+    const announced = this.#prefetcher.begin(record);
+    return announced === undefined
+      ? Promise.resolve({ done: false, value: record.job })
+      : this.#deliverWhenAnnounced(announced, record);
+  }
+
+  async #deliverWhenAnnounced(
+    announced: Promise<boolean>,
+    record: JobRecord<Body>,
+  ): Promise<Next<Body>> {
+    return (await announced) ? { done: false, value: record.job } : this.#next();
+  }
+
+  async #pass(waiter: Waiter<Body>, record: JobRecord<Body>): Promise<void> {
+    try {
+      waiter.resolve(await this.#deliver(record));
+    } catch (error) {
+      waiter.reject(error);
+    }
+  }
+
+  #serve(): void {
+    while (this.#waiters.length > 0) {
+      const record = this.#prefetcher.take();
+      if (record === undefined && !this.#prefetcher.isStopped) return;
+      const waiter = this.#waiters.shift();
+      if (waiter === undefined) return;
+      if (record !== undefined) void this.#pass(waiter, record);
+      else if (this.#prefetcher.error === undefined)
+        waiter.resolve({ done: true, value: undefined });
+      else {
+        // `for await` does not call `return` when `next` rejects, so stop the consumer here.
+        void this.stop();
+        waiter.reject(this.#prefetcher.error);
+      }
+    }
+  }
+}

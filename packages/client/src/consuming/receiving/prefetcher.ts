@@ -1,0 +1,480 @@
+import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits } from '@rrmq/contract';
+import { POLL_MS_MAX } from '../../transport/api-caller.ts';
+import type { ReplyBody } from '../../transport/reply.ts';
+import { RrmqError } from '../../common/error.ts';
+import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
+import { decodeReceived } from '../../messages/message-codec.ts';
+import { delay } from '../../platform/delay.ts';
+import { type Timer, performance, setImmediate, setTimeout } from '../../platform/timers.ts';
+import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
+import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
+import { PrefetchBuffer } from './prefetch-buffer.ts';
+import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
+import { ReceiveWindow } from './receive-window.ts';
+import { type Receive, type Received, Receiver, type ReceiverOptions } from './receiver.ts';
+import type { SettlerHooks } from '../settling/settler.ts';
+import { isBodyRefusal } from '../../handlers/settle-errors.ts';
+
+/**
+ * Duration of a long poll on a topic with limits. Canceling a poll could discard a message that has already counted
+ * toward a limit, so a consumer that is stopping waits for its poll to end.
+ */
+const LIMITED_WAIT_MS = 500;
+
+/** How often the topic's settings are fetched from nodes that do not report them in receive responses. */
+const SETTINGS_REFRESH_MS = 30_000;
+
+/** Delay before the next receive request when the previous request has exhausted its retries. */
+const FAILURE_PAUSE_MS = 200;
+
+/** Settlements stop waiting for a receive request that is this old, for example because its topic is paused. */
+const CARRY_WAIT_MS_MAX = 250;
+
+/**
+ * A message redelivered this many times with no recorded failure may be crashing its consumers. A single redelivery is
+ * normal after a consumer stops.
+ */
+const UNEXPLAINED_MAX = 2;
+
+/** Connects a prefetcher to the consumer that takes its messages. */
+export interface PrefetcherHooks extends Pick<SettlerHooks, 'onFailed'> {
+  /** Called when a message may be available, and when the prefetcher stops. */
+  readonly onChange: () => void;
+  /** Returns the number of messages that the consumer can start immediately. */
+  readonly freeSlots: () => number;
+  /** Must succeed before the first message is received. It is retried after a transient error. */
+  readonly prepare?: (() => Promise<void>) | undefined;
+}
+
+export interface PrefetcherOptions extends PrefetcherHooks, ReceiverOptions, ConsumerLeasesOptions {
+  /** Number of messages to buffer, or `undefined` to adapt the size automatically. */
+  readonly prefetch: number | undefined;
+  /** Called when the prefetcher has stopped and all settlements have completed. */
+  readonly onEnd: () => void;
+}
+
+/**
+ * Receives messages ahead of the handlers and buffers them. If the topic has a rate or concurrency limit, the
+ * prefetcher receives messages only for idle handlers, because every lease counts toward the limit.
+ */
+export class Prefetcher<Body> {
+  readonly #options: PrefetcherOptions;
+  readonly leases: ConsumerLeases;
+  readonly #receiver: Receiver;
+  readonly #buffer: PrefetchBuffer<Body>;
+  /** Aborted when the prefetcher stops sending receive requests. */
+  readonly #closing = new AbortController();
+  /** Mirrors `#closing.signal.aborted`, which is slow to read. */
+  #isClosing = false;
+  #isStopped = false;
+  #isPaused = false;
+  /** Aborted to end the long polls, when the prefetcher pauses or closes. */
+  #polling = new AbortController();
+  /** Aborted when no further message may start, even on a topic with limits. */
+  readonly #aborting = new AbortController();
+  /** The receive requests in flight, each with a promise for its completion. */
+  readonly #receives = new Map<Receive, Promise<void>>();
+  readonly #window: ReceiveWindow;
+  #isScheduled = false;
+  readonly #prefetch: PrefetchSize;
+  #surplusTimer: Timer | undefined;
+  #carryTimer: Timer | undefined;
+  #isLimited = false;
+  #wasEmpty = false;
+  /** Whether the last request had to wait for its messages, so that prefetching would gain nothing. */
+  #isQuiet = false;
+  /** Whether the last response had the topic's `leaseMs`, so that the node can choose the duration of new leases. */
+  #isLeaseReported = false;
+  #settingsFetchedMs = performance.now();
+  /** Time of the last `take`, cached to avoid extra clock reads. */
+  nowMs = 0;
+  /** The permanent error that stopped the prefetcher, if any. */
+  error: unknown;
+
+  constructor(options: PrefetcherOptions) {
+    this.#options = options;
+    this.leases = new ConsumerLeases(options, {
+      isTaken: () => this.#takesSettlements(),
+      onDrained: options.onChange,
+      onFailed: options.onFailed,
+    });
+    this.#receiver = new Receiver(options, {
+      onWaiting: () => this.#resumeSettling(),
+      isWanted: (receive) => this.#countWanted(receive).max >= receive.max,
+    });
+    this.#buffer = new PrefetchBuffer({
+      extender: this.leases.extender,
+      freeSlots: options.freeSlots,
+      release: (record) => void this.leases.release(record),
+      onConfirmed: options.onChange,
+    });
+    this.#window = new ReceiveWindow(options.concurrency);
+    this.#prefetch = new PrefetchSize(
+      options.prefetch,
+      this.#window.messagesMax,
+      options.concurrency,
+    );
+  }
+
+  /** Whether `take` has stopped returning messages. */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** Whether the topic has a rate or concurrency limit. */
+  get isLimited(): boolean {
+    return this.#isLimited;
+  }
+
+  /** Number of prefetched messages. */
+  get buffered(): number {
+    return this.#buffer.size;
+  }
+
+  /** Whether a settlement is queued or in flight. */
+  get isSettling(): boolean {
+    return (
+      !this.leases.settler.isIdle ||
+      [...this.#receives.keys()].some(({ settlements }) => settlements !== undefined)
+    );
+  }
+
+  /**
+   * Returns the next buffered message. Returns `undefined` if there is none, or if `untilMs` has passed and the caller
+   * should yield to the event loop. `onChange` is called when a message may be available.
+   */
+  take(untilMs = Infinity): JobRecord<Body> | undefined {
+    if (this.#isStopped || this.#isPaused) return undefined;
+    this.nowMs = performance.now();
+    if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
+    const record = this.#buffer.take(this.nowMs);
+    this.#scheduleRefill();
+    if (record === undefined) {
+      if (this.#buffer.size === 0) this.#prefetch.starve();
+      return undefined;
+    }
+    this.#prefetch.took();
+    return record.leaveBuffer();
+  }
+
+  /**
+   * Marks a delivery as started. Normally returns `undefined`, and the handler can run immediately. If a crash must be
+   * counted, or if starting frees the job's `dedupId`, the method first notifies the cluster.
+   * In that case, the method returns a promise that resolves to whether the handler may run.
+   */
+  begin(record: JobRecord): Promise<boolean> | undefined {
+    const { deliveries, failures, dedupUntil } = record.job;
+    const isLastAttempt = record.isLastAttempt();
+    // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
+    const supportsPrefetch = isLastAttempt !== undefined;
+    const unexplained = deliveries - 1 - failures;
+    const countsCrash =
+      unexplained >= UNEXPLAINED_MAX || isLastAttempt || record.crashLimit !== undefined;
+    if (supportsPrefetch && (countsCrash || dedupUntil === 'started')) return this.announce(record);
+    this.leases.extender.begin(record);
+    record.start(this.nowMs);
+    return undefined;
+  }
+
+  /**
+   * Stops receiving and releases the buffered messages. On a topic with limits, the requests in flight can still
+   * produce messages for `take`, because those messages have already counted toward the limits.
+   */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    this.#isStopped ||= !this.#isLimited || this.#isPaused;
+    this.#closing.abort();
+    this.#polling.abort();
+    this.#receiver.isClosed = true;
+    // A handler may be awaiting a blocked ack, which would keep the consumer from stopping.
+    this.leases.blockedAcks.close();
+    await Promise.all(this.#receives.values());
+    // The consumer may be yielding to the event loop or waiting for a confirmation before it takes these messages.
+    while (!this.#isStopped && this.#buffer.size > 0 && this.#options.freeSlots() > 0)
+      await delay(1);
+    this.#isStopped = true;
+    // Wake any caller that is waiting for a message.
+    this.#options.onChange();
+    this.#buffer.releaseLast(this.#buffer.size);
+  }
+
+  /** Stops receiving until `resume`, and releases the buffered messages. Resolves when the requests in flight have ended. */
+  async pause(): Promise<void> {
+    // A closing prefetcher still hands out the messages that have counted toward a limit.
+    if (this.#isClosing) return;
+    this.#isPaused = true;
+    this.#polling.abort();
+    this.#receiver.isClosed = true;
+    this.#buffer.releaseLast(this.#buffer.size);
+    await Promise.all(this.#receives.values());
+  }
+
+  resume(): void {
+    if (!this.#isPaused || this.#isClosing) return;
+    this.#isPaused = false;
+    this.#polling = new AbortController();
+    this.#receiver.isClosed = false;
+    this.#scheduleRefill();
+  }
+
+  setConcurrency(concurrency: number): void {
+    this.#window.setConcurrency(concurrency);
+    this.leases.setConcurrency(concurrency);
+  }
+
+  /** Prevents any further message from starting, even on a topic with limits. */
+  abort(): void {
+    this.#isStopped = true;
+    this.#aborting.abort();
+  }
+
+  /** Stops receiving, releases the buffered messages, stops extending leases, and waits for pending settlements. */
+  async end(): Promise<void> {
+    await this.close();
+    await this.leases.end();
+    this.#options.onEnd();
+  }
+
+  /** Tells the cluster that a delivery is starting, and resolves to whether its handler may run. */
+  async announce(record: JobRecord): Promise<boolean> {
+    if (!(await this.leases.extender.announce(record))) return false;
+    record.start(performance.now());
+    const isOpen = !this.#isStopped || (this.#isLimited && !this.#aborting.signal.aborted);
+    if (isOpen && !this.#isPaused) return true;
+    this.leases.release(record);
+    return false;
+  }
+
+  /** Periodically releases messages that would stay buffered too long, so that other consumers can get them. */
+  #releaseSurplus(): void {
+    this.#surplusTimer = undefined;
+    if (this.#isLimited) return;
+    this.#buffer.releaseLast(this.#prefetch.surplusOf(this.#buffer.size));
+    this.#scheduleSurplusCheck();
+  }
+
+  #scheduleSurplusCheck(): void {
+    if (this.#surplusTimer !== undefined || this.#isClosing || this.#buffer.size === 0) return;
+    this.#prefetch.startInterval(this.#buffer.size);
+    this.#surplusTimer = setTimeout(() => this.#releaseSurplus(), WAITING_MS_MAX).unref();
+  }
+
+  /** Defers the refill to the end of this event loop iteration, so the receive request can carry more settlements. */
+  #scheduleRefill(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      this.#refill();
+    });
+  }
+
+  /** Sends receive requests while the buffer has space. Several run concurrently only if the topic has a backlog. */
+  #refill(): void {
+    while (!this.#isClosing && !this.#isPaused && this.#receives.size < this.#window.receives) {
+      const { max, slots } = this.#countWanted();
+      if (max < 1) return;
+      const settlements = this.leases.settler.take();
+      // A long poll would delay the results of the settlements.
+      const isLongPoll = settlements === undefined && this.#wasEmpty;
+      const pollMs = this.#isLimited ? LIMITED_WAIT_MS : POLL_MS_MAX;
+      const receive = {
+        max,
+        slots,
+        settlements,
+        startedMs: performance.now(),
+        waitMs: isLongPoll ? pollMs : 0,
+        isWaiting: isLongPoll,
+        mayHold: !this.#isLimited,
+        signal: (this.#isLimited ? this.#aborting : this.#polling).signal,
+      };
+      this.#receives.set(receive, this.#receive(receive));
+    }
+  }
+
+  /** Returns the size of the next request, or of the one that would follow `ending`. */
+  #countWanted(ending?: Receive): Pick<Receive, 'max' | 'slots'> {
+    let reserved = this.#buffer.size - (ending?.max ?? 0);
+    for (const { max } of this.#receives.keys()) reserved += max;
+    const slots = Math.max(0, this.#options.freeSlots() - reserved);
+    const isOnDemand = this.#isLimited || this.#options.prefetch === 0;
+    // On a quiet topic, a busy consumer lets its next ack carry the request.
+    const isEarly = this.#isQuiet && slots === 0 && this.#options.prefetch === undefined;
+    const wanted = isOnDemand || isEarly ? slots : this.#space(reserved);
+    return { max: Math.min(wanted, this.#window.batchMax), slots };
+  }
+
+  /** Returns the free space in the buffer, or 0 if there is too little to justify a request. */
+  #space(reserved: number): number {
+    const { messages, batchMax } = this.#window;
+    const size = this.#options.prefetch ?? Math.min(this.#prefetch.size, messages);
+    // Messages with queued settlements are still leased. Those messages use up space unless this request carries
+    // their settlements.
+    const space =
+      size - reserved - (this.#receives.size > 0 ? this.leases.settler.waitingBehind : 0);
+    return space < Math.min(size, batchMax) / 2 ? 0 : space;
+  }
+
+  /**
+   * Returns whether queued settlements should wait to be sent with the next receive request. Returns `false` if only
+   * long polls or slow requests are in flight, or if too many settlements are queued.
+   */
+  #takesSettlements(): boolean {
+    this.#refill();
+    const isTooMuch = this.leases.settler.waitingBehind >= MESSAGES_PER_CALL_MAX;
+    const sinceMs = performance.now() - CARRY_WAIT_MS_MAX;
+    const endsSoon = ({ isWaiting, startedMs }: Receive): boolean =>
+      !isWaiting && startedMs > sinceMs;
+    if (!isTooMuch && [...this.#receives.keys()].some(endsSoon)) {
+      this.#scheduleCarryCheck();
+      return true;
+    }
+    // Sending the settlements may free enough space for another receive request.
+    this.#scheduleRefill();
+    return false;
+  }
+
+  /** Looks at the waiting settlements again, in case the receive request that they wait for does not end. */
+  #scheduleCarryCheck(): void {
+    if (this.#carryTimer !== undefined) return;
+    this.#carryTimer = setTimeout(() => {
+      this.#carryTimer = undefined;
+      this.leases.settler.flush();
+    }, CARRY_WAIT_MS_MAX).unref();
+  }
+
+  async #receive(receive: Receive): Promise<void> {
+    try {
+      // The topic's settings can change the size of the first request, so the next refill sends that request.
+      await (this.leases.isStarted ? this.#fetch(receive) : this.#start());
+    } catch (error) {
+      await this.#recover(receive, error);
+    }
+    this.#receives.delete(receive);
+    this.#resumeSettling();
+    this.#scheduleRefill();
+  }
+
+  /** Sends the settlements that were waiting for a receive request, which has now ended or is waiting for messages. */
+  #resumeSettling(): void {
+    this.leases.settler.flush();
+    this.#options.onChange();
+  }
+
+  async #recover({ settlements, signal, isWaiting }: Receive, error: unknown): Promise<void> {
+    this.#window.failed();
+    // A pause has ended this long poll.
+    if (isWaiting && signal.aborted && !this.#isClosing) return undefined;
+    // One settlement may be the cause. If the receive request itself is invalid, the next one fails too.
+    if (settlements !== undefined && isBodyRefusal(error))
+      return this.leases.settler.resend(settlements);
+    settlements?.fail(error);
+    if (!(error instanceof RrmqError) || !error.retryable) return this.fail(error);
+    return delay(FAILURE_PAUSE_MS, { signal: this.#closing.signal });
+  }
+
+  /** Determines the lease duration and starts extending leases. */
+  async #start(): Promise<void> {
+    const { leaseMs, prepare } = this.#options;
+    // Fetching the settings first reports an outage.
+    if (prepare !== undefined)
+      await this.#receiver.fetchSettings(this.#closing.signal).then(prepare);
+    if (leaseMs !== undefined) return this.leases.start(leaseMs, undefined);
+    const settings = await this.#receiver.fetchSettings(this.#closing.signal);
+    // Newer nodes report the current value in every response, but older nodes do not.
+    this.#isLimited = hasDeliveryLimits(settings);
+    return this.leases.start(settings.leaseMs, settings.leaseMs);
+  }
+
+  async #fetch(receive: Receive): Promise<void> {
+    const leaseMs = this.#isLeaseReported ? this.#options.leaseMs : this.leases.extender.leaseMs;
+    const received = await this.#receiver.receive(receive, leaseMs);
+    const { settled, messages, limited = this.#isLimited, respondedMs } = received;
+    if (limited && !this.#isLimited) {
+      // Messages that were prefetched before the limit was added must now wait for their turn. In contrast, the
+      // messages in this response have counted toward the limit, so they start even if the consumer is closing.
+      this.#buffer.releaseLast(this.#buffer.size);
+      this.#isStopped = this.#aborting.signal.aborted;
+    }
+    this.#isLimited = limited;
+    this.#options.thread.updateNodes();
+    receive.settlements?.settle(settled);
+    const { body, bodies } = received.reply;
+    this.#window.responded({
+      requested: receive.max,
+      received: messages.length,
+      bytes: body.length + (bodies?.length ?? 0),
+      wasAwaited: this.#buffer.size === 0,
+    });
+    this.#isLeaseReported = received.leaseMs !== undefined;
+    if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
+    else void this.#refreshSettings();
+    this.#keep(received, leaseMs);
+    if (this.#isPaused) this.#buffer.releaseLast(this.#buffer.size);
+    this.#wasEmpty = messages.length === 0;
+    this.#isQuiet = receive.isWaiting && messages.length <= receive.slots;
+    if (limited) return;
+    const wasFull = messages.length === receive.max;
+    this.#prefetch.filled(wasFull, performance.now() - respondedMs, messages.length);
+    this.#scheduleSurplusCheck();
+  }
+
+  async #refreshSettings(): Promise<void> {
+    const isFresh = performance.now() - this.#settingsFetchedMs < SETTINGS_REFRESH_MS;
+    if (isFresh || this.#options.leaseMs !== undefined) return;
+    this.#settingsFetchedMs = performance.now();
+    // The receive requests report any lasting failure.
+    const settings = await this.#receiver
+      .fetchSettings(this.#closing.signal)
+      .catch(() => undefined);
+    if (!this.#isClosing) this.leases.followTopic(settings?.leaseMs);
+  }
+
+  /** Adds the received messages, which were leased for `leaseMs`, to the buffer. */
+  #keep(received: Received, leaseMs = this.leases.extender.leaseMs): void {
+    const { messages, settled, reply, sentMs, respondedMs, maxFailures, maxCrashes, retains } =
+      received;
+    const [first] = messages;
+    if (first === undefined) return;
+    const { extender } = this.leases;
+    this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
+    const origin = { settler: this.leases, maxFailures, maxCrashes, retains };
+    const recall = recallFrom(reply, settled.length, origin);
+    const lease = extender.grant(messages.length, sentMs, recall);
+    // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
+    // bodies.
+    for (const message of messages) {
+      const record = new JobRecord<Body>(message, origin);
+      extender.keep(record, lease);
+      this.#buffer.push(record);
+      if (leaseMs !== extender.leaseMs) extender.extendNow([record]);
+    }
+  }
+
+  /** Stops the prefetcher because of a permanent error. */
+  fail(error: unknown): void {
+    if (!this.#isClosing) this.error = error;
+    this.#isClosing = true;
+    this.#closing.abort();
+    this.#polling.abort();
+    this.abort();
+  }
+}
+
+/**
+ * Returns a function that recreates deliveries by decoding `reply` again. `settled` is the number of settlement results
+ * in the reply.
+ */
+function recallFrom(reply: ReplyBody, settled: number, origin: Origin): Lease['recall'] {
+  let messages: ReadonlyMap<string, ReceivedMessage> | undefined;
+  return (token) => {
+    const again = messages === undefined ? decodeReceived(reply, settled)?.messages : undefined;
+    messages ??= new Map(again?.map((each) => [each.token, each]));
+    const message = messages.get(token);
+    return message && new JobRecord(message, origin);
+  };
+}

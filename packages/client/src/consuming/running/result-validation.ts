@@ -1,0 +1,26 @@
+import type { Delivery } from '../jobs/delivery.ts';
+import { type Handler, Reject } from './handler-consumer.ts';
+import { findReturnedError } from '../../handlers/returned-values.ts';
+import { asReceived } from '../../messages/message-codec.ts';
+import type { Validator } from '../../common/schema.ts';
+
+/** Wraps a handler so that an invalid result makes a dead letter. A retry would only repeat the handler's side effects. */
+export function validatingResults<Body>(
+  handler: Handler<Body>,
+  schema: Validator<unknown>,
+  report: (error: unknown, delivery: Delivery<Body>) => unknown,
+): Handler<Body> {
+  return async (delivery) => {
+    const result: unknown = await handler(delivery);
+    // A handler that settles its own delivery returns nothing.
+    if (result === undefined || findReturnedError(result) !== undefined) return result;
+    const validated = await schema.validate(
+      asReceived(result, undefined, 'result').received,
+      'result',
+      delivery.name,
+    );
+    if (validated.ok) return result;
+    report(validated.error, delivery);
+    throw new Reject(validated.error.reason);
+  };
+}

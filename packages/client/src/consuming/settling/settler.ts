@@ -1,0 +1,312 @@
+import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN, headers as headerNames } from '@rrmq/contract';
+import type { ApiCaller, DataRequest } from '../../transport/api-caller.ts';
+import { explainOutdated } from '../../transport/feature-support.ts';
+import { RrmqError, type RrmqErrorCode, hasCode } from '../../common/error.ts';
+import { type Settlement, decodeSettled } from '../../messages/message-codec.ts';
+import { wholeNumber } from '../../common/options.ts';
+import { setImmediate } from '../../platform/timers.ts';
+import type { SettleItem } from '../jobs/job-record.ts';
+import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
+import {
+  asOutage,
+  isBlockedCode,
+  isBodyRefusal,
+  settleError,
+} from '../../handlers/settle-errors.ts';
+import { describeRiskyFeature } from '../../handlers/settlements.ts';
+
+/** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
+export const FETCH_AHEAD = { [headerNames.prefer]: 'fetch=ahead' };
+
+/** Maximum number of concurrent requests per lane, so that one can be sent while another is being committed. */
+const CALLS_MAX = 2;
+
+/** Number of queued batches with follow-up messages, large results or progress at which a consumer stops starting handlers. */
+const BACKLOG_BATCHES_MAX = 4;
+
+/** Permanent errors that do not depend on which of the risky settlements a request contains. */
+const SHARED_ERRORS: ReadonlySet<string> = new Set<RrmqErrorCode>([
+  'member-outdated',
+  'unauthorized',
+  'unknown-topic',
+]);
+
+export interface SettlerOptions {
+  readonly topic: string;
+  readonly api: ApiCaller;
+  /** Whether extend requests mark the messages as prefetched. */
+  readonly isPrefetch?: boolean;
+}
+
+export type Failure = Extract<SettleItem, { kind: 'nack' | 'reject' }>;
+
+/** Connects a settler to the consumer that uses it. */
+export interface SettlerHooks {
+  /** Called before each settle request. Returns true if a receive request will carry the settlements instead. */
+  readonly isTaken: () => boolean;
+  /** Called when `isBacklogged` has become false. */
+  readonly onDrained: () => void;
+  /** Called when the cluster has confirmed a nack or a rejection. */
+  readonly onFailed?: ((item: Failure) => void) | undefined;
+  /** Called when a paused topic, a full topic or a full disk blocks the follow-up messages of an ack. Returns true to take over the ack. */
+  readonly holdAck?: (
+    ack: Extract<SettleItem, { kind: 'ack' }>,
+    waiter: SettleWaiter,
+    code: string,
+  ) => boolean;
+}
+
+const NO_HOOKS: SettlerHooks = { isTaken: () => false, onDrained: () => undefined };
+
+/** Observes every failed settlement, even if the caller does not await the result. */
+export interface FailureListener {
+  /** Converts a settlement's failure code to an error. */
+  errorOf(code: string, item: SettleItem): RrmqError;
+  failed(error: unknown, item: SettleItem): void;
+}
+
+const NO_LISTENER: FailureListener = { errorOf: settleError, failed: () => undefined };
+
+/** A queue of batches with its own limit on concurrent requests. */
+interface Lane {
+  readonly waiting: SettleBatch[];
+  calls: number;
+}
+
+/**
+ * Batches the settlements for one topic. Settlements made in the same event loop iteration, or while earlier requests
+ * are in flight, share a request.
+ *
+ * Settlements that can make a node refuse a whole request have their own lane. They never share a request with ordinary
+ * settlements or a receive, and a refused batch is split until the cause is alone. Progress reports become ordinary
+ * settlements once the cluster has accepted one, because that shows that the cluster supports them.
+ */
+export class Settler {
+  readonly #options: SettlerOptions;
+  readonly #hooks: SettlerHooks;
+  readonly #plain: Lane = { waiting: [], calls: 0 };
+  readonly #risky: Lane = { waiting: [], calls: 0 };
+  /** Number of settlements that wait for output, a progress report or a validator before they are queued. */
+  #deferred = 0;
+  #supportsProgress = false;
+  #isScheduled = false;
+  readonly #idle: (() => void)[] = [];
+
+  constructor(options: SettlerOptions, hooks = NO_HOOKS) {
+    this.#options = options;
+    this.#hooks = hooks;
+  }
+
+  /** Number of queued settlements that a receive request can carry, excluding the batch that will be sent next. */
+  get waitingBehind(): number {
+    return this.#plain.waiting.reduce((sum, { size }, index) => (index === 0 ? 0 : sum + size), 0);
+  }
+
+  /** Whether handlers produce follow-up messages or progress reports faster than the cluster accepts them. */
+  get isBacklogged(): boolean {
+    return this.#risky.waiting.length >= BACKLOG_BATCHES_MAX;
+  }
+
+  /** Settles a delivery once `after` has resolved. Rejects if the node does not accept the settlement. */
+  settle(item: SettleItem, after?: Promise<unknown>, listener = NO_LISTENER): Promise<void> {
+    const { pending } = this.#options.api;
+    const settled = new Promise<void>((resolve, reject) => {
+      const fail = (error: unknown): void => {
+        listener.failed(error, item);
+        reject(error);
+      };
+      try {
+        checkTimes(item);
+        pending.hold();
+      } catch (error) {
+        return fail(error);
+      }
+      const waiter: SettleWaiter = {
+        settled: (settlement) => {
+          pending.leave(0);
+          if (settlement.ok) resolve();
+          else fail(listener.errorOf(settlement.code, item));
+        },
+        failed: (error) => {
+          pending.leave(0);
+          fail(error);
+        },
+      };
+      this.add(item, waiter, after);
+    });
+    // Callers need not await a settlement, so prevent an unhandled rejection.
+    settled.catch(() => undefined);
+    return settled;
+  }
+
+  /** Queues a progress report. Rejects if the node does not accept it. */
+  report(token: string, read: () => string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const settled: SettleWaiter['settled'] = (settlement) => {
+        this.#supportsProgress ||= settlement.ok;
+        if (settlement.ok) resolve();
+        else reject(settleError(settlement.code));
+      };
+      this.add({ kind: 'progress', item: token, read }, { settled, failed: reject });
+    });
+  }
+
+  /** Queues a settlement once `after` has resolved, and reports its result to `waiter` without allocating a promise. */
+  add(item: SettleItem, waiter: SettleWaiter, after?: Promise<unknown>): void {
+    if (after !== undefined) return void this.#addAfter(item, waiter, after);
+    const isPlain =
+      item.kind === 'progress' ? this.#supportsProgress : describeRiskyFeature(item) === undefined;
+    const { waiting } = isPlain ? this.#plain : this.#risky;
+    const observer =
+      item.kind === 'nack' || item.kind === 'reject' ? this.#observeFailure(item, waiter) : waiter;
+    const target = isPlain ? observer : this.#divertBlocked(observer);
+    if (waiting.at(-1)?.add(item, target) !== true) {
+      const batch = new SettleBatch();
+      batch.add(item, target);
+      waiting.push(batch);
+    }
+    this.flush();
+  }
+
+  /**
+   * Removes and returns the next batch that a receive request can carry. The caller must send the batch and then call
+   * the batch's `settle` or `fail` method.
+   */
+  take(): SettleBatch | undefined {
+    return this.#plain.waiting.shift();
+  }
+
+  /** Sends a batch from `take` by itself, after the receive request that carried it was refused. */
+  resend(batch: SettleBatch): Promise<void> {
+    return this.#send(batch, false);
+  }
+
+  /** Sends the queued settlements at the end of this event loop iteration. */
+  flush(): void {
+    if (this.#isScheduled || !(canSend(this.#plain) || canSend(this.#risky))) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      while (canSend(this.#plain) && !this.#hooks.isTaken()) void this.#sendNext(this.#plain);
+      const { isBacklogged: wasBacklogged } = this;
+      while (canSend(this.#risky)) void this.#sendNext(this.#risky);
+      if (wasBacklogged && !this.isBacklogged) this.#hooks.onDrained();
+    });
+  }
+
+  /** Resolves when no settlements are queued or in flight. */
+  async idle(): Promise<void> {
+    if (!this.isIdle) await new Promise<void>((resolve) => this.#idle.push(resolve));
+  }
+
+  get isIdle(): boolean {
+    return this.#deferred === 0 && isEmpty(this.#plain) && isEmpty(this.#risky);
+  }
+
+  #observeFailure(failure: Failure, waiter: SettleWaiter): SettleWaiter {
+    return {
+      settled: (settlement, item) => {
+        waiter.settled(settlement, item);
+        if (settlement.ok) this.#hooks.onFailed?.(failure);
+      },
+      failed: (error, item) => waiter.failed(error, item),
+    };
+  }
+
+  /** Wraps a waiter so that a blocked ack is offered to the `holdAck` hook first. */
+  #divertBlocked(waiter: SettleWaiter): SettleWaiter {
+    return {
+      settled: (settlement, item) => {
+        const isBlocked = item.kind === 'ack' && !settlement.ok && isBlockedCode(settlement.code);
+        if (isBlocked && this.#hooks.holdAck?.(item, waiter, settlement.code) === true) return;
+        waiter.settled(settlement, item);
+      },
+      failed: (error, item) => {
+        const isBlocked = item.kind === 'ack' && hasCode(error, 'disk-full');
+        if (isBlocked && this.#hooks.holdAck?.(item, waiter, 'disk-full') === true) return;
+        waiter.failed(error, item);
+      },
+    };
+  }
+
+  async #addAfter(item: SettleItem, waiter: SettleWaiter, after: Promise<unknown>): Promise<void> {
+    this.#deferred++;
+    await after.then(
+      () => this.add(item, waiter),
+      (error: unknown) => waiter.failed(error, item),
+    );
+    this.#deferred--;
+    this.#continue();
+  }
+
+  async #sendNext(lane: Lane): Promise<void> {
+    const batch = lane.waiting.shift();
+    if (batch === undefined) return;
+    lane.calls++;
+    await this.#send(batch, lane === this.#risky);
+    lane.calls--;
+    this.#continue();
+  }
+
+  #continue(): void {
+    this.flush();
+    if (this.isIdle) for (const resolve of this.#idle.splice(0)) resolve();
+  }
+
+  async #send(batch: SettleBatch, isRisky: boolean): Promise<void> {
+    const { topic, api, isPrefetch = false } = this.#options;
+    const headers = isPrefetch ? { headers: FETCH_AHEAD } : {};
+    // A consumer waits for disk space, because dropping a settlement would repeat the job.
+    const waitsForDisk = !isRisky && this.#hooks !== NO_HOOKS;
+    const shouldRetry = ({ retryable, code }: RrmqError): boolean =>
+      retryable || (waitsForDisk && code === 'disk-full');
+    const request = { ...settleRequest(topic, batch.text, batch.size), ...headers, shouldRetry };
+    try {
+      const results = await api.pending.runUncounted({}, (scope) => api.send(request, scope));
+      // The acks of a request share the limit on copies, so an ack is at fault only if it exceeds that limit alone.
+      for (const alone of batch.settleOrIsolate(results, 'too-many-copies'))
+        await this.#send(alone, isRisky);
+    } catch (error) {
+      if (isRisky) await this.#recover(batch, error);
+      else if (isBodyRefusal(error) && batch.size > 1)
+        for (const half of batch.halves()) await this.#send(half, false);
+      else batch.fail(waitsForDisk ? asOutage(error) : error);
+    }
+  }
+
+  /** Resends a refused batch in halves. Settlements are idempotent, so this is safe even if an attempt took effect. */
+  async #recover(batch: SettleBatch, thrown: unknown): Promise<void> {
+    const features = [...new Set(batch.items.map(describeRiskyFeature))].join(' and ');
+    const error = await explainOutdated(this.#options.api, ['jobs', features], thrown);
+    const mayBeCausedByOne =
+      error instanceof RrmqError && !error.retryable && !SHARED_ERRORS.has(error.code);
+    if (!mayBeCausedByOne || batch.size === 1) return batch.fail(error);
+    for (const half of batch.halves()) await this.#send(half, true);
+  }
+}
+
+const canSend = ({ waiting, calls }: Lane): boolean => calls < CALLS_MAX && waiting.length > 0;
+
+const isEmpty = ({ waiting, calls }: Lane): boolean => calls === 0 && waiting.length === 0;
+
+/** Builds a settle request for `count` deliveries with the JSON body `text`. */
+export const settleRequest = (
+  topic: string,
+  text: string,
+  count: number,
+): DataRequest<readonly Settlement[]> => ({
+  name: 'settle',
+  topic,
+  encode: () => ({ text, waitMs: 0 }),
+  decode: ({ body }) => decodeSettled(body, count),
+});
+
+/**
+ * Validates `delayMs` and `leaseMs` up front, because one invalid settlement makes the node reject the whole batch.
+ * @throws {RangeError}
+ */
+function checkTimes({ item }: SettleItem): void {
+  if (typeof item === 'string') return;
+  if ('delayMs' in item) wholeNumber('delayMs', item.delayMs, DELAY_MS_MAX, 0);
+  if ('leaseMs' in item) wholeNumber('leaseMs', item.leaseMs, LEASE_MS_MAX, LEASE_MS_MIN);
+}

@@ -1,0 +1,170 @@
+// Predicts what one command of a bulk operation does. Each job is counted by the first step that changes it.
+import type { BulkStep, Cascading } from '@rrmq/contract';
+import type { PeekedMessage, TopicView } from '@rrmq/queue';
+import type { RelatedStep } from '@rrmq/queue/internal';
+import type { Call } from '../../request/call.ts';
+import { CascadeTally } from '../cascades/cascade-counts.ts';
+import {
+  CascadeWalk,
+  type Effect,
+  type StepTest,
+  createAncestorTest,
+  findStep,
+} from '../cascades/cascade-walk.ts';
+import type { Admission, Refusal } from './admission.ts';
+import type { BulkRequest, BulkScope } from './bulk-scope.ts';
+import { ForgottenSteps, toRerun } from './reruns.ts';
+import type { Scan } from '../selecting/scanning.ts';
+
+export interface Forecast extends Pick<BulkStep, 'forgottenSteps'> {
+  /** The matches that are not blocked. */
+  readonly sequences: readonly number[];
+  readonly matched: number;
+  readonly blocked: number;
+  readonly stranded: number;
+  readonly wouldChange: number;
+  readonly refusal: Refusal['code'] | undefined;
+  /** The number of selected jobs, by topic, that the cascade changes before the operation reaches them. */
+  readonly overtaken: ReadonlyMap<string, number>;
+  readonly cascade: Cascading;
+}
+
+interface Page {
+  readonly scope: BulkScope;
+  readonly source: TopicView;
+  /** The topic that holds the messages, which is either `source` or one of its dead-letter topics. */
+  readonly holder: TopicView;
+  readonly messages: readonly PeekedMessage[];
+  readonly admission: Admission;
+}
+
+export class Forecaster {
+  readonly #call: Call;
+  readonly #request: BulkRequest;
+  readonly #page: Page;
+  readonly #walk: CascadeWalk;
+  readonly #hadChangedAncestor: StepTest;
+  readonly #hasChangedAncestor: StepTest;
+  readonly #forgotten: ForgottenSteps;
+  readonly #tally = new CascadeTally();
+  readonly #overtaken = new Map<string, number>();
+  /** What the command does with each match. */
+  readonly #verdicts = new Map<number, 'changed' | 'refused' | 'blocked' | 'stranded'>();
+  /** The effects on the messages of the page. They count only if the command does not change those messages itself. */
+  readonly #deferred: [RelatedStep, Effect][] = [];
+  #refusal: Refusal | undefined;
+
+  constructor(call: Call, request: BulkRequest, page: Page) {
+    const { queue } = call.node;
+    const { action } = request.body;
+    const change = action === 'delete' || action === 'reject' ? action : 'redrive';
+    const sequences = new Set(page.messages.map(({ message }) => message.sequence));
+    const wasChanged: StepTest = (step) => page.scope.changes(step, true);
+    const rerun = toRerun(request.body, page.source.name);
+    this.#forgotten = new ForgottenSteps(
+      call,
+      request.isDryRun ? rerun : undefined,
+      page.source,
+      page.holder,
+    );
+    this.#call = call;
+    this.#request = request;
+    this.#page = page;
+    this.#hadChangedAncestor = createAncestorTest(queue, change, wasChanged);
+    this.#hasChangedAncestor = createAncestorTest(queue, change, (step) =>
+      page.scope.changes(step),
+    );
+    this.#walk = new CascadeWalk(queue, {
+      change,
+      rerun,
+      endsMs: performance.now() + request.countMs,
+      wasChanged: request.isDryRun ? wasChanged : undefined,
+      onEffect: (step, effect) => {
+        if (step.topicNumber === page.holder.number && sequences.has(step.sequence))
+          this.#deferred.push([step, effect]);
+        else this.#count(step, effect);
+      },
+    });
+  }
+
+  /** Adds the next message of the page to the command. */
+  *add(peeked: PeekedMessage): Scan<void> {
+    const { scope } = this.#page;
+    const { body, isDryRun } = this.#request;
+    const { sequence } = peeked.message;
+    if (body.action === 'reject' && peeked.state === 'dead') return;
+    // Ending a delay affects no other job, and no topic can refuse it.
+    if (body.action === 'run-now') return void this.#verdicts.set(sequence, 'changed');
+    if (!isDryRun) yield* scope.beforeEnding(peeked);
+    const step = findStep(this.#call.node.queue, peeked);
+    if (isDryRun && step !== undefined && (yield* this.#wasOvertaken(step))) return;
+    if (body.action === 'redrive' && (yield* scope.isBlocked(peeked))) {
+      if (step !== undefined && (yield* this.#hasChangedAncestor(step))) return;
+      this.#verdicts.set(sequence, (yield* scope.isStranded(peeked)) ? 'stranded' : 'blocked');
+      return;
+    }
+    const isAdmitted = this.#admit(peeked);
+    this.#verdicts.set(sequence, isAdmitted ? 'changed' : 'refused');
+    if (!isAdmitted) return;
+    this.#forgotten.add(peeked);
+    yield* this.#walk.add(peeked);
+  }
+
+  *finish(): Scan<Forecast> {
+    for (const [step, effect] of this.#deferred) {
+      if (this.#verdicts.get(step.sequence) === 'changed') continue;
+      this.#verdicts.delete(step.sequence);
+      this.#count(step, effect);
+      yield;
+    }
+    const list = (...wanted: string[]): number[] =>
+      [...this.#verdicts]
+        .filter(([, verdict]) => wanted.includes(verdict))
+        .map(([sequence]) => sequence);
+    return {
+      sequences: list('changed', 'refused'),
+      matched: this.#verdicts.size,
+      blocked: list('blocked', 'stranded').length,
+      stranded: list('stranded').length,
+      wouldChange: list('changed').length,
+      refusal: this.#refusal?.code,
+      overtaken: this.#overtaken,
+      cascade: this.#tally.describe(this.#call.grant, this.#walk.isComplete),
+      ...this.#forgotten.describe(),
+    };
+  }
+
+  /** Whether a step stays selected after it has become a dead letter. */
+  get #deletesFailedSteps(): boolean {
+    return this.#request.body.action === 'delete' && this.#request.body.state === 'all';
+  }
+
+  /** Returns whether the real operation would no longer find a job, because of the cascade of an earlier step. */
+  *#wasOvertaken(step: RelatedStep): Scan<boolean> {
+    return (
+      (yield* this.#hadChangedAncestor(step)) ||
+      (!this.#deletesFailedSteps && (yield* this.#walk.hasFailedBefore(step)))
+    );
+  }
+
+  #admit({ message }: PeekedMessage): boolean {
+    const { action } = this.#request.body;
+    if (action === 'delete' || action === 'reject') return true;
+    if (this.#refusal !== undefined && (this.#refusal.isTemporary || action === 'replay'))
+      return false;
+    const refusal = this.#page.admission.admit(message.body.length);
+    this.#refusal = refusal ?? this.#refusal;
+    return refusal === undefined;
+  }
+
+  #count(step: RelatedStep, effect: Effect): void {
+    const { action, limit } = this.#request.body;
+    // A rerun deletes the children of forgotten steps, so it never gets to redrive them.
+    if (action === 'redrive' && effect === 'deleted') return this.#tally.add(step.topic, effect);
+    // A client that sets a limit may stop after this step, and relies on `changed` staying within that limit.
+    const isSelected = limit === undefined && this.#page.scope.locate(step) !== undefined;
+    if (isSelected && (effect !== 'failed' || action === 'reject'))
+      this.#overtaken.set(step.topic, (this.#overtaken.get(step.topic) ?? 0) + 1);
+    else if (!isSelected || !this.#deletesFailedSteps) this.#tally.add(step.topic, effect);
+  }
+}

@@ -1,0 +1,74 @@
+import type { V1ReplyOf } from '@rrmq/contract';
+import type { MoveTask, QueueView } from '@rrmq/queue';
+import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { timeText } from '../../json/message-text.ts';
+import { queueError, unknownTopic } from '../../request/queue-errors.ts';
+import { type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import type { Handlers } from '../../request/handler-types.ts';
+import { serveRead } from '../../request/reads.ts';
+import { findFirstResponse, withFirstResponse } from '../../request/repeats.ts';
+import { afterPurge, commit, confirm, withTopic } from '../../request/proposals.ts';
+
+export const moveCalls = {
+  startMove(call, { topic, body }) {
+    if (body.to === topic)
+      return invalidBody('to must not be the topic that the messages are moved from.');
+    const start = () =>
+      commit(call, { kind: 'start-move', topic, ...body }, 'redriven', (_, at) =>
+        startedReply(call, topic, at),
+      );
+    const isPurging = () => call.node.queue.isPurging(topic);
+    return (
+      // Without a target, each message returns to its origin, which can be any topic.
+      checkTransfer(call.grant, { from: topic, to: body.to ?? ANY_TOPIC }) ??
+      withTopic(call, topic, () => afterPurge(call, isPurging, start))
+    );
+  },
+
+  listMoves: (call, input) =>
+    serveRead(call, input, () => {
+      const { queue } = call.node;
+      const moves = queue.moves(input.topic)?.map((task) => bodyOf(task, queue));
+      return moves === undefined ? unknownTopic(input.topic) : jsonReply(200, { moves });
+    }),
+
+  cancelMove: (call, { topic }) =>
+    confirm(call, () => {
+      const moves = call.node.queue.moves(topic);
+      if (moves === undefined) return unknownTopic(topic);
+      if (moves[0]?.state !== 'running') return queueError('no-move', { topic });
+      const command = { kind: 'cancel-move', topic, number: moves[0].number } as const;
+      return commit(call, command, 'redriven', () => latestReply(call, topic));
+    }),
+} satisfies Partial<Handlers>;
+
+/** Describes the task that the request started at log time `at`, which is in the past for a repeated request. */
+function startedReply(call: Call, topic: string, at: number): MaybeReply {
+  const { queue } = call.node;
+  const reply = (body: object): Reply => jsonReply(201, body);
+  const first = findFirstResponse(call);
+  if (first !== undefined) return reply(first);
+  const task = queue.moves(topic)?.find(({ startedAt }) => startedAt === at);
+  if (task !== undefined) return withFirstResponse(call, bodyOf(task, queue), reply);
+  return queue.has(topic) ? queueError('no-move', { topic }) : unknownTopic(topic);
+}
+
+function latestReply({ node: { queue } }: Call, topic: string): Reply {
+  const [task] = queue.moves(topic) ?? [];
+  return task === undefined ? unknownTopic(topic) : jsonReply(200, bodyOf(task, queue));
+}
+
+function bodyOf(task: MoveTask, queue: QueueView): V1ReplyOf<'startMove'> {
+  const { number, state, to, ratePerSecond, startedAt, total, moved, failure } = task;
+  return {
+    number,
+    state,
+    ...(to !== undefined && { to }),
+    ...(ratePerSecond !== undefined && { ratePerSecond }),
+    startedAt: timeText(startedAt, queue),
+    total,
+    moved,
+    ...(failure !== undefined && { failure }),
+  };
+}

@@ -1,0 +1,63 @@
+import { type Published, type QueueResult, type Replay, messageId } from '@rrmq/queue';
+import { checkRepublish } from '../../access/transfers.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { quote } from '../../replies/error-text.ts';
+import { queueError, unknownMessage } from '../../request/queue-errors.ts';
+import { ErrorReply, jsonReply } from '../../replies/reply.ts';
+import type { Handlers } from '../../request/handler-types.ts';
+import { propose, withIdempotencyKey } from '../../request/proposals.ts';
+import { changeJob, lookUpJob } from '../selecting/job-lookup.ts';
+
+export const replayMessage: Handlers['replayMessage'] = (call, { topic, body }) => {
+  const { queue } = call.node;
+  const denied = checkRepublish(call.grant, topic, body.to);
+  if (denied !== undefined) return denied;
+  const { id = '' } = call.params;
+  const notCompleted = (): ErrorReply => {
+    const state = lookUpJob(queue, topic, id)?.peeked.state;
+    if (state === undefined) return unknownMessage(topic, id);
+    const advice = state === 'dead' ? 'Redrive it instead.' : 'Wait until it has been acked.';
+    const detail = `Message ${quote(id)} in topic ${quote(topic)} is ${state}, and only completed messages can be replayed.`;
+    return new ErrorReply('not-completed', `${detail} ${advice}`);
+  };
+  return changeJob(call, {
+    topic,
+    scope: 'manage',
+    commandFor: ({ sequence, ...location }) =>
+      checkRepublish(call.grant, location.topic, body.to) ?? {
+        kind: 'replay',
+        ...location,
+        sequences: [sequence],
+        ...body,
+      },
+    replyTo: (result, location) =>
+      replayReply(call, { ...location, ...body }, result, (copy) =>
+        copy === undefined
+          ? notCompleted()
+          : jsonReply(200, { id: messageId(copy.topicNumber, copy.firstSequence) }),
+      ),
+  });
+};
+
+/** Receives the copies, or `undefined` if none of the messages is completed. */
+type Replayed = (copies: Published | undefined) => MaybeReply;
+
+export const commitReplay = (call: Call, command: Replay, then: Replayed): undefined =>
+  propose(call, withIdempotencyKey(call, command), (result) =>
+    replayReply(call, command, result, then),
+  );
+
+function replayReply(
+  call: Call,
+  { topic, to = topic }: Pick<Replay, 'topic' | 'to'>,
+  result: QueueResult,
+  then: Replayed,
+): MaybeReply {
+  if (result.ok && result.kind === 'published') return then(result);
+  if (result.ok) throw new TypeError(`Unexpected result "${result.kind}" for a replay.`);
+  const { code } = result;
+  if (code === 'unknown-message') return then(undefined);
+  // Errors about pauses and limits refer to the target.
+  const subject = { kind: 'replay', topic: code === 'unknown-topic' ? topic : to, to } as const;
+  return queueError(code, { ...subject, idempotencyKey: call.idempotencyKey });
+}

@@ -1,0 +1,51 @@
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { JsonText } from '../../json/message-text.ts';
+import { unknownMessage, unknownTopic } from '../../request/queue-errors.ts';
+import { readableMessage } from '../../replies/released-clients.ts';
+import { jsonTextReply } from '../../replies/reply.ts';
+import type { Input } from '../../request/handler-types.ts';
+import { pageOf, serveRead } from '../../request/reads.ts';
+import { jobReader } from '../watching/job-readers.ts';
+import { serveLongPoll } from '../../request/long-polls.ts';
+import { isJobReference } from '../selecting/job-lookup.ts';
+import { checkFilter, createFilter } from '../selecting/filters.ts';
+import { Selection } from '../selecting/selection.ts';
+
+/**
+ * Lists messages without leasing them. A page is empty only if there are no more matches, or if the scan runs out of
+ * time before finding a match.
+ */
+export function peekMessages(call: Call, input: Input<'peekMessages'>): MaybeReply {
+  const { queue, workers } = call.node;
+  const { topic, query } = input;
+  const range = { state: query.state ?? 'ready', order: query.order, ...pageOf(query) };
+  let page: { readonly topicNumber: number; readonly selection: Selection } | undefined;
+  const show = (): MaybeReply => {
+    const found = queue.topic(topic);
+    if (found === undefined) return unknownTopic(topic);
+    const { number: topicNumber } = found;
+    if (page?.topicNumber !== topicNumber) {
+      const selection = new Selection(call.node, found, range, createFilter(query, queue));
+      page = { topicNumber, selection };
+    }
+    if (!page.selection.step()) return undefined;
+    const { messages, next } = page.selection;
+    const text = new JsonText(queue, { workers }).add('{"messages":[');
+    for (const [index, peeked] of messages.entries()) {
+      if (index > 0) text.add(',');
+      const cursor = query.order && String(peeked.cursor ?? peeked.message.sequence);
+      const readable = readableMessage(call.request, peeked) ?? peeked;
+      text.addPeeked(topicNumber, readable, query.preview, cursor);
+    }
+    const cursor = next === undefined ? 'null' : `"${next}"`;
+    return jsonTextReply(200, text.add(`],"nextCursor":${cursor}}`).finish());
+  };
+  return checkFilter(query) ?? serveRead(call, input, show);
+}
+
+export function getMessage(call: Call, input: Input<'getMessage'>): MaybeReply {
+  const { topic, query } = input;
+  const { id = '' } = call.params;
+  if (!isJobReference(id)) return unknownMessage(topic, id);
+  return serveLongPoll(call, input, jobReader(call, topic, id, query.waitMs !== undefined));
+}

@@ -1,0 +1,123 @@
+// Resolves the ID in a request to the job's current message, which a redrive or a move may have put in another topic.
+import { DEDUP_PREFIX, KEY_BYTES_MAX } from '@rrmq/contract';
+import {
+  type FoundJob,
+  type JobId,
+  type PlainCommand,
+  type QueueResult,
+  type QueueView,
+  messageId,
+} from '@rrmq/queue';
+import { forbidden } from '../../access/guard.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { unknownMessage, unknownTopic } from '../../request/queue-errors.ts';
+import { ErrorReply } from '../../replies/reply.ts';
+import { findStoredRequest } from '../../request/request-hash.ts';
+import { confirm, propose, withIdempotencyKey } from '../../request/proposals.ts';
+import { findResult } from '../../request/repeats.ts';
+
+/** Parses an ID of the form `<topic number>-<sequence>`. Returns `undefined` if the ID is malformed. */
+export function parseMessageId(text: string): JobId | undefined {
+  const parts = /^(\d{1,15})-(\d{1,15})$/.exec(text);
+  return parts === null ? undefined : { topicNumber: Number(parts[1]), sequence: Number(parts[2]) };
+}
+
+/** Returns the dedup ID in a reference such as `dedup:order-7`, or `undefined` for any other text. */
+export function parseDedupId(text: string): string | undefined {
+  const dedupId = text.startsWith(DEDUP_PREFIX) ? text.slice(DEDUP_PREFIX.length) : '';
+  return dedupId === '' || Buffer.byteLength(dedupId) > KEY_BYTES_MAX ? undefined : dedupId;
+}
+
+export function isJobReference(text: string): boolean {
+  const { topicNumber = 0, sequence = 0 } = parseMessageId(text) ?? {};
+  return (topicNumber > 0 && sequence > 0) || parseDedupId(text) !== undefined;
+}
+
+export const currentIdOf = ({ topicNumber, peeked }: FoundJob): JobId => ({
+  topicNumber,
+  sequence: peeked.message.sequence,
+});
+
+export const originalIdOf = (found: FoundJob): JobId =>
+  found.peeked.message.job?.links?.original ?? currentIdOf(found);
+
+export const idText = ({ topicNumber, sequence }: JobId): string =>
+  messageId(topicNumber, sequence);
+
+/** Finds a job that was published to `topic`, or that is in `topic` now. With `withRecent`, it may have just been removed. */
+export function lookUpJob(
+  queue: QueueView,
+  topic: string,
+  reference: string,
+  withRecent = false,
+): FoundJob | undefined {
+  const { jobs } = queue;
+  const dedupId = parseDedupId(reference);
+  const id = dedupId === undefined ? parseMessageId(reference) : jobs.idOf(topic, dedupId);
+  const found = id && (jobs.find(id) ?? (withRecent ? jobs.recent(id) : undefined));
+  const number = queue.topic(topic)?.number;
+  return id?.topicNumber === number || found?.topicNumber === number ? found : undefined;
+}
+
+/** Looks up the job in the request's path for reading. */
+export function findJob(
+  { node: { queue }, grant, params: { id = '' } }: Call,
+  topic: string,
+): FoundJob | ErrorReply {
+  if (!queue.has(topic)) return unknownTopic(topic);
+  const found = lookUpJob(queue, topic, id);
+  if (found === undefined) return unknownMessage(topic, id);
+  return grant.may('receive', found.topic) ? found : forbidden('receive', found.topic);
+}
+
+/** The message that a command addresses. */
+export interface JobLocation extends JobId {
+  readonly topic: string;
+}
+
+interface JobChange {
+  readonly topic: string;
+  /** The scope that the client needs on the topic that holds the job. */
+  readonly scope: 'manage' | 'publish';
+  /** Validates what only the leader can validate. Invalid input is reported even if the job does not exist. */
+  checkInput?(): ErrorReply | undefined;
+  commandFor(location: JobLocation): PlainCommand | ErrorReply;
+  /** Builds the response. `location` is where the job was when the command was proposed. */
+  replyTo(result: QueueResult, location: JobLocation): MaybeReply;
+}
+
+/** Proposes a command for the job in the request's path, and starts again if the job moves before the command is applied. */
+export function changeJob(call: Call, change: JobChange): MaybeReply {
+  const { queue } = call.node;
+  const { topic, scope } = change;
+  const { id = '' } = call.params;
+  if (!isJobReference(id)) return unknownMessage(topic, id);
+  const attempt = (): MaybeReply => {
+    const invalid = change.checkInput?.();
+    if (invalid !== undefined) return invalid;
+    const found = lookUpJob(queue, topic, id);
+    const location = found
+      ? { topic: found.topic, ...currentIdOf(found) }
+      : { topic, ...(parseMessageId(id) ?? NO_JOB) };
+    const repeated = findResult(call);
+    if (repeated !== undefined) return change.replyTo(repeated, location);
+    // An older cluster version recognizes a repeated request only by its command, even if the topic has been deleted.
+    const mayRepeat = findStoredRequest(call) !== undefined;
+    if (found === undefined && !mayRepeat && queue.restoring() === undefined)
+      return queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
+    const command = call.grant.may(scope, location.topic)
+      ? change.commandFor(location)
+      : forbidden(scope, location.topic);
+    if (command instanceof ErrorReply) return command;
+    return propose(call, withIdempotencyKey(call, command), (result) => {
+      const mayHaveMoved = found !== undefined && !result.ok && result.code === 'unknown-message';
+      const hasLeft =
+        mayHaveMoved && queue.message(location.topic, location.sequence) === undefined;
+      return hasLeft && !call.isDone ? attempt() : change.replyTo(result, location);
+    });
+  };
+  return confirm(call, attempt);
+}
+
+/** An ID that no job has. */
+const NO_JOB: JobId = { topicNumber: Number.MAX_SAFE_INTEGER, sequence: 1 };

@@ -1,0 +1,79 @@
+// Spreads long reads over event loop iterations.
+import type { QueueView, TopicView } from '@rrmq/queue';
+import { NotInLog } from '@rrmq/raft';
+import { forbidden } from '../../access/guard.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import { leadershipMoved } from '../../request/leader-errors.ts';
+import { unknownTopic } from '../../request/queue-errors.ts';
+import type { ErrorReply, Reply } from '../../replies/reply.ts';
+import { type ReadInput, serveRead } from '../../request/reads.ts';
+
+/** A scan can be interrupted at each `yield`. Entries may be applied there, so it must keep positions instead of iterators. */
+export type Scan<Result> = Generator<undefined, Result, undefined>;
+
+/** How long a scan runs before other requests get their turn. */
+const SLICE_MS = 2;
+
+function runSlice<Result>(scan: Scan<Result>): IteratorResult<undefined, Result> {
+  const endsMs = performance.now() + SLICE_MS;
+  for (;;) {
+    const step = scan.next();
+    if (step.done === true || performance.now() >= endsMs) return step;
+  }
+}
+
+/** Serves a read with a scan, which starts again if a snapshot replaces the state. */
+export function serveScan(call: Call, input: ReadInput, start: () => Scan<Reply>): MaybeReply {
+  let scan = start();
+  return serveRead(call, input, () => {
+    try {
+      return runSlice(scan).value;
+    } catch (error) {
+      scan = start();
+      throw error;
+    }
+  });
+}
+
+/** Runs a scan that prepares or previews a write on the leader. */
+export function scanAsLeader(call: Call, scan: Scan<MaybeReply>): MaybeReply {
+  try {
+    const { done, value } = runSlice(scan);
+    if (done !== true)
+      setImmediate(
+        () => call.isDone || call.respond(call.recheckAccess() ?? scanAsLeader(call, scan)),
+      );
+    return value;
+  } catch (error) {
+    if (!(error instanceof NotInLog)) throw error;
+    return leadershipMoved(call.node);
+  }
+}
+
+export function findTopic(queue: QueueView, number: number): TopicView | undefined {
+  const [topic] = queue.topicsAfter(number - 1);
+  return topic?.number === number ? topic : undefined;
+}
+
+/** Yields the topics from a topic number on. Unlike `topicsAfter`, this stays valid while entries are applied. */
+export function* topicsFrom(queue: QueueView, number: number): Generator<TopicView> {
+  for (
+    let [topic] = queue.topicsAfter(number - 1);
+    topic !== undefined;
+    [topic] = queue.topicsAfter(topic.number)
+  )
+    yield topic;
+}
+
+export const stillExists = (queue: QueueView, { name, number }: TopicView): boolean =>
+  queue.topic(name)?.number === number;
+
+/** Checks the `topic` parameter that restricts a scan of all topics. */
+export function checkScannedTopic(
+  { grant, node }: Call,
+  topic: string | undefined,
+): ErrorReply | undefined {
+  if (topic === undefined) return undefined;
+  if (!grant.may('receive', topic)) return forbidden('receive', topic);
+  return node.queue.has(topic) ? undefined : unknownTopic(topic);
+}

@@ -1,0 +1,111 @@
+import { randomBytes } from 'node:crypto';
+import { V1_TIMEOUT_MS } from '@rrmq/contract';
+import {
+  PublishBatcher,
+  MessageStreams,
+  type QueueResult,
+  type QueueView,
+  SECRET_BYTES,
+  WaitingReceives,
+} from '@rrmq/queue';
+import { type Group, type GroupAdmin, type NodeAddress, NodeTimers } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import { type AccessGuard, OpenCalls } from '../access/guard.ts';
+import { Deadlines } from './deadlines.ts';
+import { KeepAlives } from '../wire/event-stream.ts';
+import { LeaderChanges } from './leader-changes.ts';
+import type { HttpLimits } from '../replies/limits.ts';
+import { CallCounts } from '../metrics/call-counts.ts';
+import { AttemptRates } from '../observations/attempt-rates.ts';
+import { History } from '../observations/history.ts';
+import { ScheduledJobs } from '../observations/scheduled-jobs.ts';
+import { Timings } from '../observations/timings.ts';
+import { Workers } from '../observations/workers.ts';
+import { OutcomeWaits } from './outcome-waits.ts';
+import { ProducerOrder } from './producer-order.ts';
+import { ReadPacer } from './read-pacer.ts';
+import type { BodyBudget } from '../wire/request-body.ts';
+import { LeaseRenewer } from '../wire/slow-clients/lease-renewer.ts';
+import { ResponseTracker } from '../wire/slow-clients/response-tracker.ts';
+import { SendBudget } from '../wire/slow-clients/send-budget.ts';
+
+/** Information that a node reports about itself. */
+export interface NodeInfo {
+  /** The RRMQ version, such as `0.1.0`. */
+  readonly version: string;
+  readonly clusterId: string;
+  /** Increases each time the cluster is rebuilt from surviving data after it has lost a majority of its nodes. */
+  readonly clusterEpoch: number;
+  /**
+   * Returns a human-readable reason why this node cannot serve requests, for example because its peers reject it.
+   * Returns `undefined` if the node is healthy.
+   */
+  readonly health?: () => string | undefined;
+  /** Resolves to whether any other member reports that it is ready. */
+  readonly doOthersServe?: () => Promise<boolean>;
+}
+
+/** The URL scheme, which is the same for all nodes of a cluster. */
+export type Scheme = 'http' | 'https';
+
+/** Returns the client URL of the node at this address. */
+export function baseUrl(scheme: Scheme, { ip, port }: NodeAddress): string {
+  return `${scheme}://${ip.includes(':') ? `[${ip}]` : ip}:${port}`;
+}
+
+/** Returns the client URLs of all cluster members. */
+export const memberUrls = ({ group, scheme }: Pick<NodeParts, 'group' | 'scheme'>): string[] =>
+  group.status().members.map(({ address }) => baseUrl(scheme, address));
+
+interface NodeParts {
+  readonly group: Group<QueueResult>;
+  readonly admin: GroupAdmin;
+  readonly queue: QueueView;
+  readonly info: NodeInfo;
+  readonly scheme: Scheme;
+  readonly limits: HttpLimits;
+  readonly guard: AccessGuard;
+  readonly log: Logger;
+}
+
+/** The state and services shared by all requests on a node. */
+export type ServingNode = Readonly<ReturnType<typeof newServingNode>>;
+
+export function newServingNode(parts: NodeParts) {
+  const { group, queue, limits, guard } = parts;
+  const timers = new NodeTimers();
+  const receives = new WaitingReceives({ group, queue, timers, newSecret });
+  const responses = new ResponseTracker(limits.streamIdleMs);
+  const bodyBudget: BodyBudget = { bytes: 0, bytesMax: limits.arrivingBytesMax };
+  const defaultTimeouts = [limits.commitTimeoutMs, V1_TIMEOUT_MS];
+  const [history, timings] = [new History({ group, queue }), new Timings()];
+  const attempts = new AttemptRates();
+  return {
+    ...parts,
+    timers,
+    history,
+    timings,
+    attempts,
+    workers: new Workers({ group, queue, history, timings, attempts }),
+    scheduledJobs: new ScheduledJobs(queue),
+    receives,
+    responses,
+    bodyBudget,
+    publishes: new PublishBatcher(group, queue),
+    outcomeWaits: new OutcomeWaits(queue, limits),
+    readPacer: new ReadPacer(),
+    sendBudget: new SendBudget(limits.unsentBytesMax),
+    producerOrder: new ProducerOrder(timers),
+    leaderChanges: new LeaderChanges(group, limits.retryMs),
+    openCalls: new OpenCalls({ guard, group, queue }),
+    streams: new MessageStreams({ group, queue, receives }),
+    leaseRenewer: new LeaseRenewer({ group, queue, responses }),
+    keepAlives: new KeepAlives(),
+    counts: new CallCounts(),
+    /** Requests that use one of the default timeouts share a timer. */
+    deadlines: new Map(defaultTimeouts.map((ms) => [ms, new Deadlines(ms)])),
+  };
+}
+
+/** Generates a random secret for lease tokens. See `WaitingReceivesOptions`. */
+export const newSecret = (): Buffer => randomBytes(SECRET_BYTES);
