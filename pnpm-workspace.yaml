@@ -22,18 +22,14 @@ catalog:
   '@opentelemetry/api': 1.9.1
   '@opentelemetry/instrumentation-http': 0.223.3
   '@opentelemetry/sdk-trace-node': 2.12.2
-  '@redis/client': 6.4.0
   '@seriousme/openapi-schema-validator': 2.11.0
   '@smithy/signature-v4': 5.7.6
   '@swc/core': 1.16.22
-  '@types/autocannon': 7.12.7
   '@types/cors': 2.8.19
   '@types/express': 5.0.6
   '@types/pg': 8.23.1
   ajv: 8.20.0
   ajv-formats: 3.0.1
-  amqplib: 2.4.4
-  autocannon: 9.0.0
   axe-core: 4.14.1
   bullmq: 6.9.0
   commander: 14.0.3

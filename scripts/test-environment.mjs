@@ -42,7 +42,7 @@ const servers = trackCalls(Server.prototype, 'listen');
 
 /** Gives fast-check a fixed seed. It is not in Jest's configuration, because every test file would then load fast-check. */
 const DEFAULT_SEED = fileURLToPath(
-  import.meta.resolve('../packages/queue/test/support/default-seed.ts'),
+  import.meta.resolve('../packages/test-support/src/default-seed.ts'),
 );
 
 /**

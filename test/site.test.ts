@@ -3,9 +3,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import type { Browser, Page } from 'playwright-core';
-import { findBrowser, startBrowser } from '../apps/node/test/support/browser.ts';
-import { TempFolder } from '../apps/node/test/support/temp-folder.ts';
 import { root } from './repository-files.ts';
 
 const SITE = 'http://site.test/rrmq/';

@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { rrmq } from './support/shell.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 
 let plain: FakeNode;
 let secure: https.Server;

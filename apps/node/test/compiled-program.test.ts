@@ -2,8 +2,8 @@ import { readFileSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { cachedDataVersionTag } from 'node:v8';
 import { basename } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { CompiledProgram } from '../src/compiled-program.ts';
-import { TempFolder } from './support/temp-folder.ts';
 
 const sourceOf = (answer: number): string =>
   `const { sep } = require('node:path'); exports.answer = () => ${answer}; exports.sep = sep;`;

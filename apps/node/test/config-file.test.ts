@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import {
   type ConfigFile,
   parseConfig,
@@ -7,7 +8,6 @@ import {
   readConfigFile,
 } from '../src/settings/config-file.ts';
 import { ExitCode, NodeFailure } from '../src/process/node-failure.ts';
-import { TempFolder } from './support/temp-folder.ts';
 
 const parse = (value: unknown) => parseConfig(JSON.stringify(value), 'c.json');
 

@@ -2,10 +2,10 @@ import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { NodeAddress } from '@rrmq/raft';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { directoryForConfigFile, directoryForPeers } from '../src/storage/default-directory.ts';
 import { ExitCode, NodeFailure } from '../src/process/node-failure.ts';
 import { recordAddresses } from '../src/storage/stored-nodes.ts';
-import { TempFolder } from './support/temp-folder.ts';
 
 const at = (ip: string, port = 7001): NodeAddress => ({ ip, port, internalPort: port + 100 });
 const [A, B, C, D, E] = [

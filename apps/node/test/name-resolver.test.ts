@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { until } from '@rrmq/test-support/until';
 import { NameResolver } from '../src/network/name-resolver.ts';
 import { TestNames, canNameNodes } from './support/test-names.ts';
-import { until } from './support/until.ts';
 
 (canNameNodes() ? describe : describe.skip)('host names', () => {
   const before = process.env;

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { Output } from '../src/process/output.ts';
-import { TempFolder } from './support/temp-folder.ts';
-import { PATIENCE_MS, until } from './support/until.ts';
 
 const LINE = `${'x'.repeat(1023)}\n`;
 

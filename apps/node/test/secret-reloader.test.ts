@@ -1,5 +1,7 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 import { pino } from 'pino';
 import { generate } from 'selfsigned';
 import {
@@ -8,8 +10,6 @@ import {
   type Secrets,
   readSecrets,
 } from '../src/settings/secrets.ts';
-import { TempFolder } from './support/temp-folder.ts';
-import { until } from './support/until.ts';
 
 let folder: TempFolder;
 let renewal: SecretReloader;

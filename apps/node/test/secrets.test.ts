@@ -1,12 +1,12 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { generate } from 'selfsigned';
 import { NodeFailure } from '../src/process/node-failure.ts';
 import { withoutRepeatedSecrets } from '../src/storage/secret-files.ts';
 import { type SecretSettings, readSecrets } from '../src/settings/secrets.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
-import { TempFolder } from './support/temp-folder.ts';
 
 const SECRET = 'a secret of sixteen and more';
 

@@ -11,9 +11,9 @@ import {
   encodeBackupStart,
   encodeBackupTrailer,
 } from '@rrmq/contract';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until } from './support/fixture.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 import { json, problem, type Script, V1Node, viewOf } from './support/v1-node.ts';
 
 const quick = { retryDelayMs: 1, retryDelayMsMax: 5, adminToken: 'secret' };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf } from './support/fixture.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 import { json, problem, redirect, V1Node, viewOf } from './support/v1-node.ts';
 
 const quick = { retryDelayMs: 1, retryDelayMsMax: 5 };

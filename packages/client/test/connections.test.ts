@@ -3,13 +3,13 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, connect } from '@rrmq/client';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { CallScope } from '../src/transport/call-scope.ts';
 import { SOCKETS_MAX } from '../src/transport/connection-pool.ts';
 import { type RawRequest, Transport } from '../src/transport/transport.ts';
 import { parseOptions } from '../src/common/options.ts';
 import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until } from './support/fixture.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 import { type Script, V1Node, json } from './support/v1-node.ts';
 
 const TLS = { cert: testCertificate, key: testKey };

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { testCertificate as cert, testKey as key } from '@rrmq/test-support/test-certificate';
 import { type NetworkOptions, parseNetwork } from '../src/platform/network.ts';
 import { createProxyRouter } from '../src/platform/proxy-router.ts';
 import { errorOf, useFixture } from './support/fixture.ts';
-import { testCertificate as cert, testKey as key } from './support/test-certificate.ts';
 
 const fixture = useFixture();
 const [A, B] = ['http://a.test:1', 'http://b.test:2'];

@@ -5,9 +5,9 @@ import { type Socket, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { PEER_PROTOCOL } from '@rrmq/raft';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { defaultHttpLimits } from '../src/replies/limits.ts';
 import { HttpPort } from '../src/wire/port.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 
 const LIMIT = 2;
 

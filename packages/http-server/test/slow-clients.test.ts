@@ -6,8 +6,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { headers, receivedSchema } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const LEASE_MS = 1000;

@@ -5,8 +5,8 @@ import { describe, expect, it } from '@jest/globals';
 import { problemSchema } from '@rrmq/contract';
 import { VERSION_MAX } from '@rrmq/queue';
 import { type MembershipRefusal, logIndex, nodeId } from '@rrmq/raft';
+import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { type Answer, startNode, until } from './support/node-under-test.ts';
-import { testCertificate, testKey } from './support/test-certificate.ts';
 import { TestGroup, leaderElsewhere } from './support/test-group.ts';
 
 const json = (answer: Answer): unknown => JSON.parse(answer.text);

@@ -28,7 +28,7 @@ def until(condition: Callable[[], T | None]) -> T:
     return value
 
 
-# The range of this Jest worker, as in apps/node/test/support/free-ports.ts.
+# The range of this Jest worker, as in packages/test-support/src/free-ports.ts.
 PORT_MIN = 10_081 + 7000 * (int(os.environ.get("JEST_WORKER_ID", "0")) % 2)
 _unused_ports = random.sample(range(PORT_MIN, PORT_MIN + 6800), 6800)
 

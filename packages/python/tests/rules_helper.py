@@ -1,4 +1,4 @@
-"""Runs scenarios with `rrmq.testing`, for `apps/node/test/support/handler-rules/helper-run.ts`.
+"""Runs scenarios with `rrmq.testing`, for `packages/test-support/src/handler-rules/helper-run.ts`.
 
 Each line of the input is a scenario, and each line of the output is an effect or the end of a scenario.
 """

@@ -1,4 +1,4 @@
-"""The threaded and asyncio interpreters of `apps/node/test/support/handler-rules/program.ts`.
+"""The threaded and asyncio interpreters of `packages/test-support/src/handler-rules/program.ts`.
 
 `worker-process.ts`, in the same directory, starts this program and sends it commands. The upgrade test also
 runs it with the SDK of the previous release.

@@ -2,9 +2,9 @@
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect, type RrmqClient } from '@rrmq/client';
+import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import type PgBoss from 'pg-boss';
-import { hasPostgres, startPostgres } from '../../../node/test/support/postgres.ts';
-import { TestCluster } from '../../../node/test/support/test-cluster.ts';
 import { FAILURES } from './migrating/bullmq-failures.ts';
 import { JOBS } from './migrating/bullmq-jobs.ts';
 import { SCHEDULES_AND_FLOWS } from './migrating/bullmq-schedules-and-flows.ts';

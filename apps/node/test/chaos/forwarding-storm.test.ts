@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { v1 } from '../support/v1-calls.ts';
 import { FollowerLoad, faultsOf } from './support/follower-load.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { killLeaders } from './support/kill-storm.ts';
 
 /** `pnpm test:long kills` runs the long version. */

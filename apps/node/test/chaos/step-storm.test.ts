@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { SimRandom } from '@rrmq/raft/testing';
-import { TestCluster } from '../support/test-cluster.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { WorkerPool, strike } from './support/flow-workers.ts';
 
 /** `pnpm test:long steps` runs the long version, with 500 jobs. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { type Topic, connect } from '@rrmq/client';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 /** `pnpm test:long schedules` runs the long version. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '3');

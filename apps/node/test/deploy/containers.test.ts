@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { until } from '../support/until.ts';
+import { until } from '@rrmq/test-support/until';
 import { attempt, run, report } from './support/commands.ts';
 import { isEnabled, readImage, rootfs } from './support/container.ts';
 import { Engine, RESOLV_CONF } from './support/engine.ts';

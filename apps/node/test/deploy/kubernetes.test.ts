@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { until } from '../support/until.ts';
+import { until } from '@rrmq/test-support/until';
 import { repository, run, report } from './support/commands.ts';
 import { isEnabled } from './support/container.ts';
 import { Page } from './support/page.ts';

@@ -1,12 +1,12 @@
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 import { Authority } from '../support/authority.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { Program } from '../support/program.ts';
-import { TempFolder } from '../support/temp-folder.ts';
 import { TestNames, canNameNodes } from '../support/test-names.ts';
-import { until } from '../support/until.ts';
 
 /** Starts nodes that are configured through environment variables, as in containers. */
 class Site {

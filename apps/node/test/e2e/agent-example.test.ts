@@ -2,16 +2,16 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { findBrowser, startBrowser } from '../support/browser.ts';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import {
   FAST_KEEP_ALIVES,
   expectProxyableStream,
   preload,
   startExample,
 } from '../support/example-process.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
 
 /**
  * Replaces the model's delay. The model repeats each message, and stops before a word such as `#reload` until the test

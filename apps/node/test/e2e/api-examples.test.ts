@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HistoryBody } from '@rrmq/contract';
 import { type Example, examples, openApiDocument, placesOf } from '@rrmq/contract/openapi';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { v1 } from '../support/v1-calls.ts';
 
 const places = new Map(

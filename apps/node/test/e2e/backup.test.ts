@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 const TOPICS = ['a', 'b', 'ü/.. c'];
 

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { runInNewContext } from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type PublishOptions, type RrmqClient, type Topic, connect } from '@rrmq/client';
-import { findBrowser, startBrowser } from '../support/browser.ts';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { startExample } from '../support/example-process.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
 
 const guide = readFileSync(
   new URL('../../../../docs/guides/output-and-conversations.md', import.meta.url),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { findBrowser, startBrowser } from '../support/browser.ts';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { DashboardTab } from '../support/dashboard-tab.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 const executable = findBrowser();

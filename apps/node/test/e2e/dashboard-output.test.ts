@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import type { Browser } from 'playwright-core';
-import { findBrowser, startBrowser } from '../support/browser.ts';
 import { DashboardTab } from '../support/dashboard-tab.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 const ADMIN = 'an-admin-token-of-some-length';

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import type { Browser } from 'playwright-core';
-import { findBrowser, startBrowser } from '../support/browser.ts';
 import { DashboardTab } from '../support/dashboard-tab.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 const MARKUP = '<img src=x onerror=alert(1)>';

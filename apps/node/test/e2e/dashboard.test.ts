@@ -1,14 +1,14 @@
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import type { Browser } from 'playwright-core';
-import { findBrowser, startBrowser } from '../support/browser.ts';
 import { DashboardTab } from '../support/dashboard-tab.ts';
-import { Program } from '../support/program.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 const ADMIN = 'an-admin-token-of-some-length';

@@ -5,10 +5,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { freePortRow } from '../support/free-ports.ts';
-import { Program } from '../support/program.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { until } from '../support/until.ts';
+import { freePortRow } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 
 const run = promisify(execFile);
 

@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
+import { Program } from '@rrmq/test-support/program';
+import { createTopic, pop, publish } from '@rrmq/test-support/root-api-calls';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
-import { Program } from '../support/program.ts';
-import { createTopic, pop, publish } from '../support/root-api-calls.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 
 /** Small log segments fit within this limit. The spare segment and a segment containing `TOO_BIG` do not. */
 const FILE_BYTES_MAX = 2 * 1024 * 1024;

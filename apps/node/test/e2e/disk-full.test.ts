@@ -3,12 +3,12 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { RrmqError, connect } from '@rrmq/client';
-import { Program } from '../support/program.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { pop } from '../support/root-api-calls.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { pop } from '@rrmq/test-support/root-api-calls';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 /** Enough space for two segments, the ballast, the store and the reserve. */

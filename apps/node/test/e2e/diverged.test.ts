@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { NodeStoreHost, QueueMachine } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { settledWith } from '../support/settled-cluster.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 describe('a follower whose state has diverged', () => {
   it('exits with an error while the others keep running, and can be replaced by an empty node', async () => {

@@ -1,15 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { type JobStatus, connect } from '@rrmq/client';
-import { findBrowser, startBrowser } from '../support/browser.ts';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import {
   FAST_KEEP_ALIVES,
   expectProxyableStream,
   startExample,
 } from '../support/example-process.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { hasPostgres, startPostgres } from '../support/postgres.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
 
 const TEXT = 'one\n\ntwo words\n\nthree more words\n';
 const SUMMARY = 'Pages: 3. Words: 6.';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
+import { readyBodies, startConnected } from '@rrmq/test-support/embedded';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import * as z from 'zod';
-import { readyBodies, startConnected } from '../support/embedded.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
 
 const START = Date.UTC(2020, 0, 1);
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];

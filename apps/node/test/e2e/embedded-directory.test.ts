@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { readyBodies, startConnected, startEmbedded } from '@rrmq/test-support/embedded';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
-import { readyBodies, startConnected, startEmbedded } from '../support/embedded.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { JoinedNode } from '../support/joined-node.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 /** Starts an embedded queue on a port that it has not used before, publishes a message, and returns all bodies. */
 async function publishOnNewPort(dataDir: string, body: string): Promise<unknown[]> {

@@ -2,9 +2,14 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import { EMBEDDED_FILE, readyBodies, startConnected, startEmbedded } from '../support/embedded.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { PATIENCE_MS } from '../support/until.ts';
+import {
+  EMBEDDED_FILE,
+  readyBodies,
+  startConnected,
+  startEmbedded,
+} from '@rrmq/test-support/embedded';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 
 /** Runs a script in a new process. Rejects unless the process exits by itself with code 0. */
 function runScript(folder: TempFolder, script: string, limits = 'true') {

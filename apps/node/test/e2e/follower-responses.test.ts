@@ -6,8 +6,8 @@ import {
   type V1EndpointName,
   v1Endpoints,
 } from '@rrmq/contract';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { rrmq } from '../support/rrmq.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 /** The fixture that each request runs against. */

@@ -2,7 +2,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { curlRound } from './clients/curl-round.ts';
 
 const run = promisify(execFile);

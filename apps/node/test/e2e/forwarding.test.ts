@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { Authority } from '../support/authority.ts';
 import { settledWith } from '../support/settled-cluster.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 interface Stats {

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 

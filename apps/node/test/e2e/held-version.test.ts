@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { VERSION_MAX } from '@rrmq/queue';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { JoinedNode } from '../support/joined-node.ts';
 import { settledWith } from '../support/settled-cluster.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 const CURRENT = ['--hold-version', 'current'];
 

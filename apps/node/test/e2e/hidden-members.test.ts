@@ -3,14 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { freePorts } from '../support/free-ports.ts';
-import { Program } from '../support/program.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { getStatus } from '@rrmq/test-support/root-api-calls';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { rrmq } from '../support/rrmq.ts';
-import { getStatus } from '../support/root-api-calls.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { TestNames, canNameNodes } from '../support/test-names.ts';
-import { until } from '../support/until.ts';
 
 /** A second loopback address that accepts connections but never responds. */
 const SILENT_IP = '127.0.0.2';

@@ -5,11 +5,11 @@ import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { Webhook } from 'standardwebhooks';
-import { freePorts } from '../support/free-ports.ts';
-import { Program } from '../support/program.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 const examples = fileURLToPath(new URL('../../../../examples', import.meta.url));
 const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import type { Program } from '@rrmq/test-support/program';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { JoinedNode } from '../support/joined-node.ts';
-import type { Program } from '../support/program.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 
 describe('a node that is waiting to join', () => {
   it('exits immediately on SIGINT or SIGTERM, and can retry later', async () => {

@@ -1,17 +1,17 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import type { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';
-import type { Program } from '../support/program.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { settledWith } from '../support/settled-cluster.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 describe('nodes that join a running cluster', () => {
   it('M15 grow from 3 to 5, survive two kills, and shrink to 3 by removing the leader, without losing acked messages', async () => {

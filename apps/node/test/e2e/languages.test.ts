@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 
 const IS_LONG = process.env['RRMQ_TEST_LONG'] === '1';
 

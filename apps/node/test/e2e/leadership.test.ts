@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { accountFor } from '../support/accounting.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 describe('leadership', () => {
   it('E23 a rolling restart with SIGTERM causes no failed requests', async () => {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { Program } from '../support/program.ts';
+import { Program } from '@rrmq/test-support/program';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { rrmq } from '../support/rrmq.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 import { type Delivered, lastIndex, receive, v1 } from '../support/v1-calls.ts';
 
 const CONFIRMATION = 'I accept that acknowledged messages may be lost';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
+import { Program } from '@rrmq/test-support/program';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { Load } from '../support/load.ts';
-import { Program } from '../support/program.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 describe('node shutdown', () => {
   it('on SIGTERM transfers leadership without failing any SDK request', async () => {

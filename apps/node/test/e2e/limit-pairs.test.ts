@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { type Socket, connect } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { Program } from '../support/program.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { Program } from '@rrmq/test-support/program';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 const times = <Item>(count: number, make: (at: number) => Item): Item[] =>

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 import { attempt } from '../deploy/support/commands.ts';
-import { TempFolder } from '../support/temp-folder.ts';
 import { TestNames, canNameNodes } from '../support/test-names.ts';
-import { until } from '../support/until.ts';
 
 const program = fileURLToPath(new URL('../../bin/rrmq-node.js', import.meta.url));
 

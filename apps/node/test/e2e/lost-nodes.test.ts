@@ -1,15 +1,15 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { Program } from '@rrmq/test-support/program';
+import { getStatus } from '@rrmq/test-support/root-api-calls';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';
-import { Program } from '../support/program.ts';
-import { getStatus } from '../support/root-api-calls.ts';
 import { settledWith } from '../support/settled-cluster.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 describe('a node that lost its disk', () => {
   it('M13 is rejected under its old ID, and restores the cluster by joining as its own replacement', async () => {

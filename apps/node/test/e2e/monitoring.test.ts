@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Prometheus, hasPrometheus, monitoringFile } from '../support/prometheus.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 interface Dashboard {

@@ -3,11 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
-import { freePorts } from '../support/free-ports.ts';
-import { Program } from '../support/program.ts';
-import { TempFolder } from '../support/temp-folder.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { TestNames, canNameNodes } from '../support/test-names.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
 
 /**
  * Runs clients in sequence, each with a first URL whose DNS lookup hangs. Pending lookups keep the process alive, so it

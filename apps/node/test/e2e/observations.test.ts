@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { historySchema, workerListSchema } from '@rrmq/contract';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 describe('After a leader change', () => {

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect as openSocket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { Program } from '../support/program.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { Program } from '@rrmq/test-support/program';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 
 /** More connections than the node's open-file limit allows. */
 const CLIENTS = 400;

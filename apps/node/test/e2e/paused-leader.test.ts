@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Answer, call, createTopic, pop, publish } from '../support/root-api-calls.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { type Answer, call, createTopic, pop, publish } from '@rrmq/test-support/root-api-calls';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { takeOne } from '../support/take-one.ts';
-import { until } from '../support/until.ts';
 
 const PAUSE_MS = 3_000;
 const ANSWER_MS_MAX = 20_000;

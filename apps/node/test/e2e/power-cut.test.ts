@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 
 describe('kill -9 of all nodes at once', () => {
   it('loses no acked message and delivers no unpublished one', async () => {

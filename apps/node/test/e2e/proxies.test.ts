@@ -7,15 +7,15 @@ import { type AddressInfo, connect as dial, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Retry, type RrmqClient, connect } from '@rrmq/client';
-import { findBrowser, startBrowser } from '../support/browser.ts';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { DashboardTab } from '../support/dashboard-tab.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { RunningProxy, installedProxies } from '../support/proxy.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 /** With realistic durations and sizes, the tests take four minutes. */
 const IS_LONG = process.env['RRMQ_TEST_LONG'] === '1';

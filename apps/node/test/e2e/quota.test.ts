@@ -1,11 +1,11 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from '@jest/globals';
+import { Program } from '@rrmq/test-support/program';
+import { createTopic, pop, publish } from '@rrmq/test-support/root-api-calls';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { preload } from '../support/preload.ts';
-import { Program } from '../support/program.ts';
-import { createTopic, pop, publish } from '../support/root-api-calls.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 
 /** While the file named by `TEST_QUOTA` exists, writes to the store's first two pages fail with EDQUOT. */
 const SOURCE = `

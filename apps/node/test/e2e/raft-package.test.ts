@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { SimRandom } from '@rrmq/raft/testing';
+import { freePortRow } from '@rrmq/test-support/free-ports';
+import { until } from '@rrmq/test-support/until';
 import { readManifest } from '../../src/manifest.ts';
-import { freePortRow } from '../support/free-ports.ts';
-import { until } from '../support/until.ts';
 import { InstalledProject } from '../support/installed-project.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));

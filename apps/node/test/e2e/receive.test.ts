@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { lastIndex, receive, v1 } from '../support/v1-calls.ts';
 
 /** These tests share one cluster, and each uses a separate topic. The last test kills the leader. */

@@ -7,11 +7,11 @@ import { pipeline } from 'node:stream/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { BACKUP_MEDIA_TYPE } from '@rrmq/contract';
-import { THIS_RELEASE } from '../support/release.ts';
+import { THIS_RELEASE } from '@rrmq/test-support/release';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { rrmq } from '../support/rrmq.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 
 const CLI = join(THIS_RELEASE, 'apps/cli/bin/rrmq.js');

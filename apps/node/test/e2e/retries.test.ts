@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { type Delivered, receive, v1 } from '../support/v1-calls.ts';
 
 const ROUNDS = 5;

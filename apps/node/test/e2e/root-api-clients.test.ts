@@ -1,10 +1,10 @@
 import { request, type ClientRequest, type IncomingMessage } from 'node:http';
 import { once } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
-import { call, createTopic, publish } from '../support/root-api-calls.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { call, createTopic, publish } from '@rrmq/test-support/root-api-calls';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { takeOne } from '../support/take-one.ts';
-import { until } from '../support/until.ts';
 
 /** Usage patterns of existing root API clients. */
 describe('root API clients', () => {

@@ -2,10 +2,10 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import type { ClusterView } from '@rrmq/contract';
+import { Program } from '@rrmq/test-support/program';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
-import { Program } from '../support/program.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 const statusOf = async (url: string, method = 'GET') =>
   (await fetch(url, { method }).catch(() => undefined))?.status;

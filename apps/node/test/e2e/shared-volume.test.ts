@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { PATIENCE_MS } from '../support/until.ts';
 
 const program = fileURLToPath(new URL('../../bin/rrmq-node.js', import.meta.url));
 

@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { PATIENCE_MS } from '../support/until.ts';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 
 const shop = fileURLToPath(new URL('../../../../examples/shop.mjs', import.meta.url));
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 /** Large messages fill log segments quickly, so that the first segment is soon deleted. */
 const LARGE_BYTES = 2 ** 19;

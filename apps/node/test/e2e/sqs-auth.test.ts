@@ -9,7 +9,7 @@ import {
   SendMessageCommand,
 } from '@aws-sdk/client-sqs';
 import { describe, expect, it } from '@jest/globals';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { repository } from '../support/user-project.ts';
 
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';

@@ -1,6 +1,8 @@
 // Runs unmodified SQS clients against a follower, with the guide's configuration. See docs/internals/testing.md.
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import {
   CeleryApp,
   CLIENT_ENV,
@@ -11,8 +13,6 @@ import {
   runClient,
   untilEmpty,
 } from '../support/sqs-clients.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 /** Debian's AWS CLI predates the JSON protocol. Another `aws` on PATH may not. */
 const AWS = '/usr/bin/aws';

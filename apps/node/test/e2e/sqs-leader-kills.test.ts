@@ -8,10 +8,10 @@ import {
   type SQSClient,
 } from '@aws-sdk/client-sqs';
 import { describe, expect, it } from '@jest/globals';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { installedProxies, RunningProxy } from '../support/proxy.ts';
 import { CeleryApp, connectSqs, hasCelery, untilEmpty } from '../support/sqs-clients.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 const KILLS = Number(process.env['RRMQ_SQS_KILLS'] ?? 6);
 const GROUPS = 4;

@@ -4,10 +4,10 @@ import { type IncomingMessage, get } from 'node:http';
 import { type RequestOptions, get as getTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from '@jest/globals';
+import { startEmbedded } from '@rrmq/test-support/embedded';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { Authority } from '../support/authority.ts';
-import { startEmbedded } from '../support/embedded.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 
 /** Sends a Query request with `GET`, and returns the status and the body. */

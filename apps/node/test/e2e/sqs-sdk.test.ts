@@ -14,6 +14,8 @@ import {
 } from '@aws-sdk/client-sqs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { Consumer, type ConsumerOptions } from 'sqs-consumer';
 import {
   CLIENT_ENV,
@@ -22,8 +24,6 @@ import {
   guideCode,
   untilEmpty,
 } from '../support/sqs-clients.ts';
-import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
 let url: string;

@@ -7,10 +7,10 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { until } from '../support/until.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const WORKSTATION = 'your workstation';

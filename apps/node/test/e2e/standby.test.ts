@@ -2,16 +2,16 @@ import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type RrmqError, connect } from '@rrmq/client';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
 import { DistantAddress } from '../support/distant-address.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { JoinedNode } from '../support/joined-node.ts';
-import { Program } from '../support/program.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 const CONFIRM = ['--confirm', 'I accept that acknowledged messages may be lost'];
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { getStatus } from '../support/root-api-calls.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { getStatus } from '@rrmq/test-support/root-api-calls';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 describe('start', () => {
   it('a single node is the leader by the time it first responds', async () => {
@@ -14,7 +14,7 @@ describe('start', () => {
     expect(first.body).toEqual({ role: 'Leader', term: expect.any(Number) });
   });
 
-  // Most other tests start three nodes. `pnpm bench start` measures up to 19.
+  // Most other tests start three nodes.
   it.each([5, 9])('%i nodes agree on one leader', async (size) => {
     await using cluster = await TestCluster.start(size);
     await expectOneLeader(cluster);

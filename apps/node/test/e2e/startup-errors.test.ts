@@ -12,14 +12,14 @@ import {
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { Program } from '@rrmq/test-support/program';
+import { getStatus } from '@rrmq/test-support/root-api-calls';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { Load } from '../support/load.ts';
-import { Program } from '../support/program.ts';
-import { getStatus } from '../support/root-api-calls.ts';
 import { takeOne } from '../support/take-one.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 
 /** Covers the conditions that prevent a node from starting, and those that only cause a warning. */
 describe('a data directory', () => {

@@ -3,11 +3,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { startEmbedded } from '@rrmq/test-support/embedded';
+import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { readManifest } from '../../src/manifest.ts';
-import { TempFolder } from '../support/temp-folder.ts';
 import { InstalledProject, NPM_FLAGS } from '../support/installed-project.ts';
-import { startEmbedded } from '../support/embedded.ts';
-import { hasPostgres, startPostgres } from '../support/postgres.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 const { version } = readManifest();

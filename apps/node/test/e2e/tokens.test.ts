@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect, RrmqError } from '@rrmq/client';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 /** Returns the error code that the request fails with. */
 async function codeOf(call: Promise<unknown>): Promise<string> {

@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { startEmbedded } from '@rrmq/test-support/embedded';
+import { runModule } from '@rrmq/test-support/run-module';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 import { build } from 'esbuild';
-import { startEmbedded } from '../support/embedded.ts';
-import { runModule } from '../support/run-module.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { PATIENCE_MS } from '../support/until.ts';
 import { UserProject, repository } from '../support/user-project.ts';
 
 let project: UserProject;

@@ -2,15 +2,15 @@ import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
-import { freePorts } from '../support/free-ports.ts';
-import { playAcrossUpgrade } from '../support/handler-rules/across-upgrade.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { playAcrossUpgrade } from '@rrmq/test-support/handler-rules/across-upgrade';
+import { hasPostgres } from '@rrmq/test-support/postgres';
+import { THIS_RELEASE, buildRelease, hasCommit } from '@rrmq/test-support/release';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 import { runLibraryHandlers } from '../support/library-handlers.ts';
 import { IDS, MixedCluster } from '../support/mixed-cluster.ts';
-import { hasPostgres } from '../support/postgres.ts';
-import { THIS_RELEASE, buildRelease, hasCommit } from '../support/release.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { until } from '../support/until.ts';
 
 /**
  * Defines tests against an earlier release, which run only if `variable` is set. `RRMQ_RELEASE_<commit>` can name a

@@ -3,11 +3,11 @@ import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { Program } from '@rrmq/test-support/program';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
-import { Program } from '../support/program.ts';
-import { TestCluster } from '../support/test-cluster.ts';
 
 describe('nodes that were stopped with a backlog', () => {
   it('verify as intact after SIGTERM or SIGKILL, and keep the backlog on restart', async () => {

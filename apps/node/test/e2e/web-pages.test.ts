@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { type Server, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import type { Browser, Page } from 'playwright-core';
-import { findBrowser, startBrowser } from '../support/browser.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 
 /** A script that sends every kind of cross-site request that needs no preflight. Each would pop or publish a message. */

@@ -1,6 +1,6 @@
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 import axe from 'axe-core';
 import type { Browser, Page } from 'playwright-core';
-import { PATIENCE_MS } from './until.ts';
 
 /** A browser tab with a fresh profile. It records all console messages, page errors and requested origins. */
 export class DashboardTab {

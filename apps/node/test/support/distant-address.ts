@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { type Server, type Socket, connect, createServer } from 'node:net';
-import { freePorts } from './free-ports.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
 
 /**
  * The address of a node at another site. Peers connect through a proxy that delays each direction, and that adds one

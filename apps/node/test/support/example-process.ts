@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { expect } from '@jest/globals';
-import { PATIENCE_MS, until } from './until.ts';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 
 const examples = fileURLToPath(new URL('../../../../examples', import.meta.url));
 

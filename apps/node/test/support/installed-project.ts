@@ -2,9 +2,9 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { freePortRow } from './free-ports.ts';
-import { TempFolder } from './temp-folder.ts';
-import { until } from './until.ts';
+import { freePortRow } from '@rrmq/test-support/free-ports';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 
 export const NPM_FLAGS = ['--prefer-offline', '--no-audit', '--no-fund'];
 

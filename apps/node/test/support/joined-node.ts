@@ -1,6 +1,6 @@
-import { freePorts } from './free-ports.ts';
-import { Program } from './program.ts';
-import type { TempFolder } from './temp-folder.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { Program } from '@rrmq/test-support/program';
+import type { TempFolder } from '@rrmq/test-support/temp-folder';
 
 /** A node started without a config file, with a separate data directory. Disposing of it kills the process. */
 export class JoinedNode {

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from './free-ports.ts';
-import { startPostgres } from './postgres.ts';
-import { ReleaseNode, THIS_RELEASE, environmentForPnpm } from './release.ts';
-import { TempFolder } from './temp-folder.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { startPostgres } from '@rrmq/test-support/postgres';
+import { ReleaseNode, THIS_RELEASE, environmentForPnpm } from '@rrmq/test-support/release';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 
 /** For each handler, what happened to its job on a topic without retention and on a topic that stores results. */
 export type Outcomes = Record<string, { state: string; runs: number; effects: number }[]>;

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { type RrmqClient, RrmqError, connect } from '@rrmq/client';
-import { until } from './until.ts';
+import { until } from '@rrmq/test-support/until';
 
 /** SDK request timeout. It exceeds any failover, including one that must wait for nodes to start. */
 const CALL_MS_MAX = 30_000;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { ReleaseNode } from './release.ts';
-import { TempFolder } from './temp-folder.ts';
-import { STEADY_LEADER } from './test-cluster.ts';
-import { until } from './until.ts';
+import { ReleaseNode } from '@rrmq/test-support/release';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 export const IDS = [1, 2, 3];
 

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import type { TempFolder } from './temp-folder.ts';
+import type { TempFolder } from '@rrmq/test-support/temp-folder';
 
 /**
  * Compiles an `LD_PRELOAD` library that overrides libc functions, to simulate conditions that a test cannot otherwise

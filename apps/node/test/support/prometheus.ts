@@ -2,9 +2,9 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from './free-ports.ts';
-import { TempFolder } from './temp-folder.ts';
-import { until } from './until.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 
 /** Returns the path of a file in `deploy/monitoring`. */
 export const monitoringFile = (name: string): string =>

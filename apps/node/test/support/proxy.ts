@@ -2,9 +2,9 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { delimiter } from 'node:path';
-import { freePorts } from './free-ports.ts';
-import { TempFolder } from './temp-folder.ts';
-import { until } from './until.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 
 interface ProxyProgram {
   /** File name in `deploy/proxies`. */

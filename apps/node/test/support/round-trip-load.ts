@@ -1,6 +1,6 @@
 import { type HandlerConsumer, type RrmqClient, connect } from '@rrmq/client';
+import { until } from '@rrmq/test-support/until';
 import { Load } from './load.ts';
-import { until } from './until.ts';
 
 /** Publishes to and consumes from one topic through the SDK. Disposing of it stops the load. */
 export class RoundTripLoad {

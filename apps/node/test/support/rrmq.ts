@@ -1,4 +1,4 @@
-import { type Exit, Program } from './program.ts';
+import { type Exit, Program } from '@rrmq/test-support/program';
 
 /** The result of a CLI command. */
 export interface Ran {

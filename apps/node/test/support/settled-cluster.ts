@@ -1,5 +1,5 @@
 import type { ClusterView, RrmqClient } from '@rrmq/client';
-import { until } from './until.ts';
+import { until } from '@rrmq/test-support/until';
 
 /** Waits until the cluster has settled on exactly these voters and all are live. Returns the leader's view. */
 export async function settledWith(

@@ -4,8 +4,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { SQSClient } from '@aws-sdk/client-sqs';
-import { TempFolder } from './temp-folder.ts';
-import { PATIENCE_MS, until } from './until.ts';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { v1 } from './v1-calls.ts';
 
 const guide = readFileSync(new URL('../../../../docs/guides/sqs.md', import.meta.url), 'utf8');

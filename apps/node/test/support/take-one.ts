@@ -1,5 +1,5 @@
 import { connect } from '@rrmq/client';
-import { PATIENCE_MS, until } from './until.ts';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 
 /**
  * Waits for the first message on a topic, acks it and returns its body. This avoids pop, which loses the message if the

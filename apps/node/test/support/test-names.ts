@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { preload } from './preload.ts';
-import { TempFolder } from './temp-folder.ts';
 
 /** Resolves each `.test` name from a file of the same name, which contains one address per line or the word `silent`. */
 const SOURCE = `

@@ -2,7 +2,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { TempFolder } from './temp-folder.ts';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 
 export const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 

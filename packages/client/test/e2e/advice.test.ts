@@ -8,8 +8,7 @@ import {
   type TopicSettings,
   connect,
 } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
 
 let queue: EmbeddedQueue;
 let client: RrmqClient;

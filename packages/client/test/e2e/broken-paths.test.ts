@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RequestReport, type Retry, type RrmqClient, connect } from '@rrmq/client';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { Gateway } from '../../../../apps/bench/src/torture/gateways.ts';
-import { freePorts } from '../../../../apps/node/test/support/free-ports.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
 
 const web = (await import(new URL('../../dist/web.js', import.meta.url).href)) as {
   connect: typeof connect;

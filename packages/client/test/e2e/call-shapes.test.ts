@@ -10,8 +10,7 @@ import {
   defineJob,
   defineTopic,
 } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
 
 let queue: EmbeddedQueue;
 let client: RrmqClient;

@@ -10,10 +10,10 @@ import {
   type Topic,
   type TopicSettings,
 } from '@rrmq/client';
-import { runModule } from '../../../../apps/node/test/support/run-module.ts';
-import { TempFolder } from '../../../../apps/node/test/support/temp-folder.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { runModule } from '@rrmq/test-support/run-module';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 /** All tests in this file share one node, and each uses a separate topic. */
 let cluster: TestCluster;

@@ -11,8 +11,8 @@ import {
   type TopicSettings,
 } from '@rrmq/client';
 import { SimRandom } from '@rrmq/raft/testing';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 // Each trial runs random consumers on its own topic of a real node. Set RRMQ_SEED to run the trials from another seed.
 const FIRST_SEED = Number(process.env['RRMQ_SEED'] ?? 1);

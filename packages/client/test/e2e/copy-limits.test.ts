@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { startEmbedded } from '@rrmq/test-support/embedded';
 
 it('acks whose follow-ups exceed the limit on copies only together all succeed', async () => {
   const queue = await startEmbedded();

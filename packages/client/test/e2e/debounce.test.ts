@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { startEmbedded } from '@rrmq/test-support/embedded';
+import { until } from '@rrmq/test-support/until';
 
 let queue: Awaited<ReturnType<typeof startEmbedded>>;
 let client: RrmqClient;

@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect, defineTopic } from '@rrmq/client';
+import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 
 let queue: EmbeddedQueue;
 let client: RrmqClient;

@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type FlowStep, Reject, type RrmqClient, connect } from '@rrmq/client';
+import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 import { RecordingProxy } from '../support/recording-proxy.ts';
 
 let queue: EmbeddedQueue;

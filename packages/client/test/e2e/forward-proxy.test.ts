@@ -9,9 +9,9 @@ import { buffer } from 'node:stream/consumers';
 import * as tls from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, connect } from '@rrmq/client';
+import { runModule } from '@rrmq/test-support/run-module';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { generate } from 'selfsigned';
-import { runModule } from '../../../../apps/node/test/support/run-module.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 const LOGIN = `Basic ${btoa('user:p@ss')}`;
 const adminToken = 'an-admin-token-of-some-length';

@@ -1,6 +1,6 @@
 /** Runs a sample of the generated handlers in both Python engines, with real workers and a real queue. */
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
+import { startConnected } from '@rrmq/test-support/embedded';
 import { BATCH_SIZE, runBatch } from '../support/generated-handlers/python-sample.ts';
 
 const FIRST_SEED = Number(process.env['RRMQ_PYTHON_SEED'] ?? 1);

@@ -3,22 +3,19 @@ import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import {
-  HelperHost,
-  explainExclusion,
-} from '../../../../apps/node/test/support/handler-rules/helper-run.ts';
-import { Host } from '../../../../apps/node/test/support/handler-rules/host.ts';
-import { createLimiter } from '../../../../apps/node/test/support/handler-rules/limiter.ts';
-import { ScenarioRun } from '../../../../apps/node/test/support/handler-rules/scenario-run.ts';
+import { startEmbedded } from '@rrmq/test-support/embedded';
+import { HelperHost, explainExclusion } from '@rrmq/test-support/handler-rules/helper-run';
+import { Host } from '@rrmq/test-support/handler-rules/host';
+import { createLimiter } from '@rrmq/test-support/handler-rules/limiter';
 import {
   ENGINES,
   type Engine,
   type Scenario,
   listPlays,
   readScenarios,
-} from '../../../../apps/node/test/support/handler-rules/scenario.ts';
-import { PATIENCE_MS } from '../../../../apps/node/test/support/until.ts';
+} from '@rrmq/test-support/handler-rules/scenario';
+import { ScenarioRun } from '@rrmq/test-support/handler-rules/scenario-run';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 
 /** Scenarios mostly wait, so many run at once. Jest's own concurrency is limited to five tests. */
 const LANES = 30;

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type PeekOptions, type RrmqClient, type StoredMessage, connect } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
 
 const HOUR_MS = 3_600_000;
 

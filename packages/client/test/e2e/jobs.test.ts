@@ -15,11 +15,10 @@ import {
   type TopicSettings,
   connect,
 } from '@rrmq/client';
+import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
+import { until } from '@rrmq/test-support/until';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 import { RecordingProxy } from '../support/recording-proxy.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
 
 const KEEP = { retention: { completedMs: 3_600_000 } };
 

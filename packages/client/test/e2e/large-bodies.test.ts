@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type Topic, connect } from '@rrmq/client';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 
 const MIB = 1024 * 1024;
 const [FULL, LARGE] = [Buffer.alloc(8 * MIB, 0xfe), Buffer.alloc(7 * MIB, 0xfd)];

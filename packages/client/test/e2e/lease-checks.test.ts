@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { startConnected } from '@rrmq/test-support/embedded';
+import { until } from '@rrmq/test-support/until';
 import { RecordingProxy } from '../support/recording-proxy.ts';
 
 describe('a consumer', () => {

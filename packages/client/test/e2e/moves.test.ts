@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
+import { until } from '@rrmq/test-support/until';
 
 let queue: EmbeddedQueue;
 let client: RrmqClient;

@@ -17,17 +17,16 @@ import {
   defineJob,
   defineTopic,
 } from '@rrmq/client';
-import * as z from 'zod';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
 import {
   describeEntry,
   listCurrent,
   readOutput,
   waitForValue,
-} from '../../../../apps/node/test/support/handler-rules/output-log.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { PATIENCE_MS, until } from '../../../../apps/node/test/support/until.ts';
+} from '@rrmq/test-support/handler-rules/output-log';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
+import * as z from 'zod';
 import { RecordingProxy } from '../support/recording-proxy.ts';
 
 const DAY = 86_400_000;

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type RrmqError, type Topic, connect } from '@rrmq/client';
 import { SimRandom } from '@rrmq/raft/testing';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { type ProxyOptions, ReorderingProxy } from '../support/reordering-proxy.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 // Set RRMQ_SEED to run the trials from another seed.
 const SEED = Number(process.env['RRMQ_SEED'] ?? 1);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type Topic, connect } from '@rrmq/client';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 /** Longer than any test, so a blocked publish never ends by itself. */
 const TIMEOUT_MS = 600_000;

@@ -3,9 +3,9 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { BackupVerifier, connect } from '@rrmq/client';
+import { runModule } from '@rrmq/test-support/run-module';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { transform } from '@swc/core';
-import { runModule } from '../../../../apps/node/test/support/run-module.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 const clientFolder = fileURLToPath(new URL('../../', import.meta.url));
 const reference = readFileSync(join(clientFolder, '../../docs/reference/sdk.md'), 'utf8');

@@ -7,14 +7,10 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { findBrowser, findProgram, startBrowser } from '@rrmq/test-support/browser';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { type BuildOptions, build, transformSync } from 'esbuild';
 import type { Browser } from 'playwright-core';
-import {
-  findBrowser,
-  findProgram,
-  startBrowser,
-} from '../../../../apps/node/test/support/browser.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 const WEB_BYTES_MAX = 94 * 1024;
 

@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { type RrmqClient, type StandardSchema, type Topic, connect } from '@rrmq/client';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import * as v from 'valibot';
 import * as z from 'zod';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
 
 let cluster: TestCluster;
 let client: RrmqClient;

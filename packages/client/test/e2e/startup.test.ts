@@ -3,7 +3,7 @@ import { cpSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 
 const sdk = fileURLToPath(new URL('../../', import.meta.url));
 const cli = fileURLToPath(new URL('../../../../apps/cli/bin/rrmq.js', import.meta.url));

@@ -21,10 +21,9 @@ import {
   connect,
   defineTopic,
 } from '@rrmq/client';
+import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import { PATIENCE_MS, until } from '../../../../apps/node/test/support/until.ts';
 
 const DAY = 86_400_000;
 const JOB = { dedupId: 'job/1, é?' };

@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { SpanKind, SpanStatusCode } from '@opentelemetry/api';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { transform } from 'esbuild';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 interface Span {
   readonly name: string;

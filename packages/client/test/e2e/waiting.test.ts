@@ -1,9 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { JobFailed, type RrmqClient, RrmqError, type Topic, connect } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
+import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 const SETTINGS = { retention: { completedMs: 3_600_000 }, maxFailures: 1 };
 

@@ -13,9 +13,9 @@ import {
   defineJob,
   defineTopic,
 } from '@rrmq/client';
+import { startEmbedded } from '@rrmq/test-support/embedded';
+import { until as poll } from '@rrmq/test-support/until';
 import * as z from 'zod';
-import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
-import { until as poll } from '../../../../apps/node/test/support/until.ts';
 import { until } from '../support/fixture.ts';
 import { RecordingProxy } from '../support/recording-proxy.ts';
 

@@ -34,10 +34,10 @@ import {
   type RrmqOptions,
   type TopicOf,
 } from '@rrmq/nestjs';
+import { readyBodies, startConnected } from '@rrmq/test-support/embedded';
+import { until } from '@rrmq/test-support/until';
 import { EMPTY, NEVER, defer, finalize, from, of, throwError } from 'rxjs';
 import { z } from 'zod';
-import { readyBodies, startConnected } from '../../../../apps/node/test/support/embedded.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
 
 let embedded: Awaited<ReturnType<typeof startConnected>>;
 let client: RrmqClient;

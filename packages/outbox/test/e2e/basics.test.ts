@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { CREATE_TABLE_SQL, enqueue, startRelay } from '@rrmq/outbox';
+import { startConnected } from '@rrmq/test-support/embedded';
+import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
+import { until } from '@rrmq/test-support/until';
 import { Client } from 'pg';
-import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
-import { hasPostgres, startPostgres } from '../../../../apps/node/test/support/postgres.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/rrmq-outbox.js', import.meta.url));
 

@@ -12,14 +12,14 @@ import {
   enqueue,
   startRelay,
 } from '@rrmq/outbox';
+import { startConnected } from '@rrmq/test-support/embedded';
+import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Kysely, PostgresDialect } from 'kysely';
 import { Client, Pool, type PoolClient, type PoolConfig } from 'pg';
 import { z } from 'zod';
-import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
-import { hasPostgres, startPostgres } from '../../../../apps/node/test/support/postgres.ts';
-import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
-import { until } from '../../../../apps/node/test/support/until.ts';
 import { hasPgBouncer, startPgBouncer } from './pgbouncer.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/rrmq-outbox.js', import.meta.url));

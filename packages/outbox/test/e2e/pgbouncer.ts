@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { until } from '@rrmq/test-support/until';
 import { Pool } from 'pg';
-import { until } from '../../../../apps/node/test/support/until.ts';
 
 const PROGRAM = '/usr/sbin/pgbouncer';
 

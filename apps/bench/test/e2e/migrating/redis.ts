@@ -1,8 +1,8 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { freePorts } from '../../../../node/test/support/free-ports.ts';
-import { TempFolder } from '../../../../node/test/support/temp-folder.ts';
-import { until } from '../../../../node/test/support/until.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 
 export const hasRedis = spawnSync('redis-server', ['--version']).status === 0;
 

@@ -10,9 +10,9 @@ import type {
   RrmqClient,
   Topic,
 } from '@rrmq/client';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import type * as BullMq from 'bullmq';
 import type PgBoss from 'pg-boss';
-import { PATIENCE_MS, until } from '../../../../node/test/support/until.ts';
 import type { Section } from './guide.ts';
 
 export const bullmq = createRequire(import.meta.url)('bullmq') as typeof BullMq;

@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SimRandom } from '@rrmq/raft/testing';
+import type { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 import { transformSync } from 'esbuild';
-import type { TestCluster } from '../../support/test-cluster.ts';
-import { until } from '../../support/until.ts';
 import type { JournalLine } from './flow-plans.ts';
 import type { WorkerSettings } from './flow-worker.ts';
 

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { until } from '../../support/until.ts';
+import { until } from '@rrmq/test-support/until';
 import { receive, v1 } from '../../support/v1-calls.ts';
 
 /** Statuses that guarantee the request had no effect, so any client may retry it. */

@@ -1,6 +1,6 @@
+import type { TestCluster } from '@rrmq/test-support/test-cluster';
 import { type Account, accountFor } from '../../support/accounting.ts';
 import { Load } from '../../support/load.ts';
-import type { TestCluster } from '../../support/test-cluster.ts';
 
 const TOPICS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'] as const;
 

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { appendFileSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { TempFolder } from '../../support/temp-folder.ts';
-import { until } from '../../support/until.ts';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { until } from '@rrmq/test-support/until';
 import { type Outcome, attempt } from './commands.ts';
 import type { Host } from './network.ts';
 

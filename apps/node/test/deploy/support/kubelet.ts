@@ -1,8 +1,8 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { HTTPError } from 'got';
-import { TempFolder } from '../../support/temp-folder.ts';
 import type { Mount } from './container.ts';
 import type { ControlPlane } from './control-plane.ts';
 import type { Network } from './network.ts';

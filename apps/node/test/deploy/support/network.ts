@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { type Socket, connect, createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { TempFolder } from '../../support/temp-folder.ts';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { run } from './commands.ts';
 
 /** This process's address on the bridge, where the DNS server listens. */

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { connect } from '@rrmq/client';
-import { until } from '../../support/until.ts';
+import { until } from '@rrmq/test-support/until';
 import type { Outcome } from './commands.ts';
 import { ControlPlane } from './control-plane.ts';
 import { Kubelet } from './kubelet.ts';

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { until } from '../../support/until.ts';
+import { until } from '@rrmq/test-support/until';
 import { report } from './commands.ts';
 
 const PRODUCERS = 4;

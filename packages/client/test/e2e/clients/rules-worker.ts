@@ -1,4 +1,4 @@
-/** The TypeScript interpreter of `support/handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
+/** The TypeScript interpreter of `test-support/src/handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
 import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
@@ -23,13 +23,13 @@ import type {
   Instruction,
   Program,
   Work,
-} from '../../../../../apps/node/test/support/handler-rules/program.ts';
+} from '@rrmq/test-support/handler-rules/program';
 import type {
   ConsumerSetup,
   Report,
   Request,
   WorkerSetup,
-} from '../../../../../apps/node/test/support/handler-rules/worker-process.ts';
+} from '@rrmq/test-support/handler-rules/worker-process';
 
 // On a busy machine, the queue can be silent for several seconds.
 const client = connect(process.argv[1] ?? '', { answerTimeoutMs: 15_000, timeoutMs: 60_000 });

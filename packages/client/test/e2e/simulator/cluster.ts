@@ -1,7 +1,4 @@
-import {
-  type SimulatedNode,
-  startSimulatedNode,
-} from '../../../../../apps/node/test/support/simulated-node.ts';
+import { type SimulatedNode, startSimulatedNode } from '@rrmq/test-support/simulated-node';
 import { type RrmqClient, connectWith } from '../../../src/client.ts';
 import { type ConnectOptions, parseOptions } from '../../../src/common/options.ts';
 import { Isolation } from '../../../src/consuming/running/isolation.ts';

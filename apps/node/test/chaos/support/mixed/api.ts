@@ -8,7 +8,7 @@ import {
   v1Endpoints,
 } from '@rrmq/contract';
 import type { SimRandom } from '@rrmq/raft/testing';
-import { PATIENCE_MS } from '../../../support/until.ts';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 import { type History, brief } from './history.ts';
 import { ADMIN_TOKEN, type Nodes } from './nodes.ts';
 

@@ -1,5 +1,5 @@
 import { DEDUP_PREFIX, type PeekedBody, type TopicBody } from '@rrmq/contract';
-import { PATIENCE_MS, until } from '../../../support/until.ts';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { type Actor, type Era, TOPICS } from './actor.ts';
 import type { Api, Request } from './api.ts';
 import { plainAck, receive, settle } from './consuming.ts';

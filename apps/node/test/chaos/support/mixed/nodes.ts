@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
-import type { Program } from '../../../support/program.ts';
-import { TempFolder } from '../../../support/temp-folder.ts';
-import { TestCluster } from '../../../support/test-cluster.ts';
+import type { Program } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import type { History } from './history.ts';
 
 export const ADMIN_TOKEN = 'admin-token-of-the-mixed-workload';

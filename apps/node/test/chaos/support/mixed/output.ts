@@ -1,4 +1,4 @@
-import { PATIENCE_MS } from '../../../support/until.ts';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 import type { Action, Actor, Era } from './actor.ts';
 import type { Request } from './api.ts';
 import { resultOf } from './bodies.ts';

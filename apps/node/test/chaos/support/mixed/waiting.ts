@@ -1,5 +1,5 @@
 import type { JobStatusBody, Problem, WaitOutcomeBody } from '@rrmq/contract';
-import { PATIENCE_MS } from '../../../support/until.ts';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
 import type { Action, Actor } from './actor.ts';
 import { resultOf } from './bodies.ts';
 import { plainAck, receive, settle } from './consuming.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { BACKUP_MEDIA_TYPE, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
 import { SimRandom } from '@rrmq/raft/testing';
-import { until } from '../../../support/until.ts';
+import { until } from '@rrmq/test-support/until';
 import { type Action, Actor, Era, TOPICS } from './actor.ts';
 import { Api } from './api.ts';
 import { audit, drain } from './audit.ts';

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 /** The root directory of this checkout. */
-export const THIS_RELEASE = fileURLToPath(new URL('../../../../', import.meta.url));
+export const THIS_RELEASE = fileURLToPath(new URL('../../../', import.meta.url));
 
 /** Returns whether the commit is available. A shallow clone or an archive lacks earlier commits. */
 export const hasCommit = (commit: string): boolean =>

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { until } from './until.ts';
 
 /** Package directories, keyed by command name. */
-const PROGRAMS = { 'rrmq-node': '../../', rrmq: '../../../cli/' } as const;
+const PROGRAMS = { 'rrmq-node': '../../../apps/node/', rrmq: '../../../apps/cli/' } as const;
 
 export interface Exit {
   readonly code: number | null;

@@ -1,15 +1,19 @@
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { type RrmqClient, connect } from '@rrmq/client';
-import type * as Embedded from '../../src/embedded/index.ts';
+import type * as Embedded from '../../../apps/node/src/embedded/index.ts';
 
 /** The built module. The sources cannot run, because the worker thread loads the server bundle. */
-export const EMBEDDED_FILE = fileURLToPath(new URL('../../dist/embedded.cjs', import.meta.url));
+export const EMBEDDED_FILE = fileURLToPath(
+  new URL('../../../apps/node/dist/embedded.cjs', import.meta.url),
+);
 
 export const { startEmbedded } = createRequire(import.meta.url)(EMBEDDED_FILE) as typeof Embedded;
 
+export type EmbeddedQueue = Embedded.EmbeddedQueue;
+
 interface Connected extends AsyncDisposable {
-  readonly queue: Embedded.EmbeddedQueue;
+  readonly queue: EmbeddedQueue;
   readonly client: RrmqClient;
 }
 
