@@ -134,7 +134,7 @@ function findDuplicate(
 ): number | undefined {
   const [flow = Infinity] = jobIndex.find(flows.record.slot, Term.flowDedupId(topic, dedupId));
   const row = flows.find(flow);
-  if (row === undefined || (row.open === 0 && (row.dedupUntil ?? 0) <= at)) return undefined;
+  if (row === undefined || (row.open === 0 && (row.reservedUntil ?? 0) <= at)) return undefined;
   return flows.identityOf(flow, row)?.dedupId === dedupId && flows.topicsOf(flow)[0] === topic
     ? flow
     : undefined;
@@ -170,10 +170,10 @@ function publishFlow(
   const { length: size } = rows;
   const counts = { size, open: size, completed: 0, failed: 0 };
   const times = { createdAt: state.at, finishedAt: undefined, retentionMs };
-  const dedupUntil =
+  const reservedUntil =
     dedupId === undefined ? 0 : state.at + (placed[0]?.target.settings.dedupMs ?? 0);
   flowsOf(state).add(
-    { name: flowName, ...counts, ...times, ...(identity && { dedupUntil }) },
+    { name: flowName, ...counts, ...times, ...(identity && { reservedUntil }) },
     rows,
     identity,
   );

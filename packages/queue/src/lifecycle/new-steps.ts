@@ -145,7 +145,7 @@ export function createOwnFlow(state: QueueState, topic: Topic, sequence: number)
     completed: 0,
     failed: 0,
     retentionMs: 0,
-    dedupUntil: 0,
+    reservedUntil: 0,
     claims: createClaims(state, topic, message),
     job: {
       state: 'running',

@@ -65,7 +65,7 @@ function storeFlow(state: QueueState, flow: number, before: FlowRow, after: Flow
   if (after.finishedAt === undefined) outcomes?.changed?.(0, flow);
   else outcomes?.flow(flow);
   if (after.open > 0) return;
-  flows.queue(Math.max(at + after.retentionMs, after.dedupUntil ?? 0), {
+  flows.queue(Math.max(at + after.retentionMs, after.reservedUntil ?? 0), {
     kind: 'delete',
     flow,
     next: 0,

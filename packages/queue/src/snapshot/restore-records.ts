@@ -442,7 +442,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.rerunFrom !== undefined) return 'stepReruns';
       if ((value.revisions ?? value.resumedDelivery) !== undefined) return 'stepProtocol';
       if (value.job !== undefined || value.size > MESSAGES_PER_COMMAND_MAX) return 'durableSteps';
-      if (value.dedupUntil !== undefined) return 'flowIdentity';
+      if (value.reservedUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
       if (value?.durable?.rank !== undefined) return 'stepRanks';

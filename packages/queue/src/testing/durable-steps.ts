@@ -361,7 +361,7 @@ export function createFlow(state: ReferenceState, { topic, held }: Job): ModelFl
     name: shortened(topic.name, STEP_NAME_BYTES_MAX),
     createdAt: state.at,
     retentionMs: 0,
-    dedupUntil: 0,
+    reservedUntil: 0,
     identity: {
       ...(key !== undefined && { key }),
       ...(dedupId !== undefined && { dedupId }),

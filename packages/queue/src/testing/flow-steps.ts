@@ -273,7 +273,7 @@ export function endRetention(state: ReferenceState, flow: ModelFlow | undefined)
 function deleteIfDone(state: ReferenceState, flow: ModelFlow): void {
   if (flow.steps.some(isOpen) || flow.job?.isRetained === true) return;
   const task = {
-    at: Math.max(state.at + flow.retentionMs, flow.dedupUntil),
+    at: Math.max(state.at + flow.retentionMs, flow.reservedUntil),
     kind: 'delete',
     flow,
   } as const;

@@ -51,14 +51,14 @@ export function publishFlow(state: ReferenceState, command: PublishFlow): QueueR
       flow.identity?.dedupId === dedupId &&
       [...flow.topics][0] === command.steps[0]?.topic,
   );
-  if (known && (known.steps.some(isOpen) || state.at < known.dedupUntil))
+  if (known && (known.steps.some(isOpen) || state.at < known.reservedUntil))
     return { ok: true, kind: 'flow-repeated', flow: known.number };
   const steps = admitSteps(state, command.steps);
   if ('code' in steps) return steps;
   state.flowsCreated += 1;
   const { flowsCreated: number, at: createdAt } = state;
   const topics = new Set(steps.map(({ topic }) => topic));
-  const dedupUntil =
+  const reservedUntil =
     dedupId === undefined ? 0 : state.at + (steps[0]?.target.settings.dedupMs ?? 0);
   const flow: ModelFlow = {
     number,
@@ -66,7 +66,7 @@ export function publishFlow(state: ReferenceState, command: PublishFlow): QueueR
     retentionMs,
     name: flowName,
     identity,
-    dedupUntil,
+    reservedUntil,
     topics,
     steps: [],
   };

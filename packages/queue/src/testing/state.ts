@@ -102,7 +102,7 @@ export interface ModelFlow {
   readonly steps: ModelStep[];
   readonly name: string;
   readonly identity: FlowIdentity | undefined;
-  readonly dedupUntil: number;
+  readonly reservedUntil: number;
   /** Set once a step has failed with `flowOutcomes`. A fault is a failure that no cancel or dependency has caused. */
   failures?: { cancelled: number; faults: number };
   /** Whether a `runAnyway` step waits for indirect dependencies. */

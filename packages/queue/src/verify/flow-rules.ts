@@ -29,7 +29,7 @@ export function checkSteps(number: number, flow: FlowRow, steps: readonly StepRo
     steps.filter(({ status }) => statuses.includes(status)).length;
   ensure(
     flow.size === steps.length &&
-      (flow.dedupUntil !== undefined || flow.name === steps.at(-1)?.name) &&
+      (flow.reservedUntil !== undefined || flow.name === steps.at(-1)?.name) &&
       areDurableStepsValid(flow, steps) &&
       areResultSizesValid(flow, steps) &&
       flow.completed === count('completed') &&

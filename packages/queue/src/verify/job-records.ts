@@ -93,9 +93,9 @@ export interface JobContext {
 }
 
 /** Returns the rows that describe a flow, besides its steps and results. */
-const partsOf = ({ dedupUntil, job, hasOutput, hasInbox }: FlowRow): number[] => [
+const partsOf = ({ reservedUntil, job, hasOutput, hasInbox }: FlowRow): number[] => [
   StepPart.topics,
-  ...(dedupUntil === undefined ? [] : [StepPart.identity]),
+  ...(reservedUntil === undefined ? [] : [StepPart.identity]),
   ...(job === undefined ? [] : [StepPart.names]),
   ...(hasOutput ? [StepPart.output] : []),
   ...(hasInbox ? [StepPart.inbox] : []),

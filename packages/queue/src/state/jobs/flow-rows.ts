@@ -167,7 +167,7 @@ interface FlowParts extends Pick<Flow, 'generation'> {
   readonly hasInbox?: true;
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
-  readonly dedupUntil?: number;
+  readonly reservedUntil?: number;
   readonly failures?: FlowFailures | undefined;
   /** The job's revision, and the position of the step that each of the latest revisions changed, oldest first. */
   readonly revisions?: { readonly last: number; readonly recent: Positions };
@@ -319,7 +319,7 @@ const STORED_POSITIONS: Layout<Positions> = {
 export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_COUNTS, [
   { bit: 0, fields: { failures: FAILURES } },
   { bit: 1, fields: { job: FLOW_JOB } },
-  { bit: 2, fields: { dedupUntil: U64 } },
+  { bit: 2, fields: { reservedUntil: U64 } },
   {
     bit: 3,
     fields: {

@@ -260,8 +260,8 @@ export class Flows {
     };
   }
 
-  identityOf(flow: number, { dedupUntil }: FlowRow): FlowIdentity | undefined {
-    if (dedupUntil === undefined) return undefined;
+  identityOf(flow: number, { reservedUntil }: FlowRow): FlowIdentity | undefined {
+    if (reservedUntil === undefined) return undefined;
     return this.#rows.read(this.#stepKey({ flow, position: 0 }, StepPart.identity), FLOW_IDENTITY);
   }
 
