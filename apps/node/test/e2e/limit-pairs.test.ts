@@ -144,9 +144,11 @@ describe('a node with a heap of 256 MiB', () => {
   it('serves a burst of the largest SQS receives to clients that do not read', async () => {
     for (let count = 0; count < 120; count += 1)
       await ok('POST', 'topics/jobs/messages', { body: '’'.padEnd(1_000_000, 'x') });
-    const query = '?Action=ReceiveMessage&QueueUrl=/000000000000/jobs&MaxNumberOfMessages=10';
-    // The node refuses a request that arrives after earlier responses have used half of its send budget.
-    expect(await countAdmitted(1, 30, () => open(query))).toBeGreaterThanOrEqual(15);
+    // Each response holds five messages. The long poll gives a slow node 30 seconds for the burst instead of 10.
+    const query =
+      '?Action=ReceiveMessage&QueueUrl=/000000000000/jobs&MaxNumberOfMessages=10&WaitTimeSeconds=20';
+    expect(await countAdmitted(1, 24, () => open(query))).toBe(24);
+    expect(await ok('GET', 'topics/jobs')).toMatchObject({ stats: { leased: 120 } });
   });
 
   it('refuses some polls for the most and largest results if their clients do not read', async () => {
