@@ -17,106 +17,46 @@ import {
   type V1ReplyOf,
 } from '@rrmq/contract';
 
-describe('the /v1 endpoint table', () => {
-  it('lists every endpoint', () => {
-    const calls = Object.entries(v1Endpoints).map(
-      ([name, row]) => `${name}: ${row.method} ${row.path} (${row.access}, ${row.answeredBy})`,
-    );
-    expect(calls).toEqual([
-      'listTopics: GET /v1/topics (any-token, any-node)',
-      'getTopic: GET /v1/topics/:topic (any-token, any-node)',
-      'putTopic: PUT /v1/topics/:topic (manage, leader)',
-      'patchTopic: PATCH /v1/topics/:topic (manage, leader)',
-      'deleteTopic: DELETE /v1/topics/:topic (manage, leader)',
-      'pauseTopic: POST /v1/topics/:topic/pause (manage, leader)',
-      'resumeTopic: POST /v1/topics/:topic/resume (manage, leader)',
-      'purgeTopic: POST /v1/topics/:topic/purge (manage, leader)',
-      'publishMessages: POST /v1/topics/:topic/messages (publish, leader)',
-      'receive: POST /v1/topics/:topic/receive (receive, leader)',
-      'streamMessages: GET /v1/topics/:topic/stream (receive, leader)',
-      'settle: POST /v1/topics/:topic/settle (receive, leader)',
-      'ack: POST /v1/topics/:topic/ack (receive, leader)',
-      'nack: POST /v1/topics/:topic/nack (receive, leader)',
-      'release: POST /v1/topics/:topic/release (receive, leader)',
-      'reject: POST /v1/topics/:topic/reject (receive, leader)',
-      'extend: POST /v1/topics/:topic/extend (receive, leader)',
-      'checkLeases: POST /v1/topics/:topic/leases/check (receive, leader)',
-      'progress: POST /v1/topics/:topic/progress (receive, leader)',
-      'updateJob: POST /v1/topics/:topic/update (receive, leader)',
-      'replayMessage: POST /v1/topics/:topic/messages/:id/replay (manage, leader)',
-      'peekMessages: GET /v1/topics/:topic/messages (receive, any-node)',
-      'getMessage: GET /v1/topics/:topic/messages/:id (receive, any-node)',
-      'patchMessage: PATCH /v1/topics/:topic/messages/:id (manage, leader)',
-      'cancelMessage: DELETE /v1/topics/:topic/messages/:id (manage, leader)',
-      'redrive: POST /v1/topics/:topic/dead/redrive (manage, leader)',
-      'cancelRedrive: DELETE /v1/topics/:topic/dead/redrive (manage, leader)',
-      'exportMessages: GET /v1/topics/:topic/export (receive, any-node)',
-      'changeMessages: POST /v1/topics/:topic/bulk (manage, leader)',
-      'exportAllTopics: GET /v1/export (receive, any-node)',
-      'changeAllTopics: POST /v1/bulk (manage, leader)',
-      'startMove: POST /v1/topics/:topic/moves (manage, leader)',
-      'listMoves: GET /v1/topics/:topic/moves (any-token, any-node)',
-      'cancelMove: DELETE /v1/topics/:topic/moves (manage, leader)',
-      'publishFlow: POST /v1/flows (publish, leader)',
-      'listFlows: GET /v1/flows (receive, any-node)',
-      'getFlow: GET /v1/flows/:id (receive, any-node)',
-      'getFlowStep: GET /v1/flows/:id/steps/:step (receive, any-node)',
-      'getDependencies: GET /v1/topics/:topic/messages/:id/dependencies (receive, any-node)',
-      'cancelFlow: DELETE /v1/flows/:id (manage, leader)',
-      'recordSteps: POST /v1/topics/:topic/steps (receive, leader)',
-      'recordStepBatch: POST /v1/topics/:topic/steps/batch (receive, leader)',
-      'getStepChanges: POST /v1/topics/:topic/steps/changes (receive, any-node)',
-      'resumeJob: POST /v1/topics/:topic/steps/resume (receive, leader)',
-      'listSteps: GET /v1/topics/:topic/messages/:id/steps (receive, any-node)',
-      'sendSignal: POST /v1/topics/:topic/messages/:id/signals (publish, leader)',
-      'watchJob: GET /v1/topics/:topic/messages/:id/watch (receive, any-node)',
-      'watchFlow: GET /v1/flows/:id/watch (receive, any-node)',
-      'waitForMany: POST /v1/waits (receive, any-node)',
-      'getResults: POST /v1/topics/:topic/results (receive, any-node)',
-      'appendOutput: POST /v1/topics/:topic/output (receive, leader)',
-      'readOutput: GET /v1/topics/:topic/messages/:id/output (receive, any-node)',
-      'getOutputChecksums: GET /v1/topics/:topic/messages/:id/output/checksums (receive, any-node)',
-      'subscribe: PUT /v1/topics/:topic/subscriptions/:source (manage, leader)',
-      'listSubscriptions: GET /v1/topics/:topic/subscriptions (any-token, any-node)',
-      'unsubscribe: DELETE /v1/topics/:topic/subscriptions/:source (manage, leader)',
-      'putSchedule: PUT /v1/schedules/:name (manage, leader)',
-      'getSchedule: GET /v1/schedules/:name (manage, any-node)',
-      'listSchedules: GET /v1/schedules (any-token, any-node)',
-      'pauseSchedule: POST /v1/schedules/:name/pause (manage, leader)',
-      'resumeSchedule: POST /v1/schedules/:name/resume (manage, leader)',
-      'runSchedule: POST /v1/schedules/:name/run (manage, leader)',
-      'deleteSchedule: DELETE /v1/schedules/:name (manage, leader)',
-      'listTokens: GET /v1/tokens (admin, leader)',
-      'createToken: POST /v1/tokens (admin, leader)',
-      'deleteToken: DELETE /v1/tokens/:id (admin, leader)',
-      'getAccess: GET /v1/access (any-token, leader)',
-      'getCaller: GET /v1/caller (open, any-node)',
-      'putAccess: PUT /v1/access (admin, leader)',
-      'getCluster: GET /v1/cluster (any-token, any-node)',
-      'clusterEvents: GET /v1/cluster/events (any-token, any-node)',
-      'addMember: POST /v1/cluster/members (admin, leader)',
-      'removeMembers: DELETE /v1/cluster/members/:ids (admin, leader)',
-      'promoteMembers: POST /v1/cluster/members/:ids/promote (admin, leader)',
-      'transferLeadership: POST /v1/cluster/leadership (admin, leader)',
-      'finalizeUpgrade: POST /v1/cluster/finalize (admin, leader)',
-      'getNode: GET /v1/node (any-token, any-node)',
-      'watchCluster: GET /v1/cluster/watch (any-token, any-node)',
-      'listProblems: GET /v1/problems (any-token, leader)',
-      'listWorkers: GET /v1/workers (any-token, leader)',
-      'getHistory: GET /v1/history (any-token, leader)',
-      'listDeadReasons: GET /v1/topics/:topic/dead/reasons (receive, any-node)',
-      'searchCluster: GET /v1/search (receive, any-node)',
-      'countMessages: GET /v1/count (receive, any-node)',
-      'listRootCauses: GET /v1/dead/causes (receive, any-node)',
-      'diagnoseTopic: GET /v1/topics/:topic/diagnosis (any-token, leader)',
-      'diagnoseMessage: GET /v1/topics/:topic/messages/:id/diagnosis (receive, leader)',
-      'saveBackup: GET /v1/backup (admin, any-node)',
-      'restoreBackup: POST /v1/backup (admin, leader)',
-      'resumeRestored: POST /v1/backup/resume (admin, leader)',
-      'getOpenApi: GET /v1/openapi.json (any-token, any-node)',
-    ]);
+const findEndpoints = (test: (row: V1Endpoint) => boolean): string[] =>
+  Object.entries<V1Endpoint>(v1Endpoints).flatMap(([name, row]) => (test(row) ? name : []));
+
+/** Whether one of an endpoint's examples has a field with a matching name. */
+const showsField = ({ examples }: V1Endpoint, names: string): boolean =>
+  new RegExp(`"(?:${names})":`).test(JSON.stringify(examples));
+
+describe('the scopes of the /v1 endpoints', () => {
+  it('let a request without a token only ask who it is', () => {
+    expect(findEndpoints(({ access }) => access === 'open')).toEqual(['getCaller']);
   });
 
+  it('let a token without a scope neither write nor read the data of a job', () => {
+    const isSensitive = (row: V1Endpoint) =>
+      row.method !== 'GET' || showsField(row, 'body|result') || row.path.includes('/messages');
+    expect(findEndpoints((row) => row.access === 'any-token' && isSensitive(row))).toEqual([]);
+  });
+
+  it('let a producer only publish and signal', () => {
+    const allowed = findEndpoints(({ access }) => access === 'publish');
+    expect(allowed).toEqual(['publishMessages', 'publishFlow', 'sendSignal']);
+  });
+
+  it('let a consumer change only the messages whose lease tokens it holds', () => {
+    const writes = (row: V1Endpoint) => row.method !== 'GET' && row.answeredBy === 'leader';
+    const withoutLease = findEndpoints(
+      (row) => row.access === 'receive' && writes(row) && !showsField(row, 'tokens?'),
+    );
+    expect(withoutLease).toEqual([]);
+  });
+
+  it('reserve tokens, backups and changes to the cluster for admins', () => {
+    const administers = ({ method, path }: V1Endpoint) =>
+      /^\/v1\/(?:tokens|backup)/.test(path) ||
+      (method !== 'GET' && /^\/v1\/(?:cluster|access)/.test(path));
+    expect(findEndpoints(({ access }) => access === 'admin')).toEqual(findEndpoints(administers));
+  });
+});
+
+describe('the /v1 endpoint table', () => {
   it('uses every defined parameter and no others', () => {
     const named = Object.values(v1Endpoints).flatMap((row: V1Endpoint) => row.parameters ?? []);
     expect(new Set(named)).toEqual(new Set(Object.keys(v1Parameters)));
