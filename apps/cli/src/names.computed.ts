@@ -1,10 +1,22 @@
 /** Names from the files of the contract that need Zod. The build contains only the results. */
-import { deliverySchema, peekedSchema } from '@rrmq/contract';
+import { type FieldFeature, deliverySchema, peekedSchema } from '@rrmq/contract';
+import { listOptions, optionValues } from '@rrmq/contract/internal';
 
 export { allMessageStates, flowStates, messageStates } from '@rrmq/contract';
 
-/** The fields of a message in any response. */
-export const messageFields: readonly string[] = Object.keys({
+/** The fields of a message in any response, except for those that are also options of a new message. */
+export const reportedFields: readonly string[] = Object.keys({
   ...peekedSchema.shape,
   ...deliverySchema.shape,
+}).filter((field) => listOptions('publish').every(({ name }) => name !== field));
+
+/** The flags that set message options. */
+export const messageFlags = optionValues.flatMap(({ path, flag, help = '', schema, contexts }) => {
+  const choices = schema.type === 'enum' ? (Reflect.get(schema, 'options') as string[]) : undefined;
+  return flag === undefined ? [] : { path, flag, help, choices, contexts };
 });
+
+/** The features that the message of a schedule can need. */
+export const scheduledMessageFeatures = listOptions('schedule').map(
+  ({ name, feature }): FieldFeature => [`message.${name}`, feature],
+);

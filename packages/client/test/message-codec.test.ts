@@ -1,6 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
+import { listOptions } from '@rrmq/contract/internal';
 import { encodeInline } from '../src/messages/detached-bodies.ts';
-import { type NewMessage, encodeBodies, encodeMessage } from '../src/messages/message-codec.ts';
+import {
+  type NewMessage,
+  encodeBodies,
+  encodeMessage,
+  messageRequirement,
+} from '../src/messages/message-codec.ts';
 import { errorOf } from './support/fixture.ts';
 
 class Mail {
@@ -46,6 +52,14 @@ it.each<[string, readonly unknown[]]>([
   const messages = bodies.map((body) => ({ body }));
   expect(encodeBodies(messages)).toBe(oneByOne(messages));
 });
+
+it.each(listOptions('publish'))(
+  'The option $name is sent and needs $feature',
+  ({ name, feature }) => {
+    expect(JSON.parse(encodeMessage(0, { [name]: 1 }).text)).toEqual({ body: 0, [name]: 1 });
+    expect(messageRequirement({ [name]: 1 })?.[0] ?? 'base').toBe(feature);
+  },
+);
 
 it.each<[string, NewMessage]>([
   ['a key', { body: 1, key: 'k' }],

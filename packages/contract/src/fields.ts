@@ -1,5 +1,10 @@
 import * as z from 'zod';
-import { DELAY_MS_MAX, TOPIC_NAME_BYTES_MAX } from './limits.ts';
+import {
+  ATTRIBUTES_BYTES_MAX,
+  ATTRIBUTES_MAX,
+  DELAY_MS_MAX,
+  TOPIC_NAME_BYTES_MAX,
+} from './limits.ts';
 
 /**
  * Schema builders for request and response fields. `parseBody` prefixes the schemas' error messages with the field
@@ -97,12 +102,6 @@ export const allMessageStates = [...messageStates, 'waiting', 'completed'] as co
 /** The states that select messages. `retrying` and `scheduled` are the two parts of `delayed`. */
 export const selectableStates = [...allMessageStates, 'all', 'retrying', 'scheduled'] as const;
 
-/** The values of a message's `dedupUntil`. */
-export const dedupRules = ['finished', 'started'] as const;
-
-/** The values of a message's `onDuplicate`. */
-export const duplicateActions = ['drop', 'replace'] as const;
-
 export const flowStates = ['running', 'completed', 'failed', 'cancelled'] as const;
 
 export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) {
@@ -158,6 +157,24 @@ export const base64Schema = z
     (text) => text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text),
     'must be base64 with padding',
   );
+
+/** Name-value metadata on a message, visible to consumers and subscription filters. */
+export const attributesSchema = z.custom<Readonly<Record<string, string>>>(
+  isAttributes,
+  `must be an object with at most ${ATTRIBUTES_MAX} string values and at most ${ATTRIBUTES_BYTES_MAX} bytes of names and values`,
+);
+
+function isAttributes(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
+  const entries = Object.entries(value);
+  if (entries.length > ATTRIBUTES_MAX) return false;
+  let bytes = 0;
+  for (const [name, text] of entries) {
+    if (typeof text !== 'string' || !isWellFormed(name) || !isWellFormed(text)) return false;
+    bytes += utf8Bytes(name) + utf8Bytes(text);
+  }
+  return bytes <= ATTRIBUTES_BYTES_MAX;
+}
 
 /** An RFC 3339 timestamp such as `2026-03-01T12:00:00.000Z`. */
 export const timeSchema = z.iso.datetime({

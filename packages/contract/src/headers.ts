@@ -12,7 +12,7 @@ export const headers = {
   producerSequence: 'Producer-Sequence',
   /** Makes a request safe to retry. See `idempotencyKeySchema`. */
   idempotencyKey: 'Idempotency-Key',
-  /** This and the next eleven headers set message options when publishing a raw body. See `newMessageSchema`. */
+  /** This and the next eleven headers set message options in a publish request. See `MESSAGE_OPTIONS`. */
   key: 'RRMQ-Key',
   priority: 'RRMQ-Priority',
   delayMs: 'RRMQ-Delay-Ms',

@@ -355,8 +355,8 @@ export {
   /** @deprecated */ redriveBodySchema,
   /** @deprecated */ redrivenSchema,
 } from './calls/messages.ts';
+export { /** @deprecated */ attributesSchema } from './fields.ts';
 export {
-  /** @deprecated */ attributesSchema,
   /** @deprecated */ publishedLinesSchema,
   /** @deprecated */ publishedRangesSchema,
   /** @deprecated */ publishMessagesSchema,

@@ -1,13 +1,9 @@
 import * as z from 'zod';
-import { backoffFields, maxCrashesSchema, maxFailuresSchema } from './calls/retries.ts';
 import { FEATURES } from './features/features.ts';
 import {
   type ParsedBody,
   anyString,
   decimal,
-  dedupRules,
-  delaySchema,
-  duplicateActions,
   flowStates,
   messageStates,
   oneOf,
@@ -24,16 +20,15 @@ import {
   MESSAGES_PER_CALL_MAX,
   PAGE_LIMIT_DEFAULT,
   PREVIEW_BYTES_MAX,
-  PRIORITY_MAX,
   PRODUCER_ID_LENGTH_MAX,
   RECEIVE_WAIT_MS_MAX,
   SEARCH_BYTES_MAX,
   STREAM_CREDIT_DEFAULT,
   TOPIC_NAME_BYTES_MAX,
-  TTL_MS_MAX,
   V1_TIMEOUT_MS,
   WORKER_BYTES_MAX,
 } from './limits.ts';
+import { type OptionWithHeader, optionHeaders } from './message-options.ts';
 import { producerIdentitySchema } from './producer-identity.ts';
 import { workerHeaderSchema } from './worker-name.ts';
 
@@ -72,14 +67,21 @@ const outputCursor = anyString.regex(
   'must be the cursor of an earlier event',
 );
 
-/** Describes a header that sets an option of the published messages. */
-const optionHeader = <Schema extends z.ZodType>(name: string, option: string, schema: Schema) =>
-  ({
-    in: 'header',
-    name,
-    schema,
-    summary: `Sets the \`${option}\` of each published message that has none.`,
-  }) as const;
+/** The headers that set an option of the published messages. A header cannot express `null`. */
+const optionParameters = Object.fromEntries(
+  optionHeaders.map(({ header, name, path, schema }) => {
+    const summary = `Sets the \`${path}\` of each published message that has none.`;
+    const value = schema instanceof z.ZodNullable ? schema.unwrap() : schema;
+    return [header, { in: 'header', name, schema: value, summary }];
+  }),
+) as {
+  readonly [Option in OptionWithHeader as Option['header']]: {
+    readonly in: 'header';
+    readonly name: string;
+    readonly schema: Option['schema'] extends z.ZodNullable<infer Inner> ? Inner : Option['schema'];
+    readonly summary: `Sets the \`${string}\` of each published message that has none.`;
+  };
+};
 
 const etagText = 'must be * or a comma-separated list of ETags such as "7-3"';
 /**
@@ -411,22 +413,7 @@ export const v1Parameters = {
     summary:
       "Position of this request among the producer's publish requests to the topic, starting at 1. A request that repeats a number does not add its messages again.",
   },
-  key: optionHeader(headers.key, 'key', shortText(KEY_BYTES_MAX)),
-  priority: optionHeader(headers.priority, 'priority', wholeNumber(0, PRIORITY_MAX)),
-  delayMs: optionHeader(headers.delayMs, 'delayMs', delaySchema),
-  ttlMs: optionHeader(headers.ttlMs, 'ttlMs', wholeNumber(1, TTL_MS_MAX)),
-  dedupId: optionHeader(headers.dedupId, 'dedupId', shortText(KEY_BYTES_MAX)),
-  dedupUntil: optionHeader(headers.dedupUntil, 'dedupUntil', oneOf(dedupRules)),
-  onDuplicate: optionHeader(headers.onDuplicate, 'onDuplicate', oneOf(duplicateActions)),
-  maxFailures: optionHeader(headers.maxFailures, 'maxFailures', maxFailuresSchema.unwrap()),
-  maxCrashes: optionHeader(headers.maxCrashes, 'maxCrashes', maxCrashesSchema),
-  backoffInitialMs: optionHeader(
-    headers.backoffInitialMs,
-    'backoff.initialMs',
-    backoffFields.initialMs[0],
-  ),
-  backoffMaxMs: optionHeader(headers.backoffMaxMs, 'backoff.maxMs', backoffFields.maxMs[0]),
-  backoffJitter: optionHeader(headers.backoffJitter, 'backoff.jitter', backoffFields.jitter[0]),
+  ...optionParameters,
   worker: {
     in: 'header',
     name: headers.worker,

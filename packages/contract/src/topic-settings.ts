@@ -2,6 +2,7 @@
 // file must not import Zod, because the dashboard bundles it.
 import { durationText } from './durations.ts';
 import type { Feature } from './features/features.ts';
+import { buildFields } from './field-path.ts';
 import {
   COMPLETED_MS_MAX,
   COMPLETED_MS_MIN,
@@ -425,18 +426,8 @@ export const switchNames: readonly SwitchName[] = topicSettings
   .map(({ path }) => path as SwitchName);
 
 /** Builds an object in the form of the HTTP API from a value for each setting. It omits `undefined` values. */
-export function buildSettings(
-  getValue: (setting: TopicSetting) => unknown,
-): Record<string, unknown> {
-  const built: Record<string, unknown> = {};
-  for (const setting of topicSettings) {
-    const [name = '', field] = setting.path.split('.');
-    const value = getValue(setting);
-    if (value === undefined) continue;
-    built[name] = field === undefined ? value : { ...(built[name] as object), [field]: value };
-  }
-  return built;
-}
+export const buildSettings = (getValue: (setting: TopicSetting) => unknown) =>
+  buildFields(topicSettings.map((setting) => [setting.path, getValue(setting)]));
 
 /** Returns the `backoff.maxMs` of a policy that sets only `initialMs`. A cap that would prevent any doubling is lifted. */
 export const inheritBackoffCap = (initialMs: number, inheritedMs: number): number =>

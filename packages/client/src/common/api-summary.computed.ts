@@ -11,6 +11,7 @@ import {
   problemSchema,
   v1Endpoints,
 } from '@rrmq/contract';
+import { type OptionContext, type OptionIn, listOptions } from '@rrmq/contract/internal';
 import type { Shape } from './shape.ts';
 
 type Route = Pick<V1Endpoint, 'method' | 'path' | 'access' | 'answeredBy'>;
@@ -86,6 +87,14 @@ function summarize<Name extends string, Reply>(
   return Object.fromEntries(summaries) as Routes<Name, Reply>;
 }
 
+function listNames<Context extends OptionContext>(context: Context) {
+  const names = listOptions(context).map(({ name }) => [name, true]);
+  return Object.fromEntries(names) as Readonly<Record<OptionIn<Context>, true>>;
+}
+
+export const publishOptions = listNames('publish');
+export const childOptions = listNames('child');
+export const stepOptions = listNames('step');
 export const settingFeatures: readonly FieldFeature[] = listSettingFeatures();
 export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toShape);
 export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);

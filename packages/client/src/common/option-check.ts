@@ -2,6 +2,7 @@
  * Detects options that the SDK does not know. An option is rejected if ignoring it would change what happens to a
  * message, as with BullMQ's `delay`. Any other unknown option causes one warning, except in a destructive call.
  */
+import { publishOptions } from './api-summary.computed.ts';
 import { invalidCall } from './error.ts';
 import { emitWarning } from '../platform/runtime.ts';
 
@@ -29,11 +30,10 @@ export interface OptionRules {
   readonly code?: 'invalid-body';
 }
 
-/** The options that must not be dropped. */
+/** The options that must not be dropped, in addition to the message options. */
 const SIGNIFICANT: ReadonlySet<string> = new Set(
-  `key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes contentType leaseMs jobTimeoutMs ordered schema settings
-   dryRun ifMatch ifNoneMatch paused only to maxFailures backoff after runAnyway result publish freeDedupId idempotencyKey
-   dedupUntil onDuplicate maxCrashes`.split(/\s+/),
+  `contentType leaseMs jobTimeoutMs ordered schema settings dryRun ifMatch ifNoneMatch paused only to after runAnyway
+   result publish freeDedupId idempotencyKey`.split(/\s+/),
 );
 
 /** What other queues and common guesses call each option. Case, separators and time units do not matter. */
@@ -251,7 +251,9 @@ export function explainUnknown(
     isFatal:
       meant === undefined
         ? unsupported !== undefined
-        : SIGNIFICANT.has(meant) || rules.significant?.includes(meant) === true,
+        : meant in publishOptions ||
+          SIGNIFICANT.has(meant) ||
+          rules.significant?.includes(meant) === true,
   };
 }
 

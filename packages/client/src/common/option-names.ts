@@ -1,5 +1,6 @@
 /** The option names that each method accepts, and those it rejects. See `checkOptions`. */
 import { settingFeatures } from './api-schemas.ts';
+import { childOptions, publishOptions, stepOptions } from './api-summary.computed.ts';
 import { ALIASES, NO_DRY_RUN_ADVICE, type OptionRules, type Unsupported } from './option-check.ts';
 
 /** Adds the aliases of each option to a list of names. */
@@ -11,9 +12,7 @@ const withAliases = (names: string): string =>
 
 const NO_DRY_RUN: Unsupported = [withAliases('dryRun'), NO_DRY_RUN_ADVICE];
 
-const MESSAGE_NAMES = withAliases(
-  'key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes maxFailures backoff dedupUntil onDuplicate maxCrashes',
-);
+const MESSAGE_NAMES = withAliases(Object.keys(publishOptions).join(' '));
 
 /** Job options of other queues that have no counterpart on a message. */
 const JOB_OPTIONS: readonly Unsupported[] = [
@@ -57,23 +56,10 @@ const BULK = {
 const MOVE = { ...CALL, to: true, ratePerSecond: true } as const;
 const AS_BODY = { policy: 'selection', code: 'invalid-body' } as const;
 
-const STEP_MESSAGE = {
-  key: true,
-  priority: true,
-  delayMs: true,
-  deliverAt: true,
-  ttlMs: true,
-  attributes: true,
-  typedAttributes: true,
-  contentType: true,
-  maxFailures: true,
-  maxCrashes: true,
-  backoff: true,
-} as const;
+/** The fields of every message that are not in the contract's table of options. */
+const CONTENT = { contentType: true, name: true } as const;
 
-const CHILD_MESSAGE = { ...STEP_MESSAGE, name: true, dedupId: true } as const;
-
-const MESSAGE = { ...CHILD_MESSAGE, dedupUntil: true, onDuplicate: true } as const;
+const MESSAGE = { ...publishOptions, ...CONTENT } as const;
 
 const NOT_UNIQUE: Unsupported = [
   'dedupUntil onDuplicate',
@@ -177,11 +163,11 @@ export const OPTIONS = {
   publish: { known: { ...CALL, ...MESSAGE }, unsupported: JOB_OPTIONS },
   message: { known: { ...MESSAGE, body: true }, unsupported: JOB_OPTIONS },
   stage: { known: MESSAGE, unsupported: JOB_OPTIONS },
-  child: { known: CHILD_MESSAGE, unsupported: [...JOB_OPTIONS, NOT_UNIQUE] },
+  child: { known: { ...childOptions, ...CONTENT }, unsupported: [...JOB_OPTIONS, NOT_UNIQUE] },
   updateJob: { known: { body: true, contentType: true, priority: true }, policy: 'strict' },
   followUp: { known: { ...MESSAGE, body: true, topic: true }, unsupported: JOB_OPTIONS },
   step: {
-    known: { ...STEP_MESSAGE, name: true, topic: true, body: true, after: true, runAnyway: true },
+    known: { ...stepOptions, ...CONTENT, topic: true, body: true, after: true, runAnyway: true },
     unsupported: [
       ...JOB_OPTIONS,
       NOT_UNIQUE,

@@ -18,11 +18,11 @@ import {
   MESSAGES_PER_CALL_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
-import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import { cascadeFields } from './cascades.ts';
 
 export const stepName = shortText(STEP_NAME_BYTES_MAX);
-const { dedupId, ...stepMessageFields } = newMessageFields;
+const { key, attributes, dedupId } = requestFields('publish');
 
 const newStepSchema = strictObject({
   name: [stepName, `Step name of at most ${STEP_NAME_BYTES_MAX} bytes, unique within the flow.`],
@@ -38,7 +38,7 @@ const newStepSchema = strictObject({
     z.boolean('must be true or false').exactOptional(),
     'If `true`, the step runs once its dependencies have finished, even if some of them failed.',
   ],
-  ...stepMessageFields,
+  ...requestFields('step'),
 }).superRefine(checkMessage);
 
 export type NewStepBody = z.infer<typeof newStepSchema>;
@@ -61,9 +61,9 @@ export const publishFlowBodySchema = strictObject({
     stepName.exactOptional(),
     `Name of at most ${STEP_NAME_BYTES_MAX} bytes. Default: the name of the last step.`,
   ],
-  key: [newMessageFields.key[0], 'Key of the flow, and of each step that has no key of its own.'],
+  key: [key[0], 'Key of the flow, and of each step that has no key of its own.'],
   attributes: [
-    newMessageFields.attributes[0],
+    attributes[0],
     'Attributes of the flow. Each step gets them too, unless the step has its own value.',
   ],
   dedupId: [
@@ -122,7 +122,7 @@ const summaryFields = {
   ],
   key: [anyString.exactOptional(), 'Key of the flow.'],
   dedupId: [anyString.exactOptional(), 'Deduplication ID of the flow.'],
-  attributes: [newMessageFields.attributes[0], 'Attributes of the flow.'],
+  attributes: [attributes[0], 'Attributes of the flow.'],
   durable: [
     z.literal(true).exactOptional(),
     "Present if the flow holds the steps of a durable job. Its first step is the job itself, and decides the flow's state.",

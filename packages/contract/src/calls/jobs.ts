@@ -1,6 +1,6 @@
 import type { V1Endpoint } from '../endpoint.ts';
 import { anyString, object, strictObject } from '../fields.ts';
-import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import { INVOICE, progressBodySchema, settlingEndpoints, singleToken } from './settling.ts';
 
 /** `POST /v1/topics/{topic}/messages/{id}/replay` */
@@ -8,7 +8,7 @@ const replayBodySchema = strictObject({
   to: [targetTopicField[0].exactOptional(), 'Topic to publish to. Default: the same topic.'],
 });
 
-const { body, bodyBase64, contentType, priority } = newMessageFields;
+const { body, bodyBase64, contentType, priority } = requestFields('change');
 
 /** `POST /v1/topics/{topic}/update` */
 const updateJobBodySchema = strictObject({

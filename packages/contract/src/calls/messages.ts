@@ -3,7 +3,7 @@ import type { V1Endpoint } from '../endpoint.ts';
 import {
   allMessageStates,
   anyString,
-  dedupRules,
+  attributesSchema,
   integer,
   nextCursor,
   object,
@@ -11,11 +11,12 @@ import {
   timeSchema,
   wholeNumber,
 } from '../fields.ts';
-import { MESSAGES_PER_CALL_MAX, TTL_MS_MAX } from '../limits.ts';
+import { MESSAGES_PER_CALL_MAX } from '../limits.ts';
 import { FILTER_PARAMETERS } from '../parameters.ts';
-import { attributesSchema, checkMessage, newMessageFields } from './publishing.ts';
-import { responseRetryFields } from './retries.ts';
-import { typedAttributesField } from './typed-attributes.ts';
+import { MESSAGE_OPTIONS } from '../message-options.ts';
+import { checkMessage, requestFields } from './publishing.ts';
+import { responseRetryFields } from '../retries.ts';
+import { typedAttributesField } from '../typed-attributes.ts';
 import { cascadeFields } from './cascades.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
@@ -74,7 +75,7 @@ export const messageFields = {
   expiresAt: [timeSchema.exactOptional(), "Time the message's TTL expires."],
   dedupId: [anyString.exactOptional(), 'Deduplication ID set by the producer.'],
   dedupUntil: [
-    z.enum(dedupRules).exactOptional(),
+    z.enum(MESSAGE_OPTIONS.dedupUntil.schema.options).exactOptional(),
     'When the `dedupId` becomes free again, if the producer set that.',
   ],
   ...responseRetryFields,
@@ -264,8 +265,8 @@ export const exampleMessage = {
   expiresAt: '2026-12-19T04:57:11.900Z',
 };
 
-const { body, bodyBase64, contentType, priority, delayMs, deliverAt, attributes } =
-  newMessageFields;
+const { body, bodyBase64, contentType, priority, delayMs, deliverAt, ttlMs, attributes } =
+  requestFields('change');
 
 /** `PATCH /v1/topics/{topic}/messages/{id}` */
 export const patchMessageBodySchema = strictObject({
@@ -282,7 +283,7 @@ export const patchMessageBodySchema = strictObject({
   ],
   deliverAt,
   ttlMs: [
-    wholeNumber(1, TTL_MS_MAX).nullable().exactOptional(),
+    ttlMs[0].unwrap().nullable().exactOptional(),
     'New time to live, counted from now. `null` means the message never expires.',
   ],
   attributes: [attributes[0], 'Replaces all attributes of the message.'],

@@ -1,44 +1,25 @@
 import * as z from 'zod';
 import { BYTES_CODING } from '../bytes-coding.ts';
+import { findDedupConflict } from '../dedup-conflict.ts';
 import type { V1Endpoint } from '../endpoint.ts';
 import {
   anyBoolean,
   anyString,
   base64Schema,
-  dedupRules,
-  delaySchema,
-  duplicateActions,
   integer,
-  isWellFormed,
   object,
-  oneOf,
   shortText,
   strictObject,
   timeSchema,
-  utf8Bytes,
-  wholeNumber,
 } from '../fields.ts';
 import {
-  ATTRIBUTES_BYTES_MAX,
-  ATTRIBUTES_MAX,
   CONTENT_TYPE_LENGTH_MAX,
   COPIES_MAX,
-  KEY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
-  PRIORITY_MAX,
   TOPIC_NAME_BYTES_MAX,
-  TTL_MS_MAX,
-  TYPED_ATTRIBUTES_BYTES_MAX,
 } from '../limits.ts';
+import { type OptionContext, optionFields } from '../message-options.ts';
 import { problemSchema } from '../problems.ts';
-import { requestRetryFields } from './retries.ts';
-import { newTypedAttributesSchema } from './typed-attributes.ts';
-
-/** Name-value metadata on a message, visible to consumers and subscription filters. */
-export const attributesSchema = z.custom<Readonly<Record<string, string>>>(
-  isAttributes,
-  `must be an object with at most ${ATTRIBUTES_MAX} string values and at most ${ATTRIBUTES_BYTES_MAX} bytes of names and values`,
-);
 
 /** A media type, restricted to characters that are valid in an HTTP header. */
 export const contentTypeSchema = z
@@ -50,7 +31,7 @@ export const contentTypeSchema = z
 
 const JSON_TYPE = 'application/json';
 
-export const newMessageFields = {
+const contentFields = {
   body: [
     z.unknown().exactOptional(),
     'Message body. Consumers receive it byte for byte as it was sent.',
@@ -60,61 +41,17 @@ export const newMessageFields = {
     contentTypeSchema.exactOptional(),
     'Media type of `bodyBase64`. Default: `application/octet-stream`.',
   ],
-  key: [
-    shortText(KEY_BYTES_MAX).exactOptional(),
-    `Ordering key of at most ${KEY_BYTES_MAX} bytes. Messages with the same key are delivered one at a time, in order, unless the topic raises \`keys.concurrency\`.`,
-  ],
-  priority: [
-    wholeNumber(0, PRIORITY_MAX).exactOptional(),
-    'Messages with a higher priority are delivered first. Default: 4.',
-  ],
-  delayMs: [
-    delaySchema.exactOptional(),
-    "Delay before the message can be received. A fraction is rounded up, and a negative delay means 0. Default: the topic's `delayMs`.",
-  ],
-  deliverAt: [
-    timeSchema.exactOptional(),
-    'Time at which the message becomes available to consumers, at most one year from now. Use instead of `delayMs`.',
-  ],
-  ttlMs: [
-    wholeNumber(1, TTL_MS_MAX).exactOptional(),
-    "Time to live. Default: the topic's `ttlMs`.",
-  ],
-  dedupId: [
-    shortText(KEY_BYTES_MAX).exactOptional(),
-    'Deduplication ID. The message is not added if a message with the same ID is still in the topic, or was published within the last `dedupMs`.',
-  ],
-  attributes: [
-    attributesSchema.exactOptional(),
-    `String metadata for consumers and subscription filters, at most ${ATTRIBUTES_BYTES_MAX} bytes in total.`,
-  ],
-  typedAttributes: [
-    newTypedAttributesSchema.exactOptional(),
-    `Metadata that filters do not see, as \`{"name":{"type","value"}}\` with \`valueBase64\` for a binary value. At most ${ATTRIBUTES_MAX} entries and ${TYPED_ATTRIBUTES_BYTES_MAX} bytes in total.`,
-  ],
-  ...requestRetryFields,
 } as const;
 
-/** The options of unique jobs. Flow steps, children and scheduled messages do not have them. */
-export const uniqueJobFields = {
-  dedupUntil: [
-    oneOf(dedupRules).exactOptional(),
-    'When the `dedupId` becomes free again, instead of after `dedupMs`. With `finished`, that is when the job completes, becomes a dead letter or is removed. With `started`, it is when the job starts.',
-  ],
-  onDuplicate: [
-    oneOf(duplicateActions).exactOptional(),
-    'With `replace`, the message replaces the content, options and delay of the job that has its `dedupId`, which keeps its ID. Requires `dedupUntil: "started"`. Default: `drop`.',
-  ],
-} as const;
+/** Returns the content of a message and the options that a context accepts. */
+export const requestFields = <Context extends OptionContext>(context: Context) =>
+  ({ ...contentFields, ...optionFields(context) }) as const;
 
 /** Unlike the errors of `topicNameSchema`, the errors of this field start with its position in the request. */
 export const targetTopicField = [shortText(TOPIC_NAME_BYTES_MAX), 'Topic to publish to.'] as const;
 
 /** A message to publish. It must have exactly one of `body` and `bodyBase64`. */
-export const newMessageSchema = strictObject({
-  ...newMessageFields,
-  ...uniqueJobFields,
-}).superRefine(checkMessage);
+export const newMessageSchema = strictObject(requestFields('publish')).superRefine(checkMessage);
 
 /** Validates the rules that involve more than one field of a message. */
 export function checkMessage(
@@ -370,8 +307,6 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
   },
 } as const satisfies Record<string, V1Endpoint>;
 
-type FieldConflict = readonly [field: string, text: string];
-
 function findFieldConflict(message: {
   readonly body?: unknown;
   readonly bodyBase64?: string;
@@ -379,9 +314,7 @@ function findFieldConflict(message: {
   readonly delayMs?: number;
   readonly deliverAt?: string;
   readonly dedupId?: string;
-  readonly dedupUntil?: string;
-  readonly onDuplicate?: string;
-}): FieldConflict | undefined {
+}): readonly [field: string, text: string] | undefined {
   const { bodyBase64, contentType, delayMs, deliverAt } = message;
   const hasBody = Object.hasOwn(message, 'body');
   if (hasBody === (bodyBase64 !== undefined)) {
@@ -393,23 +326,7 @@ function findFieldConflict(message: {
       `must be ${JSON_TYPE} when body is set (use bodyBase64 for other content)`,
     ];
   }
-  const { dedupId, dedupUntil, onDuplicate } = message;
-  if (dedupId === undefined && (dedupUntil ?? onDuplicate) !== undefined)
-    return [dedupUntil === undefined ? 'onDuplicate' : 'dedupUntil', 'requires dedupId'];
-  if (onDuplicate === 'replace' && dedupUntil !== 'started')
-    return ['onDuplicate', 'can only be "replace" if dedupUntil is "started"'];
-  if (delayMs === undefined || deliverAt === undefined) return undefined;
+  const conflict = findDedupConflict(message);
+  if (conflict !== undefined || delayMs === undefined || deliverAt === undefined) return conflict;
   return ['deliverAt', 'cannot be combined with delayMs'];
-}
-
-function isAttributes(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
-  const entries = Object.entries(value);
-  if (entries.length > ATTRIBUTES_MAX) return false;
-  let bytes = 0;
-  for (const [name, text] of entries) {
-    if (typeof text !== 'string' || !isWellFormed(name) || !isWellFormed(text)) return false;
-    bytes += utf8Bytes(name) + utf8Bytes(text);
-  }
-  return bytes <= ATTRIBUTES_BYTES_MAX;
 }

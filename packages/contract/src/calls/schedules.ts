@@ -4,6 +4,7 @@ import { FEATURES } from '../features/features.ts';
 import {
   anyBoolean,
   anyString,
+  attributesSchema,
   integer,
   nextCursor,
   object,
@@ -25,9 +26,9 @@ import {
   SCHEDULED_BYTES_MAX,
   SCHEDULES_MAX,
 } from '../limits.ts';
-import { attributesSchema, checkMessage, newMessageFields } from './publishing.ts';
-import { responseRetryFields } from './retries.ts';
-import { typedAttributesField } from './typed-attributes.ts';
+import { checkMessage, requestFields } from './publishing.ts';
+import { responseRetryFields } from '../retries.ts';
+import { typedAttributesField } from '../typed-attributes.ts';
 
 /** A schedule name can contain any characters. The name is percent-encoded in URL paths. */
 export const scheduleNameSchema = shortText(KEY_BYTES_MAX);
@@ -35,10 +36,8 @@ export const scheduleNameSchema = shortText(KEY_BYTES_MAX);
 /** Limits on the user's attributes. They leave space for the two attributes that each schedule run adds to its message. */
 const [OWN_ATTRIBUTES_MAX, OWN_BYTES_MAX] = [ATTRIBUTES_MAX - 2, ATTRIBUTES_BYTES_MAX - 512];
 
-const { deliverAt: _time, dedupId: _id, ...messageFields } = newMessageFields;
-
 /** The message that a schedule publishes. It must have exactly one of `body` and `bodyBase64`. */
-const scheduledMessageSchema = strictObject(messageFields)
+const scheduledMessageSchema = strictObject(requestFields('schedule'))
   .superRefine(checkMessage)
   .refine(
     ({ attributes = {} }) => {

@@ -22,7 +22,7 @@ import {
   LARGE_RESULT_BYTES_MAX,
 } from '../limits.ts';
 import { newDroppedResultSchema } from './messages.ts';
-import { checkMessage, newMessageFields, targetTopicField, uniqueJobFields } from './publishing.ts';
+import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 
 const token = [tokenSchema, 'Lease token of the delivery.'] as const;
 const reason = [
@@ -46,8 +46,7 @@ const listOf = <Item extends z.ZodType>(item: Item) =>
 /** A message that an ack publishes. */
 export const followUpSchema = strictObject({
   topic: targetTopicField,
-  ...newMessageFields,
-  ...uniqueJobFields,
+  ...requestFields('publish'),
 }).superRefine(checkMessage);
 
 export type FollowUpBody = z.infer<typeof followUpSchema>;

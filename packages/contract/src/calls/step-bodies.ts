@@ -20,7 +20,7 @@ import {
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
 import { stepName, stepState } from './flows.ts';
-import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 
 const kinds = ['run', 'call', 'signal', 'sleep'] as const;
 const phases = [
@@ -140,7 +140,7 @@ export const stepUpdateSchema = strictObject({
   exhausted: [onlyTrue, 'Marks the `error` as the last one that the retry policy allows.'],
   runMs: [durationMs, 'How long a `run` took.'],
   message: [
-    strictObject({ topic: targetTopicField, ...newMessageFields })
+    strictObject({ topic: targetTopicField, ...requestFields('child') })
       .superRefine(checkMessage)
       .exactOptional(),
     'The child of a new `call`. A client token needs the `publish` scope on its topic.',

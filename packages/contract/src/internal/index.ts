@@ -18,3 +18,13 @@ export { HOLD } from '../held-receives.ts';
 export { FAST_ROUTES } from '../fast-routes.ts';
 export { RANKS_PER_ORDER } from '../limits.ts';
 export { type ClusterProblem, PROBLEM_KINDS } from '../calls/observations.ts';
+export { findDedupConflict } from '../dedup-conflict.ts';
+export { buildFields } from '../field-path.ts';
+export {
+  type OptionContext,
+  type OptionIn,
+  headerOptionsSchema,
+  listOptions,
+  optionHeaders,
+  optionValues,
+} from '../message-options.ts';

@@ -4,7 +4,6 @@ import { flowPageSchema, flowSchema, flowStepSchema } from '../calls/flows.ts';
 import { messagePageSchema, peekedSchema, redrivenSchema } from '../calls/messages.ts';
 import { moveSchema } from '../calls/moves.ts';
 import {
-  attributesSchema,
   newMessageSchema,
   publishManySchema,
   publishedLinesSchema,
@@ -29,7 +28,7 @@ import {
   topicStatsSchema,
 } from '../calls/topic-body.ts';
 import { pauseBodySchema, pauseReplySchema, topicPageSchema } from '../calls/topics.ts';
-import { fieldDescriptions, valuesByName } from '../fields.ts';
+import { attributesSchema, fieldDescriptions, valuesByName } from '../fields.ts';
 import { ATTRIBUTES_MAX } from '../limits.ts';
 import { problemSchema } from '../problems.ts';
 import { capitalized, endpointsById } from './examples.ts';

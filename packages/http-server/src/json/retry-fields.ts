@@ -1,5 +1,5 @@
 // Converts the options of a job between their JSON form and the form that the queue stores.
-import type { NewMessageBody, PeekedBody } from '@rrmq/contract';
+import type { NewMessageBody } from '@rrmq/contract';
 import type { NewMessage, RetryOverrides } from '@rrmq/queue';
 
 export const maxFailuresOf = (given: number | 'unlimited' | null): number =>
@@ -32,19 +32,14 @@ export function groupJobOptions<Fields extends Pick<NewMessageBody, JobOption>>(
   };
 }
 
-export function overridesBody(
-  job: RetryOverrides = {},
-): Pick<PeekedBody, 'maxFailures' | 'maxCrashes' | 'backoff'> {
+/** Returns the retry fields of a response. Serializing them omits those that the message does not override. */
+export function overridesBody(job: RetryOverrides = {}) {
   const { maxFailures, maxCrashes, initialMs, maxMs, jitter } = job;
-  const backoff = {
-    ...(initialMs !== undefined && { initialMs }),
-    ...(maxMs !== undefined && { maxMs }),
-    ...(jitter !== undefined && { jitter }),
-  };
   return {
-    ...(maxFailures !== undefined && { maxFailures: maxFailuresBody(maxFailures) }),
-    ...(maxCrashes !== undefined && { maxCrashes }),
-    ...((initialMs ?? maxMs ?? jitter) !== undefined && { backoff }),
+    maxFailures: maxFailures && maxFailuresBody(maxFailures),
+    maxCrashes,
+    backoff:
+      (initialMs ?? maxMs ?? jitter) === undefined ? undefined : { initialMs, maxMs, jitter },
   };
 }
 

@@ -1,6 +1,7 @@
 // Options that a leader of an older release would ignore. Every node checks them before it forwards a request.
-import { type V1EndpointName, headers as headerNames } from '@rrmq/contract';
-import type { Feature } from '@rrmq/contract/features';
+import type { V1EndpointName } from '@rrmq/contract';
+import { FEATURES, type Feature, has } from '@rrmq/contract/features';
+import { optionHeaders } from '@rrmq/contract/internal';
 import type { Call, Route } from './call.ts';
 import { checkFeature } from '../node/cluster-version.ts';
 import { readParameter } from './parameters.ts';
@@ -17,14 +18,17 @@ const preconditions = needs(
 
 const cancelPreviews = needs('cancelPreviews', (call) => readParameter(call, 'dryRun') === 'true');
 
-const JOB_HEADERS = [headerNames.dedupUntil, headerNames.onDuplicate, headerNames.maxCrashes].map(
-  (name) => name.toLowerCase(),
-);
+/** The option headers from `uniqueJobs` on, newest first. Only the leader checks the older ones. */
+const NEWER_HEADERS = optionHeaders
+  .filter(({ feature }) => has(FEATURES[feature], 'uniqueJobs'))
+  .toSorted((a, b) => FEATURES[b.feature] - FEATURES[a.feature])
+  .map(({ name, feature }) => ({ name: name.toLowerCase(), feature }));
 
 export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']>> = {
-  publishMessages: needs('uniqueJobs', ({ headers }) =>
-    JOB_HEADERS.some((name) => headers[name] !== undefined),
-  ),
+  publishMessages: ({ headers, node }) => {
+    const used = NEWER_HEADERS.find(({ name }) => headers[name] !== undefined);
+    return used && checkFeature(node, used.feature);
+  },
   updateJob: needs('leasedChanges', () => true),
   cancelMessage: cancelPreviews,
   cancelFlow: cancelPreviews,

@@ -2,6 +2,7 @@
 import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
 import { type FieldFeature, SCHEDULES_MAX, fieldAt, listSettingFeatures } from '@rrmq/contract';
 import { FEATURES, type Feature, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
+import { scheduledMessageFeatures } from '../../names.computed.ts';
 import type { Session } from '../../session.ts';
 import { asSentence } from '../../terminal/text.ts';
 import { formatInteger } from '../../units.ts';
@@ -117,13 +118,7 @@ const FIELD_FEATURES: Readonly<Record<Kind, readonly FieldFeature[]>> = {
     path,
     'subscriptionOptions',
   ]),
-  schedule: [
-    ['message.typedAttributes', 'typedAttributes'],
-    ['overlap', 'scheduleOverlap'],
-    ['message.maxFailures', 'retryControl'],
-    ['message.backoff', 'retryControl'],
-    ['message.maxCrashes', 'crashLimits'],
-  ],
+  schedule: [['overlap', 'scheduleOverlap'], ...scheduledMessageFeatures],
 };
 
 function checkVersion(change: Change, reported: number | undefined): Objection[] {

@@ -1,9 +1,11 @@
-import type { NewMessage } from '@rrmq/client';
-import { FAILURES_MAX } from '@rrmq/contract';
-import { InvalidArgumentError } from 'commander';
-import { type RrmqCommand, defined } from '../../command.ts';
+import type { MessageFields, NewMessage } from '@rrmq/client';
+import { FAILURES_MAX, PRIORITY_MAX, fieldAt } from '@rrmq/contract';
+import { buildFields } from '@rrmq/contract/internal';
+import { InvalidArgumentError, Option } from 'commander';
+import type { RrmqCommand } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
+import { messageFlags } from '../../names.computed.ts';
 import {
   parseDelay,
   parseLongDuration,
@@ -19,20 +21,6 @@ export interface BodyOptions {
   readonly contentType?: string;
 }
 
-/** Options that set the fields of a new message other than its body. */
-export interface FieldOptions {
-  readonly key?: string;
-  readonly priority?: number;
-  readonly delay?: number;
-  readonly ttl?: number;
-  readonly attribute?: Readonly<Record<string, string>>;
-  readonly maxFailures?: number | 'unlimited';
-  readonly maxCrashes?: number;
-  readonly backoff?: number;
-  readonly backoffMax?: number;
-  readonly jitter?: number;
-}
-
 export function addBodyOptions(command: RrmqCommand): RrmqCommand {
   return command
     .option('-f, --file <file>', 'Read the message body from this file')
@@ -42,69 +30,36 @@ export function addBodyOptions(command: RrmqCommand): RrmqCommand {
     );
 }
 
-const FROM_TOPIC = "(default: the topic's setting)";
+const PARSERS: Readonly<Record<string, (text: string) => unknown>> = {
+  priority: parseInteger(0, PRIORITY_MAX),
+  delayMs: parseDelay,
+  ttlMs: parseLongDuration,
+  maxFailures: parseMaxFailures,
+  maxCrashes: parseInteger(1, FAILURES_MAX),
+  'backoff.initialMs': parseDelay,
+  'backoff.maxMs': parseDelay,
+  'backoff.jitter': parseJitter,
+};
 
-export function addFieldOptions(command: RrmqCommand): RrmqCommand {
-  return command
-    .option(
-      '-k, --key <key>',
-      'Message key; by default, messages that share a key are delivered in order (default: none)',
-    )
-    .option(
-      '--priority <n>',
-      'Priority from 0 to 9; higher priorities are delivered first (default: 4)',
-      parseInteger(0, 9),
-    )
-    .option('--delay <duration>', 'Delay before delivery, e.g. 10m (default: none)', parseDelay)
-    .option(
-      '--ttl <duration>',
-      "Time to live, e.g. 1d (default: the topic's TTL)",
-      parseLongDuration,
-    )
-    .repeatable(
-      '-a, --attribute <name=value>',
-      'Add a message attribute (repeatable)',
-      collectAttributes,
-    )
-    .option(
-      '--max-failures <n>',
-      `Number of failures before the message is dead-lettered, or "unlimited" ${FROM_TOPIC}`,
-      parseMaxFailures,
-    )
-    .option(
-      '--max-crashes <n>',
-      `Number of expired leases before the message is dead-lettered; they then do not count as failures ${FROM_TOPIC}`,
-      parseInteger(1, FAILURES_MAX),
-    )
-    .option(
-      '--backoff <duration>',
-      `Delay before the first retry, e.g. 5s ${FROM_TOPIC}`,
-      parseDelay,
-    )
-    .option(
-      '--backoff-max <duration>',
-      `Maximum delay between retries, e.g. 1h ${FROM_TOPIC}`,
-      parseDelay,
-    )
-    .option(
-      '--jitter <fraction>',
-      `Shorten each retry delay by a random share of up to this, 0 to 1 ${FROM_TOPIC}`,
-      parseJitter,
-    );
+/** Adds the flags of the message options that a schedule has too, or else those that only `rrmq publish` has. */
+export function addFieldOptions(command: RrmqCommand, group: 'shared' | 'publish'): RrmqCommand {
+  for (const { path, flag, help, choices, contexts } of messageFlags) {
+    if (contexts.includes('schedule') !== (group === 'shared')) continue;
+    if (path === 'attributes') command.repeatable(flag, help, collectAttributes);
+    else if (choices !== undefined) command.choice(flag, help, choices);
+    else command.option(flag, help, PARSERS[path] ?? String);
+  }
+  return command;
 }
 
-/** Maps the command-line options to the SDK's field names. */
-export function fieldsOf(options: FieldOptions) {
-  const { key, priority, delay: delayMs, ttl: ttlMs, attribute: attributes } = options;
-  const { maxFailures, maxCrashes } = options;
-  const given = defined({
-    initialMs: options.backoff,
-    maxMs: options.backoffMax,
-    jitter: options.jitter,
-  });
-  const backoff = Object.keys(given).length === 0 ? undefined : given;
-  return { key, priority, delayMs, ttlMs, attributes, maxFailures, maxCrashes, backoff };
-}
+/** Returns the message options that the command line sets, under the SDK's names. */
+export const fieldsOf = (options: object): MessageFields =>
+  buildFields(
+    messageFlags.map(({ path, flag }) => [
+      path,
+      fieldAt(options, new Option(flag).attributeName()),
+    ]),
+  );
 
 /** Parses one `name=value` option and merges it with the attributes collected so far. */
 export function collectAttributes(

@@ -1,6 +1,6 @@
-import type { NewMessage } from '@rrmq/client';
+import { findDedupConflict } from '@rrmq/contract/internal';
 import { Option } from 'commander';
-import { type RrmqCommand, defined } from '../../command.ts';
+import type { RrmqCommand } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { topicArgument } from '../../hints.ts';
 import type { Io } from '../../io.ts';
@@ -12,13 +12,12 @@ import { parseInteger } from '../../units.ts';
 import { parseText } from '../filters.ts';
 import { type WaitOptions, addWaitTimeout, waitForResult } from '../wait.ts';
 import { publishAll } from './batches.ts';
-import { type FieldOptions, STDIN_AND_FILE, addFieldOptions, fieldsOf } from './one-message.ts';
+import { STDIN_AND_FILE, addFieldOptions, fieldsOf } from './one-message.ts';
 import { type Format, type Source, fromArguments, fromFiles, fromInput } from './source.ts';
 
 const seeHelp = 'Run `rrmq publish --help` for usage.';
 
-interface PublishOptions
-  extends FieldOptions, WaitOptions, Pick<NewMessage, 'dedupUntil' | 'onDuplicate'> {
+interface PublishOptions extends WaitOptions {
   readonly file?: readonly string[];
   readonly contentType?: string;
   readonly wait?: true;
@@ -60,26 +59,12 @@ export function addPublishCommand(program: RrmqCommand): void {
       parseInteger(0, 1e15),
       0,
     );
-  addFieldOptions(publish)
-    .option(
-      '--name <name>',
-      'Job name, which is stored as the attribute "name" (default: none)',
-      parseText,
-    )
-    .option(
-      '--dedup-id <id>',
-      "Deduplication ID; publishing with the same ID again within the topic's deduplication window has no effect (default: none)",
-    )
-    .choice(
-      '--dedup-until <event>',
-      'Keep the deduplication ID taken only until its job has finished or started (default: for the deduplication window)',
-      ['finished', 'started'],
-    )
-    .choice(
-      '--on-duplicate <action>',
-      'What to do if the deduplication ID is taken; "replace" changes the job that has the ID, and needs --dedup-until started (default: drop)',
-      ['drop', 'replace'],
-    )
+  addFieldOptions(publish, 'shared').option(
+    '--name <name>',
+    'Job name, which is stored as the attribute "name" (default: none)',
+    parseText,
+  );
+  addFieldOptions(publish, 'publish')
     .addOption(
       new Option('--print-ids', 'Print the ID of each message').conflicts(['wait', 'waitTimeout']),
     )
@@ -97,20 +82,20 @@ export function addPublishCommand(program: RrmqCommand): void {
 
 /** @throws {Failure} if the options that set a message's fields conflict. */
 function checkFields(options: PublishOptions): void {
-  const { name, attribute = {}, dedupId, dedupUntil, onDuplicate } = options;
-  if (name !== undefined && name !== (attribute['name'] ?? name))
+  const [{ name }, fields] = [options, fieldsOf(options)];
+  if (name !== undefined && name !== (fields.attributes?.['name'] ?? name))
     throw usageFailure('--name and --attribute set different job names.', 'Remove one of the two.');
   // Each imported message can have its own deduplication ID and rule.
-  if (options.messages) return;
-  if (dedupId === undefined && (dedupUntil ?? onDuplicate) !== undefined) {
-    const flag = dedupUntil === undefined ? '--on-duplicate' : '--dedup-until';
+  const [option] = (options.messages ? undefined : findDedupConflict(fields)) ?? [];
+  if (option === undefined) return;
+  if (fields.dedupId === undefined) {
+    const flag = option === 'onDuplicate' ? '--on-duplicate' : '--dedup-until';
     throw usageFailure(`${flag} needs a deduplication ID.`, 'Add --dedup-id ID.');
   }
-  if (onDuplicate === 'replace' && dedupUntil !== 'started')
-    throw usageFailure(
-      '--on-duplicate replace can only change a job that has not started.',
-      'Pass --dedup-until started.',
-    );
+  throw usageFailure(
+    '--on-duplicate replace can only change a job that has not started.',
+    'Pass --dedup-until started.',
+  );
 }
 
 const waits = ({ wait, waitTimeout }: PublishOptions): boolean =>
@@ -225,10 +210,9 @@ function formatOf({ lines, jsonl, messages, contentType }: PublishOptions): Form
  * fields.
  */
 async function* withOptions(messages: Source['messages'], options: PublishOptions) {
-  const { name, dedupId, dedupUntil, onDuplicate } = options;
-  const fields = defined({ ...fieldsOf(options), dedupId, dedupUntil, onDuplicate });
+  const [{ name }, fields] = [options, fieldsOf(options)];
   // A message cannot have both a delay and a delivery time.
-  const overrides = options.delay === undefined ? fields : { ...fields, deliverAt: undefined };
+  const overrides = fields.delayMs === undefined ? fields : { ...fields, deliverAt: undefined };
   const { backoff, attributes } = fields;
   let { skip } = options;
   for await (const message of messages) {

@@ -4,7 +4,7 @@ import { BODY_BYTES_MAX, TTL_MS_MAX, compactJson, propertySource } from '@rrmq/c
 import { Failure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { jsonOf } from '../../message-content.ts';
-import { messageFields } from '../../names.computed.ts';
+import { reportedFields } from '../../names.computed.ts';
 import { warn } from '../../terminal/text.ts';
 import { parseTime } from '../../units.ts';
 import { ONE_PER_LINE_HINT, findDuplicateField } from './input.ts';
@@ -12,25 +12,8 @@ import { ONE_PER_LINE_HINT, findDuplicateField } from './input.ts';
 /** Maximum size of a line. A line can hold the largest body twice, once with escapes, along with its failure history. */
 export const RECORD_BYTES_MAX = 4 * BODY_BYTES_MAX;
 
-/** The fields that are published unchanged. The node validates them. */
-const COPIED = [
-  'key',
-  'priority',
-  'delayMs',
-  'deliverAt',
-  'ttlMs',
-  'dedupId',
-  'dedupUntil',
-  'onDuplicate',
-  'attributes',
-  'typedAttributes',
-  'maxFailures',
-  'maxCrashes',
-  'backoff',
-];
-
-/** The fields that exports and `-o jsonl` write. Any other field goes to the SDK, which rejects it or warns about it. */
-const EXPORTED: ReadonlySet<string> = new Set([...messageFields, 'bodyText', 'steps', 'diagnosis']);
+/** The fields of exports and `-o jsonl` that are not options. Any other field goes to the SDK, which checks its name. */
+const OMITTED: ReadonlySet<string> = new Set([...reportedFields, 'bodyText', 'steps', 'diagnosis']);
 
 const JSON_TYPE = 'application/json';
 
@@ -53,7 +36,7 @@ export function recordParser(io: Io): (line: string, what: string) => NewMessage
     const record = (JSON.parse(line) ?? {}) as Fields;
     const content = bytesOf(record, what) ?? jsonContentOf(record, line, warnOnce);
     const copied = Object.fromEntries(
-      Object.entries(record).filter(([name]) => COPIED.includes(name) || !EXPORTED.has(name)),
+      Object.entries(record).filter(([name]) => !OMITTED.has(name)),
     );
     if (record['topic'] !== undefined)
       warnOnce('has a "topic", which is ignored. Every message goes to the topic in the command.');

@@ -8,7 +8,6 @@ import type { Context } from '../../session.ts';
 import { formatDuration, parseLongDuration, parseTime } from '../../units.ts';
 import {
   type BodyOptions,
-  type FieldOptions,
   addBodyOptions,
   addFieldOptions,
   fieldsOf,
@@ -18,7 +17,7 @@ import { reportSchedule, showSchedule } from './views.ts';
 
 const seeHelp = 'Run `rrmq schedule put --help` for usage.';
 
-interface PutOptions extends BodyOptions, FieldOptions {
+interface PutOptions extends BodyOptions {
   readonly cron?: string;
   readonly timeZone?: string;
   readonly every?: number;
@@ -58,7 +57,7 @@ export function addPut(schedule: RrmqCommand): void {
       ['allow', 'skip'],
     )
     .option('--dry-run', 'Show the next ten run times without saving the schedule');
-  addFieldOptions(addBodyOptions(command))
+  addFieldOptions(addBodyOptions(command), 'shared')
     .details(`
 Specify exactly one of --cron, --every and --at. A cron expression has five
 fields: minute, hour, day of month, month and day of week. With six fields, the

@@ -1,32 +1,23 @@
 // Reads the message options that a publish request sets with headers, such as `RRMQ-Delay-Ms`.
 import { isUtf8 } from 'node:buffer';
-import { ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, headers, newMessageSchema } from '@rrmq/contract';
+import { ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, headers } from '@rrmq/contract';
+import {
+  buildFields,
+  findDedupConflict,
+  headerOptionsSchema,
+  optionHeaders,
+} from '@rrmq/contract/internal';
 import type { Attributes, NewMessage } from '@rrmq/queue';
 import type { Call } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
-import { readParameter } from '../../request/parameters.ts';
 import { ErrorReply, invalidParameter } from '../../replies/reply.ts';
 import { filteredNames } from './fan-out.ts';
 import { type ParsedMessage, groupJobOptions, isOrdered } from '../../json/retry-fields.ts';
 
-const numbers = ['priority', 'delayMs', 'ttlMs', 'maxFailures', 'maxCrashes'] as const;
-const texts = ['key', 'dedupId'] as const;
-/** These options depend on others that the messages may set, so they cannot be validated as one message. */
-const uniqueOptions = ['dedupUntil', 'onDuplicate'] as const;
-const BACKOFF_HEADERS = new Map([
-  ['initialMs', headers.backoffInitialMs],
-  ['maxMs', headers.backoffMaxMs],
-  ['jitter', headers.backoffJitter],
-]);
 const NUMBER = /^-?\d{1,15}(?:\.\d+)?$/;
 const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
 
-const FIELD_HEADERS: ReadonlySet<string> = new Set(
-  [
-    ...[...numbers, ...texts, ...uniqueOptions].map((field) => headers[field]),
-    ...BACKOFF_HEADERS.values(),
-  ].map((name) => name.toLowerCase()),
-);
+const FIELD_HEADERS = new Set(optionHeaders.map(({ name }) => name.toLowerCase()));
 
 export type HeaderFields = Omit<NewMessage, 'body' | 'contentType' | 'deliverAt'>;
 
@@ -58,24 +49,16 @@ export function parseHeaderFields(
   if (!hasFieldHeaders(call)) return undefined;
   const fields = readFields(call);
   if (fields instanceof ErrorReply) return fields;
-  // Use the schema to validate the header fields. The empty body is only a placeholder.
-  const parsed = newMessageSchema.safeParse({ ...fields, bodyBase64: '' });
+  const parsed = headerOptionsSchema.safeParse(fields);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    const name = nameOf(issue?.path.map(String) ?? []);
+    const header = optionHeaders.find(({ path }) => path === issue?.path.join('.'));
+    const name = header?.name ?? `${headers.attributePrefix}*`;
     return invalidParameter(`The ${name} header ${issue?.message ?? 'is invalid'}`);
   }
-  const { attributes = {}, bodyBase64: _body, deliverAt: _time, ...rest } = parsed.data;
-  const dedupUntil = readParameter(call, 'dedupUntil');
-  if (dedupUntil instanceof ErrorReply) return dedupUntil;
-  const onDuplicate = readParameter(call, 'onDuplicate');
-  if (onDuplicate instanceof ErrorReply) return onDuplicate;
+  const { attributes = {}, deliverAt: _time, ...options } = parsed.data;
   return {
-    ...groupJobOptions({
-      ...rest,
-      ...(dedupUntil && { dedupUntil }),
-      ...(onDuplicate && { onDuplicate }),
-    }),
+    ...groupJobOptions(options),
     attributes: withFilterSpellings(call, topic, Object.entries(attributes)),
   };
 }
@@ -92,9 +75,8 @@ export function withHeaderFields(
   const job = given.job && { ...given.job, ...message.job };
   if (message.dropsDuplicate) delete job?.onDuplicate;
   if (!isOrdered(job)) return BACKOFF_CONFLICT;
-  if (job?.dedupUntil !== undefined && (message.dedupId ?? given.dedupId) === undefined)
-    return NO_DEDUP_ID;
-  if (job?.onDuplicate !== undefined && job.dedupUntil !== 'started') return NOT_REPLACEABLE;
+  const conflict = job && findDedupConflict({ ...job, dedupId: message.dedupId ?? given.dedupId });
+  if (conflict !== undefined) return conflict[0] === 'dedupUntil' ? NO_DEDUP_ID : NOT_REPLACEABLE;
   const { attributes: _, delayMs, ...options } = given;
   return {
     ...options,
@@ -134,25 +116,13 @@ function withFilterSpellings({ node }: Call, topic: string, pairs: Attributes): 
 }
 
 function readFields(call: Call): Record<string, unknown> | ErrorReply {
-  const fields: Record<string, unknown> = {};
-  for (const field of numbers) {
-    const given = call.headers[headers[field].toLowerCase()]?.toString();
-    // Pass anything that is not a number to the schema, which reports the error.
-    if (given !== undefined) fields[field] = NUMBER.test(given) ? Number(given) : given;
-  }
-  const backoff: Record<string, unknown> = {};
-  for (const [field, name] of BACKOFF_HEADERS) {
+  const values: [path: string, value: unknown][] = [];
+  for (const { name, path, schema } of optionHeaders) {
     const given = call.headers[name.toLowerCase()]?.toString();
-    if (given !== undefined) backoff[field] = NUMBER.test(given) ? Number(given) : given;
-  }
-  if (Object.keys(backoff).length > 0) fields['backoff'] = backoff;
-  for (const field of texts) {
-    const given = call.headers[headers[field].toLowerCase()];
     if (given === undefined) continue;
-    const text = textOfHeader(String(given));
-    if (text === undefined)
-      return invalidParameter(`The ${headers[field]} header must be valid UTF-8.`);
-    fields[field] = text;
+    const value = schema.type === 'string' ? textOfHeader(given) : numberOrText(given);
+    if (value === undefined) return invalidParameter(`The ${name} header must be valid UTF-8.`);
+    values.push([path, value]);
   }
   // Header names are case-insensitive, so attribute names end up in lowercase.
   const pairs: [string, string][] = [];
@@ -163,14 +133,11 @@ function readFields(call: Call): Record<string, unknown> | ErrorReply {
       return invalidParameter(`The ${quote(name)} header must be valid UTF-8.`);
     pairs.push([name.slice(ATTRIBUTE_PREFIX.length), text]);
   }
-  return { ...fields, attributes: Object.fromEntries(pairs) };
+  return { ...buildFields(values), attributes: Object.fromEntries(pairs) };
 }
 
-function nameOf([field, inner = '']: readonly string[]): string {
-  if (field === 'backoff') return BACKOFF_HEADERS.get(inner) ?? 'RRMQ-Backoff-*';
-  const name = [...numbers, ...texts].find((each) => each === field);
-  return name === undefined ? `${headers.attributePrefix}*` : headers[name];
-}
+/** Converts a number. Any other text goes to the schema, which accepts it or reports the error. */
+const numberOrText = (text: string): number | string => (NUMBER.test(text) ? Number(text) : text);
 
 /**
  * Decodes a header value as UTF-8, since Node.js reads headers as Latin-1. Returns `undefined` if the value is not

@@ -1,12 +1,12 @@
 // Derives the fields of request and response schemas from the table of topic settings.
 import * as z from 'zod';
-import { oneOf, wholeNumber } from '../fields.ts';
+import { oneOf, wholeNumber } from './fields.ts';
 import {
   type SettingPath,
   TOPIC_SETTINGS,
   type TopicSetting,
   topicSettings,
-} from '../topic-settings.ts';
+} from './topic-settings.ts';
 
 type Table = typeof TOPIC_SETTINGS;
 

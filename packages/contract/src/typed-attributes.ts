@@ -7,8 +7,8 @@ import {
   strictObject,
   utf8Bytes,
   wellFormedText,
-} from '../fields.ts';
-import { ATTRIBUTES_MAX, KEY_BYTES_MAX, TYPED_ATTRIBUTES_BYTES_MAX } from '../limits.ts';
+} from './fields.ts';
+import { ATTRIBUTES_MAX, KEY_BYTES_MAX, TYPED_ATTRIBUTES_BYTES_MAX } from './limits.ts';
 
 /** Maximum size of a type name. It fits 256 characters of any script. */
 const TYPE_BYTES_MAX = 1024;
