@@ -19,7 +19,7 @@ import {
   resolveFilter,
 } from './filters.ts';
 import { type DestroyOptions, confirm } from './purge.ts';
-import { confirmOnTerminal, parseRedriveRate } from './redrive.ts';
+import { RATE_OPTION, confirmOnTerminal } from './redrive.ts';
 
 export function addJobsCommands(program: RrmqCommand): void {
   const jobs = program
@@ -82,11 +82,7 @@ function addRunNow(jobs: RrmqCommand): void {
     );
   addFilters(addAllTopics(command))
     .option('--max <n>', 'Maximum number of jobs (default: all)', parseInteger(1, 1e12))
-    .option(
-      '--rate <rate>',
-      'Maximum rate, e.g. 10 (per second) or 600/min, rounded down to a whole number per second (default: no limit)',
-      parseRedriveRate,
-    )
+    .option(...RATE_OPTION)
     .option('--yes', 'Skip the confirmation prompt')
     .option('--dry-run', 'Count the jobs without changing them')
     .details(`

@@ -8,7 +8,7 @@ import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { Progress, countingTo } from '../terminal/progress.ts';
 import { formatQuantity, formatSince } from '../units.ts';
 import { POLL_MS } from './purge.ts';
-import { parseRedriveRate } from './redrive.ts';
+import { RATE_OPTION } from './redrive.ts';
 
 interface StartOptions {
   readonly to?: string;
@@ -35,11 +35,7 @@ export function addMoveCommands(program: RrmqCommand): void {
     .command('start <topic>')
     .description("Move a topic's ready messages back to their origin or to another topic")
     .option('--to <topic>', 'Destination topic (default: the origin of each message)')
-    .option(
-      '--rate <rate>',
-      'Maximum rate, e.g. 10 (per second) or 600/min, rounded down to a whole number per second (default: no limit)',
-      parseRedriveRate,
-    )
+    .option(...RATE_OPTION)
     .details(`
 The command waits until the task finishes. If you press Ctrl-C, the task
 continues in the cluster. Stop the task with \`rrmq move cancel\`.

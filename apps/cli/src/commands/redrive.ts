@@ -48,11 +48,7 @@ export function addRedrive(dead: RrmqCommand): void {
       'Maximum number of dead letters to move, oldest first (default: all)',
       parseInteger(1, 1e12),
     )
-    .option(
-      '--rate <rate>',
-      'Maximum rate, e.g. 10 (per second) or 600/min, rounded down to a whole number per second (default: no limit)',
-      parseRedriveRate,
-    )
+    .option(...RATE_OPTION)
     .option(
       '--yes',
       'Skip the confirmation prompt that --all-topics and --from-step show on a terminal',
@@ -167,7 +163,13 @@ export function confirmOnTerminal({ io, output }: Session, { yes }: { readonly y
 
 const PER_SECOND_MAX = 1_000_000;
 
-export function parseRedriveRate(text: string): number {
+export const RATE_OPTION = [
+  '--rate <rate>',
+  'Maximum rate, e.g. 10 (per second) or 600/min, rounded down to a whole number per second (default: no limit)',
+  parseRedriveRate,
+] as const;
+
+function parseRedriveRate(text: string): number {
   const { limit, periodMs } = parseRate(/^\d+$/.test(text) ? `${text}/s` : text);
   const perSecond = (limit * 1000) / periodMs;
   if (perSecond >= 1 && perSecond <= PER_SECOND_MAX) return perSecond;
