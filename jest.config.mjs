@@ -11,7 +11,7 @@ const SLOW = [
   // Real clusters, programs and builds
   'apps/node/test/{chaos,e2e}/*',
   'packages/*/test/e2e/*',
-  'apps/bench/test/{load,programs,e2e/*}',
+  'apps/bench/test/{programs,e2e/*}',
   'apps/cli/test/{cascades,completion,config,control-characters,exact-bodies,hints,incidents,job-output}',
   'apps/cli/test/{many-subscribers,reference,steps,top,topic-losses,work}',
   'test/{node-range,release,site}',
@@ -59,6 +59,7 @@ const exclude = (pattern) => `!${include(pattern)}`;
 const suite = (displayName, testMatch) => ({
   displayName,
   testMatch,
+  runner: '<rootDir>/scripts/test-runner.mjs',
   testEnvironment: '<rootDir>/scripts/test-environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['@rrmq/source', 'node', 'node-addons'] },
   // `--findRelatedTests` ignores export conditions, so it needs these mappings to follow imports between packages.

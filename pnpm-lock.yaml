@@ -210,6 +210,9 @@ importers:
       jest-environment-node:
         specifier: 30.5.2
         version: 30.5.2
+      jest-runner:
+        specifier: 30.5.2
+        version: 30.5.2
       knip:
         specifier: 6.44.2
         version: 6.44.2
@@ -252,6 +255,9 @@ importers:
       '@rrmq/client':
         specifier: workspace:*
         version: link:../../packages/client
+      '@rrmq/test-support':
+        specifier: workspace:*
+        version: link:../../packages/test-support
       bullmq:
         specifier: 'catalog:'
         version: 6.9.0(ioredis@6.2.0)(pg@8.23.1)

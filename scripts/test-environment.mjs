@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { Server } from 'node:net';
+import { getPriority, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import vm from 'node:vm';
 import { TestEnvironment as NodeEnvironment } from 'jest-environment-node';
@@ -60,7 +61,9 @@ export default class TestEnvironment extends NodeEnvironment {
     vm.createContext = () => createContext(vm.constants.DONT_CONTEXTIFY);
     super(...args);
     vm.createContext = createContext;
-    const [{ projectConfig }, { testPath }] = args;
+    const [{ globalConfig, projectConfig }, { testPath }] = args;
+    // See `test-runner.mjs`. The processes that a test starts inherit the priority.
+    if ('isBackground' in globalConfig) setPriority(Math.min(getPriority(process.ppid) + 10, 19));
     this.#setupFiles = projectConfig.setupFiles;
     if (readFileSync(testPath, 'utf8').includes("from 'fast-check'"))
       this.#setupFiles.push(DEFAULT_SEED);

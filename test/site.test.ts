@@ -71,7 +71,7 @@ describe('the build', () => {
   /** Opens a page that can load nothing except the site's files. */
   async function open(path: string, width = 1280): Promise<Page> {
     const page = await browser.newPage({ viewport: { width, height: 800 } });
-    page.setDefaultTimeout(60_000);
+    page.setDefaultTimeout(600_000); // This file runs at a low priority.
     page.on('pageerror', (error) => problems.push(error.message));
     await page.route('**', async (route) => {
       const url = route.request().url();

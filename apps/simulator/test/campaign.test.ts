@@ -9,7 +9,7 @@ import { Worker } from '../src/campaign/worker.ts';
 const program = join(import.meta.dirname, '../dist/main.js');
 
 function simulate(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, [program, ...args], { encoding: 'utf8', timeout: 540_000 });
+  return spawnSync(process.execPath, [program, ...args], { encoding: 'utf8', timeout: 1_800_000 });
 }
 
 it('a seed is deterministic', () => {

@@ -158,31 +158,27 @@ async function load(stage: Stage, count: number, bytes: number): Promise<void> {
 }
 
 describe.each(LIVES)('a node that crashes at each operation of $name', ({ play, pointsMin }) => {
-  it.each(ENDS)(
-    'loses nothing that it acknowledged, and recovers: %s',
-    async (end) => {
-      const failed: string[] = [];
-      let points = 0;
-      for (let point = 1; ; point += 1) {
-        let reached = false;
-        for (let round = 1; round <= ROUNDS && failed.length < 3; round += 1) {
-          const victim = new Victim(point, end);
-          try {
-            await play(victim, round);
-          } catch (error) {
-            failed.push(
-              `point ${point}, seed ${round}: ${error instanceof Error ? error.stack : String(error)}`,
-            );
-          }
-          reached ||= victim.operations >= point;
+  it.each(ENDS)('loses nothing that it acknowledged, and recovers: %s', async (end) => {
+    const failed: string[] = [];
+    let points = 0;
+    for (let point = 1; ; point += 1) {
+      let reached = false;
+      for (let round = 1; round <= ROUNDS && failed.length < 3; round += 1) {
+        const victim = new Victim(point, end);
+        try {
+          await play(victim, round);
+        } catch (error) {
+          failed.push(
+            `point ${point}, seed ${round}: ${error instanceof Error ? error.stack : String(error)}`,
+          );
         }
-        if (!reached || failed.length > 2) break;
-        points = point;
+        reached ||= victim.operations >= point;
       }
-      expect(failed).toEqual([]);
-      if (process.env['RRMQ_SCENARIO_SEEDS']) process.stdout.write(`${points} points: ${end}\n`);
-      expect(points).toBeGreaterThanOrEqual(pointsMin);
-    },
-    120_000,
-  );
+      if (!reached || failed.length > 2) break;
+      points = point;
+    }
+    expect(failed).toEqual([]);
+    if (process.env['RRMQ_SCENARIO_SEEDS']) process.stdout.write(`${points} points: ${end}\n`);
+    expect(points).toBeGreaterThanOrEqual(pointsMin);
+  });
 });
