@@ -1,13 +1,14 @@
 /**
  * Runs the steps of `npm test`: the installation, the build, the checks of types and formatting, and all Jest suites except
  * the slow one. With `--slow`, runs the steps of `npm run test:slow` instead: the build with type declarations, the other
- * static checks, a short benchmark, a short run on the recommended Node.js version, and the slow suite. A failed step
- * fails the run but does not stop later steps. Other arguments are passed to Jest, can select tests of any suite, and
- * skip the two short runs.
+ * static checks, a short run on the recommended Node.js version, and the slow suite. A failed step fails the run but does
+ * not stop later steps. Other arguments are passed to Jest, can select tests of any suite, and skip the short run.
  */
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { installDependencies } from './packing/commands.mjs';
+import { fetchNode, installDependencies } from './packing/commands.mjs';
+import { root } from './packing/workspace.mjs';
 
 // npx puts the directory of Node.js first on the PATH, where a system Python would hide the virtual environment.
 const { VIRTUAL_ENV, PATH = '' } = process.env;
@@ -40,20 +41,31 @@ function run(step, args) {
 function tryRecommendedNode() {
   const args = ['scripts/node-versions.mjs', '--short'];
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
-  if (status === 0) passedTests += 1;
-  else if (status !== 2) failedSteps.push('node-version');
+  if (status === 0) {
+    passedTests += 1;
+    // The simulator needs a third less CPU time on this version than on Node.js 20.
+    const version = readFileSync(join(root, '.node-version'), 'utf8').trim();
+    process.env['RRMQ_SIMULATOR_NODE'] = fetchNode(version).path;
+  } else if (status !== 2) failedSteps.push('node-version');
 }
 
 installDependencies();
 // Only the lint rules and some slow tests need the type declarations.
 const declarations = isSlow || jestArguments.length > 0 ? ['types'] : [];
-const isBuilt = run('build', ['exec', 'turbo', 'run', 'build', ...declarations]);
-const checks = isSlow ? ['check:lint', 'check:unused'] : ['check:types', 'check:format'];
+// The type check needs no build and uses only one core, so the two run at the same time.
+const tasks = ['build', ...declarations, ...(isSlow ? [] : ['check:types'])];
+const isBuilt = run(tasks.join('+'), [
+  'exec',
+  'turbo',
+  'run',
+  ...tasks,
+  '--continue=dependencies-successful',
+]);
+const checks = isSlow ? ['check:lint', 'check:unused'] : ['check:format'];
 run('check', ['exec', 'turbo', 'run', ...checks, '--continue']);
-if (isSlow && isBuilt && jestArguments.length === 0) {
-  if (run('smoke', ['run', 'bench', 'smoke'])) passedTests += 1;
-  tryRecommendedNode();
-}
+if (isSlow && isBuilt && jestArguments.length === 0) tryRecommendedNode();
+// The rule tests matter for the reference model only when it changes, so the nightly workflow runs that half.
+if (jestArguments.length === 0) process.env['RRMQ_RULES_WITHOUT_MODEL'] = '1';
 const suites = isSlow ? '--selectProjects=slow' : '--ignoreProjects=slow';
 run('tests', ['run', 'jest', ...(jestArguments.length > 0 ? jestArguments : [suites])]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;

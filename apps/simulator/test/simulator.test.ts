@@ -22,7 +22,10 @@ import { readRegressions, replay } from '../src/shrink.ts';
 
 // Run all seeds in a single child process of the built simulator. Jest slows down every promise, and the first seeds in
 // a new process take several times longer than later ones.
-const worker = new Worker(join(import.meta.dirname, '../dist/main.js'));
+const worker = new Worker(
+  join(import.meta.dirname, '../dist/main.js'),
+  process.env['RRMQ_SIMULATOR_NODE'],
+);
 afterAll(() => worker[Symbol.dispose]());
 
 async function runShort(request: SeedRequest) {
@@ -31,23 +34,13 @@ async function runShort(request: SeedRequest) {
   return result;
 }
 
-/** Number of seeds that the test suite runs. Use `pnpm simulate --seeds 2000` to run more. */
-const SEEDS = 5;
+/** The seeds that the test suite runs. Use `pnpm simulate --seeds 2000` to run more. */
+const SEEDS = Array.from({ length: 50 }, (_, n) => n + 1);
 
 describe('simulated clusters', () => {
-  it(
-    `pass all checks for ${SEEDS} seeds`,
-    async () => {
-      const failed: string[] = [];
-      for (let seed = 1; seed <= SEEDS; seed += 1) {
-        await runShort({ seed }).catch((error: unknown) => {
-          failed.push(`seed ${seed}: ${String(error)}`);
-        });
-      }
-      expect(failed).toEqual([]);
-    },
-    20 * 60_000,
-  );
+  it.each(SEEDS)('pass all checks for seed %i', async (seed) => {
+    await expect(runShort({ seed })).resolves.toBeDefined();
+  });
 
   it('run without injected faults when no family is enabled', async () => {
     const { report } = await runShort({ seed: 1, families: [] });

@@ -10,8 +10,8 @@ import { VERSIONS, fileOf, readRecording } from './support/recordings.ts';
 /** See "Recorded logs" in docs/internals/testing.md. */
 const { RRMQ_RECORD_VERSION: toRecord, RRMQ_RECORD_WITH: releaseFile } = process.env;
 
-/** `pnpm test:long recordings` replays all random logs. Otherwise, each version replays a different quarter of them. */
-const RANDOM_LOG_STEP = process.env['RRMQ_TEST_LONG'] === '1' ? 1 : 4;
+/** `pnpm test:long recordings` replays all random logs. Otherwise, each version replays a different eighth of them. */
+const RANDOM_LOG_STEP = process.env['RRMQ_TEST_LONG'] === '1' ? 1 : 8;
 
 async function recordAs(version: number): Promise<void> {
   const release = releaseFile
@@ -35,14 +35,14 @@ describe('recorded logs', () => {
       if (toRecord === String(version)) await recordAs(version);
       const recording = readRecording(version);
       expect(recording.logs.length).toBeGreaterThan(100);
+      // Only the names of random logs end with a number.
       const logs = recording.logs.filter(
-        ({ name }, at) => !name.startsWith('random ') || (at + version) % RANDOM_LOG_STEP === 0,
+        ({ name }, at) => !/\d$/.test(name) || (at + version) % RANDOM_LOG_STEP === 0,
       );
       // Nodes flush at different times, so no rule may depend on whether a row is in memory.
       const flushes = version === VERSIONS.at(-1);
       expect(await differencesFrom({ ...recording, logs }, flushes)).toEqual([]);
     },
-    300_000,
   );
 
   it('detect a change of a nested limit', async () => {

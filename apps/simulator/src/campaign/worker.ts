@@ -10,8 +10,8 @@ const WORKER_FLAGS = [
   '--max-semi-space-size=64',
 ];
 
-/** Timeout per seed. Even on a slow machine, only a seed stuck in an infinite loop takes this long. */
-const SEED_MS_MAX = 180_000;
+/** Timeout per seed. Even at a low priority on a busy machine, only a seed stuck in an infinite loop takes this long. */
+const SEED_MS_MAX = 600_000;
 
 /** A seed and the options to run it with. */
 export interface SeedRequest extends Omit<RunOptions, 'log'> {
@@ -63,12 +63,17 @@ process.once('exit', () => {
  */
 export class Worker implements Disposable {
   readonly #program: string;
+  readonly #execPath: string;
   #child: ChildProcess | undefined;
   #lastRequest: Promise<unknown> = Promise.resolve();
 
-  /** @param program Path of a simulator build. Defaults to the running program. */
-  constructor(program = process.argv[1] ?? '') {
+  /**
+   * @param program Path of a simulator build. Defaults to the running program.
+   * @param execPath Path of the Node.js binary that runs it.
+   */
+  constructor(program = process.argv[1] ?? '', execPath = process.execPath) {
     this.#program = program;
+    this.#execPath = execPath;
   }
 
   run(request: SeedRequest): Promise<SeedResult> {
@@ -80,6 +85,7 @@ export class Worker implements Disposable {
   #connect(): ChildProcess {
     if (this.#child !== undefined && children.has(this.#child)) return this.#child;
     const child = fork(this.#program, ['worker'], {
+      execPath: this.#execPath,
       execArgv: WORKER_FLAGS,
       serialization: 'advanced',
     });
