@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { CoreChaos } from './support/core-chaos.ts';
 
-/** Set RRMQ_SEEDS to run more seeds, or RRMQ_SEED to run one. */
-const SEEDS = Number(process.env['RRMQ_SEEDS'] ?? 40);
-const first = Number(process.env['RRMQ_SEED'] ?? 1);
-const count = process.env['RRMQ_SEED'] === undefined ? SEEDS : 1;
+/** RRMQ_SEED sets the first seed, and RRMQ_SEEDS the number of seeds. With only RRMQ_SEED, one seed runs. */
+const { RRMQ_SEED, RRMQ_SEEDS } = process.env;
+const first = Number(RRMQ_SEED ?? 1);
+const count = Number(RRMQ_SEEDS ?? (RRMQ_SEED === undefined ? 40 : 1));
 
 describe('cores under chaos', () => {
   it(`M S L: are safe at every step and converge at the end, for ${count} seeds`, () => {
