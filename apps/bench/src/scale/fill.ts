@@ -11,12 +11,15 @@ const CONCURRENCY = 400;
 /** The backlog that keeps the worker busy. */
 const BACKLOG_JOBS = 4 * BATCH_JOBS;
 
-/** Publishes durable jobs, and resolves when all of them are suspended in a wait for a signal. */
+/**
+ * Publishes durable jobs, and resolves when all of them are suspended in a wait for a signal. The caller must kill this
+ * process, because a stopping consumer wakes the jobs that it has just suspended.
+ */
 export async function suspendJobs(job: { urls: readonly string[]; count: number }): Promise<void> {
-  await using client = connect(job.urls);
+  const client = connect(job.urls);
   const topic = client.topic(APPROVALS);
   const messages = messagesOf('orders');
-  const consumer = topic.consume((each) => each.waitForSignal('approved'), {
+  topic.consume((each) => each.waitForSignal('approved'), {
     concurrency: CONCURRENCY,
     prefetch: CONCURRENCY,
     idleMs: 0,
@@ -33,5 +36,4 @@ export async function suspendJobs(job: { urls: readonly string[]; count: number 
     await untilWaiting(published - BACKLOG_JOBS);
   }
   await untilWaiting(job.count);
-  await consumer.stop();
 }

@@ -76,7 +76,9 @@ async function fill(run: Run, cluster: Cluster, worker: Worker, options: Options
   assertNoErrors(retaining);
   run.progress(`Suspending ${options.waiting} jobs`);
   const elapsedMs = stopwatch();
-  await worker.call('suspendJobs', { urls: cluster.urls, count: options.waiting });
+  await run.withChildRun((child) =>
+    new Worker(child).call('suspendJobs', { urls: cluster.urls, count: options.waiting }),
+  );
   const suspendingSeconds = elapsedMs() / 1000;
   await using client = connect(cluster.urls);
   const [archive, approvals] = [
@@ -85,6 +87,8 @@ async function fill(run: Run, cluster: Cluster, worker: Worker, options: Options
   ];
   if (archive.stats.completed !== options.retained)
     run.fail(`The cluster retains ${archive.stats.completed} of ${options.retained} jobs.`);
+  if (approvals.stats.waitingMessages !== options.waiting)
+    run.fail(`Only ${approvals.stats.waitingMessages} of ${options.waiting} jobs are waiting.`);
   run.table([
     {
       stored: 'retained jobs',
