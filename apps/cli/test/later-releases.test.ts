@@ -1,8 +1,6 @@
-import { once } from 'node:events';
-import { type IncomingMessage, type ServerResponse, createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { buffer } from 'node:stream/consumers';
+import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { RealNodes } from './support/real-nodes.ts';
 
 let real: RealNodes;
@@ -17,21 +15,15 @@ beforeAll(async () => {
 afterAll(() => real[Symbol.asyncDispose]());
 
 /** Starts a proxy that adds the field `later` before the field `next` of each response, as a later release would. */
-async function startLaterRelease(next: string) {
-  const target = real.url;
-  const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const { method = 'GET', url = '' } = request;
-    const body = method === 'GET' ? null : await buffer(request);
-    const headers = { 'content-type': 'application/json' };
-    const answer = await fetch(target + url, { method, headers, body });
-    const text = (await answer.text()).replaceAll(target, origin);
-    response.writeHead(answer.status, headers);
-    response.end(text.replaceAll(`"${next}":`, `"later":1,"${next}":`));
+function startLaterRelease(next: string): Promise<TestProxy> {
+  const proxy = new TestProxy(real.url);
+  proxy.intercept = async ({ response, forward }) => {
+    const reply = await forward();
+    const body = (await text(reply)).replaceAll(proxy.target, proxy.url);
+    response.writeHead(reply.statusCode ?? 502, { 'content-type': 'application/json' });
+    response.end(body.replaceAll(`"${next}":`, `"later":1,"${next}":`));
   };
-  const server = createServer((request, response) => void forward(request, response));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { origin, [Symbol.dispose]: () => server.close().closeAllConnections() };
+  return proxy.listen();
 }
 
 const schedule = { topic: 'a', everyMs: 3_600_000, message: { body: 2 } };
@@ -47,7 +39,7 @@ it.each([
   const before = await real.run(['export']);
   using later = await startLaterRelease(next);
   const run = (args: string[], input = '') =>
-    real.run([...args, '--url', later.origin], { stdin: [input] });
+    real.run([...args, '--url', later.url], { stdin: [input] });
   const refusal = { err: expect.stringContaining(`does not know: ${path}.`) };
   expect(await run(['export'])).toMatchObject({ ...refusal, code: 1, out: before.out });
   expect(await run(['apply', '-f', '-'], JSON.stringify(file))).toMatchObject(refusal);

@@ -1,12 +1,11 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
-import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { Transform } from 'node:stream';
 import { pathToFileURL } from 'node:url';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import type { Run } from '../run.ts';
-import { listen } from './server-process.ts';
+import { urlOf } from './server-process.ts';
 
 /** Maps each port of a peer to the port of the proxy that forwards to that port. */
 type ProxyPorts = Record<number, number>;
@@ -21,15 +20,12 @@ interface LinkedNode {
 export class Links {
   readonly #run: Run;
   readonly #nodes: LinkedNode[] = [];
-  /** Maps each open connection to the names of the two nodes that it connects. */
-  readonly #relays = new Map<Relay, readonly string[]>();
-  /** One-way delay of each distant node's links. */
-  readonly #delaysMs = new Map<string, number>();
+  /** Maps each proxy to the names of the two nodes that it connects. */
+  readonly #proxies = new Map<TestProxy, readonly string[]>();
   #isolated = '';
 
   constructor(run: Run) {
     this.#run = run;
-    run.defer(() => this.#relays.forEach((_, relay) => relay.end()));
   }
 
   /**
@@ -51,117 +47,38 @@ export class Links {
     return [process.argv[1] ?? '', 'proxied-node', this.#fileOf(name)];
   }
 
-  /** Delays the traffic in each direction on the connections that this node and the others open from now on. */
+  /** Delays the traffic in each direction between this node and the others. */
   delay(name: string, delayMs: number): void {
-    this.#delaysMs.set(name, delayMs);
+    for (const [proxy, ends] of this.#proxies)
+      if (ends.includes(name)) proxy.latencyMs = Math.max(proxy.latencyMs, delayMs);
   }
 
   /** Blocks all traffic between this node and the others without closing any connections. */
   isolate(name: string): void {
     this.#isolated = name;
-    for (const [relay, ends] of this.#relays) if (ends.includes(name)) relay.block();
+    for (const [proxy, ends] of this.#proxies) if (ends.includes(name)) proxy.cut('stalled');
   }
 
   /** Ends the partition and delivers the data that the partition held back. */
   heal(): void {
     this.#isolated = '';
-    for (const relay of this.#relays.keys()) relay.unblock();
+    for (const proxy of this.#proxies.keys()) void proxy.heal();
   }
 
   async #link(from: LinkedNode, to: LinkedNode): Promise<void> {
     const ends = [from.name, to.name];
     for (const port of to.ports) {
-      const server = createServer({ pauseOnConnect: true }, (socket) => {
-        const delayMs = Math.max(...ends.map((name) => this.#delaysMs.get(name) ?? 0));
-        const relay = new Relay(socket, { port, delayMs }, () => this.#relays.delete(relay));
-        this.#relays.set(relay, ends);
-        if (!ends.includes(this.#isolated)) relay.unblock();
-      });
-      this.#run.defer(() => server.close());
-      from.proxyPorts[port] = await listen(server);
+      const proxy = await new TestProxy(urlOf(port)).listen();
+      this.#run.defer(() => proxy[Symbol.dispose]());
+      if (ends.includes(this.#isolated)) proxy.cut('stalled');
+      this.#proxies.set(proxy, ends);
+      from.proxyPorts[port] = proxy.port;
     }
   }
 
   #fileOf(name: string): string {
     return join(this.#run.directory, `proxy-ports-${name}.json`);
   }
-}
-
-/**
- * Forwards one connection to a loopback port. While the relay is blocked, data stays buffered and neither side is
- * notified if the other disconnects.
- */
-class Relay {
-  readonly #client: Socket;
-  readonly #port: number;
-  readonly #onEnd: () => void;
-  /** Delay lines toward the upstream socket and toward the client. */
-  readonly #lines: readonly [Transform, Transform] | undefined;
-  #upstream: Socket | undefined;
-  #isBlocked = true;
-
-  /** The `client` socket must be paused. */
-  constructor(
-    client: Socket,
-    { port, delayMs }: { port: number; delayMs: number },
-    onEnd: () => void,
-  ) {
-    this.#client = client;
-    this.#port = port;
-    this.#onEnd = onEnd;
-    this.#lines = delayMs === 0 ? undefined : [delayLine(delayMs), delayLine(delayMs)];
-    this.#watch(client);
-  }
-
-  unblock(): void {
-    if (!this.#isBlocked) return;
-    this.#isBlocked = false;
-    if (this.#client.destroyed || this.#upstream?.destroyed === true) {
-      this.end();
-      return;
-    }
-    this.#upstream ??= this.#watch(connect({ port: this.#port, host: '127.0.0.1', noDelay: true }));
-    if (this.#lines === undefined) this.#client.pipe(this.#upstream).pipe(this.#client);
-    else
-      this.#client
-        .pipe(this.#lines[0])
-        .pipe(this.#upstream)
-        .pipe(this.#lines[1])
-        .pipe(this.#client);
-  }
-
-  block(): void {
-    if (this.#isBlocked) return;
-    this.#isBlocked = true;
-    for (const stream of [this.#client, this.#upstream, ...(this.#lines ?? [])])
-      stream?.unpipe().pause();
-  }
-
-  end(): void {
-    this.#client.destroy();
-    this.#upstream?.destroy();
-    this.#onEnd();
-  }
-
-  #watch(socket: Socket): Socket {
-    socket.setNoDelay(true);
-    socket.on('error', () => socket.destroy());
-    socket.on('close', () => {
-      if (!this.#isBlocked) this.end();
-    });
-    return socket;
-  }
-}
-
-/** Returns a stream that passes each chunk on after a delay, without limiting the bandwidth. */
-function delayLine(delayMs: number): Transform {
-  return new Transform({
-    transform(chunk, _, done) {
-      setTimeout(() => this.push(chunk), delayMs).unref();
-      done();
-    },
-    flush: (done) => void setTimeout(done, delayMs).unref(),
-  });
 }
 
 /**

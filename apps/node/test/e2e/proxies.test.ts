@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
-import { type AddressInfo, connect as dial, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Retry, type RrmqClient, connect } from '@rrmq/client';
@@ -11,6 +10,7 @@ import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
 import { freePorts } from '@rrmq/test-support/free-ports';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 import { DashboardTab } from '../support/dashboard-tab.ts';
 import { RunningProxy, installedProxies } from '../support/proxy.ts';
@@ -148,7 +148,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
     atEach(async ({ name }) => {
       const topic = `lost-${name}`;
       const leader = cluster.url((await cluster.leader()).index);
-      await using line = await lineThatLoses(topic, leader);
+      using line = await lineThatLoses(topic, leader);
       await using proxy = await RunningProxy.start(name, [line.url, line.url, line.url]);
       const url = await topicAt(proxy, topic);
       for (const lost of [
@@ -279,20 +279,12 @@ const publishesWithoutRetries =
     }
   };
 
-/**
- * Starts a TCP relay to a node that drops the connection instead of relaying the response to a request containing
- * `word`.
- */
-async function lineThatLoses(word: string, nodeUrl: string) {
-  const server = createServer((near) => {
-    const far = dial(Number(new URL(nodeUrl).port), '127.0.0.1');
-    let isDoomed = false;
-    near.on('data', (bytes) => (isDoomed ||= bytes.includes(word))).pipe(far);
-    far.on('data', (bytes) => (isDoomed ? near.destroy() : near.write(bytes)));
-    near.on('error', () => undefined).on('close', () => far.destroy());
-    far.on('error', () => undefined).on('close', () => near.end());
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { url, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+/** Starts a proxy that drops the connection instead of relaying the response to a request that contains `word`. */
+function lineThatLoses(word: string, nodeUrl: string): Promise<TestProxy> {
+  const line = new TestProxy(nodeUrl);
+  line.intercept = async ({ path, body, response, forward, respond }) => {
+    const reply = await forward();
+    return path.includes(word) || body.includes(word) ? response.destroy() : respond(reply);
+  };
+  return line.listen();
 }

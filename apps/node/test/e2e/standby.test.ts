@@ -6,10 +6,10 @@ import { freePorts } from '@rrmq/test-support/free-ports';
 import { Program } from '@rrmq/test-support/program';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { Authority } from '../support/authority.ts';
-import { DistantAddress } from '../support/distant-address.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { rrmq } from '../support/rrmq.ts';
 
@@ -46,12 +46,22 @@ const segmentsOf = (directory: string): string[] =>
     .filter((name) => name.endsWith('.log'))
     .map((name) => `${name} ${readFileSync(join(directory, name)).toString('base64', 0, 65_536)}`);
 
+/** Opens the address of a node at another site. Peers reach it through a slow proxy, and clients connect directly. */
+async function openDistantAddress(latencyMs: number) {
+  const [port, peerPort] = await freePorts(2);
+  const proxy = await new TestProxy(`http://127.0.0.1:${peerPort}`).listen();
+  proxy.latencyMs = latencyMs;
+  const advertised = `127.0.0.1:${port}:${proxy.port}`;
+  const flags = ['--advertise', advertised, '--listen', `127.0.0.1:${port}:${peerPort}`];
+  return { port, advertised, flags, [Symbol.dispose]: () => proxy[Symbol.dispose]() };
+}
+
 (Authority.isPossible ? describe : describe.skip)('a distant standby', () => {
   it('follows over TLS with a cluster secret and 100 ms of delay in each direction', async () => {
     using folder = new TempFolder();
     using authority = new Authority();
-    using here = await DistantAddress.open(100);
-    using there = await DistantAddress.open(100);
+    using here = await openDistantAddress(100);
+    using there = await openDistantAddress(100);
     const env = { RRMQ_CLUSTER_SECRET: 's'.repeat(32), RRMQ_ADMIN_TOKEN: 't'.repeat(32) };
     const url = `https://127.0.0.1:${here.port}`;
     await using voter = new JoinedNode(folder, 'voter');

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RequestReport, type Retry, type RrmqClient, connect } from '@rrmq/client';
 import { freePorts } from '@rrmq/test-support/free-ports';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
-import { Gateway } from '../../../../apps/bench/src/torture/gateways.ts';
 
 const web = (await import(new URL('../../dist/web.js', import.meta.url).href)) as {
   connect: typeof connect;
@@ -36,7 +36,7 @@ afterAll(async () => {
 async function start(open: typeof connect) {
   const name = `topic-${topics++}`;
   await admin.topics.create(name, { leaseMs: HOUR_MS });
-  const gateways = await Gateway.start(cluster.urls, await freePorts(3));
+  const gateways = await TestProxy.startAll(cluster.urls, await freePorts(3));
   const leader = gateways[(await cluster.leader()).index];
   if (leader === undefined) throw new Error('The leader has no gateway.');
   const requests: RequestReport[] = [];

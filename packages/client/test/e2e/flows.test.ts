@@ -70,7 +70,7 @@ describe('a flow', () => {
   });
 
   it('is published once if a response is lost or a call repeats its idempotency key', async () => {
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     let traces = 0;
     await using lossy = connect(proxy.url, { traceContext: () => ({ trace: `${++traces}` }) });
     proxy.losesResponseTo = '/flows';

@@ -32,12 +32,12 @@ beforeAll(async () => {
 });
 afterAll(() => queue.close());
 beforeEach(async () => {
-  proxy = await RecordingProxy.start(queue.url);
+  proxy = await new RecordingProxy(queue.url).listen();
   client = connect(proxy.url);
 });
 afterEach(async () => {
   await client.close();
-  await proxy[Symbol.asyncDispose]();
+  proxy[Symbol.dispose]();
 });
 
 /** Creates a topic whose first failure makes a dead letter, with one message for each body. */

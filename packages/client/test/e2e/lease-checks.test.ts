@@ -8,7 +8,7 @@ import { RecordingProxy } from '../support/recording-proxy.ts';
 describe('a consumer', () => {
   it('finds one canceled job among thousands, and extends only that lease', async () => {
     await using connected = await startConnected();
-    await using proxy = await RecordingProxy.start(connected.queue.url);
+    using proxy = await new RecordingProxy(connected.queue.url).listen();
     await using client = connect(proxy.url);
     await client.topics.create('jobs', { leaseMs: 3_600_000 });
     const topic = client.topic('jobs');

@@ -278,7 +278,7 @@ describe('job.emit', () => {
   });
 
   it('stores values and signals once if their responses are lost', async () => {
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     await using proxied = connect(proxy.url, PATIENT);
     const job = await receive(proxied.topic(topic.name));
     proxy.losesResponseTo = '/signals';
@@ -297,7 +297,7 @@ describe('job.emit', () => {
   });
 
   it('gets a signal that arrives while a suspension waits for output to be stored', async () => {
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     await using proxied = connect(proxy.url, PATIENT);
     const events = new EventEmitter();
     proxy.showsCluster = true;

@@ -94,7 +94,7 @@ async function run(trial: Trial) {
   await Promise.all(
     names.map((name) => admin.topics.create(name, { limits: { maxMessageBytes: 64 * 1024 } })),
   );
-  await using proxy = await ReorderingProxy.start({ ...trial, urls: cluster.urls });
+  using proxy = await new ReorderingProxy({ ...trial, urls: cluster.urls }).listen();
   const options = {
     timeoutMs: TIMEOUT_MS,
     answerTimeoutMs: 20_000,

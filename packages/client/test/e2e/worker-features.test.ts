@@ -220,7 +220,7 @@ describe('a job that is on its way to a long poll', () => {
     ],
   ])('returns to its topic after %s', async (_title, start) => {
     const topic = await createTopic({ leaseMs: 3_600_000, maxFailures: 1 });
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     await using worker = connect(proxy.url, { answerTimeoutMs: 600_000, timeoutMs: 600_000 });
     const stop = start(worker.topic(topic.name), worker);
     await until(() =>
@@ -238,7 +238,7 @@ describe('on a full disk', () => {
   it('a consumer with onDead runs its jobs, warns once, and sets up the hook later', async () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const topic = await createTopic();
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     Object.assign(proxy, { isDiskFull: true, showsCluster: true });
     await using worker = connect(proxy.url);
     const dead: unknown[] = [];
@@ -256,7 +256,7 @@ describe('on a full disk', () => {
 
   it('a consumer outlasts a leader that refuses every write, and keeps its ack', async () => {
     const topic = await createTopic({ ...RETAINED, leaseMs: 3_600_000 });
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     await using worker = connect(proxy.url, { timeoutMs: 500 });
     const handler = jest.fn(() => void (proxy.refusesWrites = true));
     const errors: unknown[] = [];
@@ -277,7 +277,7 @@ describe('on a full disk', () => {
 
   it('a job with a follow-up message waits for its ack instead of failing', async () => {
     const [topic, target] = [await createTopic(), await createTopic()];
-    await using proxy = await RecordingProxy.start(queue.url);
+    using proxy = await new RecordingProxy(queue.url).listen();
     proxy.isDiskFull = true;
     await using worker = connect(proxy.url);
     const handler = jest.fn<Handler<unknown>>((job) => job.publish(target.name, 'next'));

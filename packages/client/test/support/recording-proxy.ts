@@ -1,12 +1,9 @@
-import { once } from 'node:events';
-import * as http from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import { pipeline } from 'node:stream/promises';
+import { type Exchange, TestProxy } from '@rrmq/test-support/test-proxy';
 import { problem } from './v1-node.ts';
 
-/** An HTTP proxy in front of one node that records request bodies and can lose a response. */
-export class RecordingProxy implements AsyncDisposable {
+/** Records the bodies of requests, and can refuse or hold a request or lose its response. */
+export class RecordingProxy extends TestProxy {
   readonly requests: { readonly path: string; readonly body: string }[] = [];
   /** The next request whose path ends with this text takes effect, but its response is lost. */
   losesResponseTo: string | undefined;
@@ -20,24 +17,7 @@ export class RecordingProxy implements AsyncDisposable {
   refusesWrites = false;
   /** Whether to report the cluster's version, which durable steps need. The proxy then poses as the node. */
   showsCluster = false;
-  readonly #target: string;
-  readonly #server = http.createServer((request, response) => {
-    this.#forward(request, response).catch(() => response.destroy());
-  });
-
-  private constructor(target: string) {
-    this.#target = target;
-  }
-
-  static async start(target: string): Promise<RecordingProxy> {
-    const proxy = new RecordingProxy(target);
-    await once(proxy.#server.listen(0, '127.0.0.1'), 'listening');
-    return proxy;
-  }
-
-  get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
-  }
+  override intercept = (exchange: Exchange) => this.#record(exchange);
 
   /** Returns the parsed bodies of the requests whose path ends with `suffix`. */
   bodiesOf<Body>(suffix: string): Body[] {
@@ -45,22 +25,14 @@ export class RecordingProxy implements AsyncDisposable {
     return matching.map(({ body }) => JSON.parse(body) as Body);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#server.close();
-    this.#server.closeAllConnections();
-    await once(this.#server, 'close');
-  }
-
-  async #forward(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    const { url: path = '', method, headers } = request;
+  async #record({ method, path, body, response, forward, respond }: Exchange): Promise<void> {
     // Hide the member list, because a client that knows the node's own URL could bypass the proxy.
     if (path === '/v1/cluster' && !this.showsCluster) return void response.writeHead(404).end();
     if (path === '/v1/cluster') {
-      const view = await (await fetch(this.#target + path)).text();
+      const view = await (await fetch(this.target + path)).text();
       response.setHeader('content-type', 'application/json');
-      return void response.end(view.replaceAll(this.#target, this.url));
+      return void response.end(view.replaceAll(this.target, this.url));
     }
-    const body = await buffer(request);
     this.requests.push({ path, body: body.toString() });
     const grows = method === 'PUT' || method === 'PATCH' || body.includes('"publish":');
     const isRefused = this.refusesWrites && /\/(receive|settle)$/.test(path);
@@ -68,14 +40,12 @@ export class RecordingProxy implements AsyncDisposable {
     if (this.holds !== undefined && path.endsWith(this.holds.suffix)) await this.holds.until;
     const isLost = this.losesResponseTo !== undefined && path.endsWith(this.losesResponseTo);
     if (isLost) this.losesResponseTo = undefined;
-    const forwarded = http.request(this.#target + path, { method, headers, agent: false });
-    response.on('close', () => forwarded.destroy());
-    const [reply] = (await once(forwarded.end(body), 'response')) as [http.IncomingMessage];
+    const reply = await forward();
     if (isLost) response.destroy();
     else if (this.stallsMessages && path.endsWith('/receive')) {
-      const text = await buffer(reply);
-      if (text.includes('"token":')) this.stallsMessages = false;
-      else response.writeHead(reply.statusCode ?? 502, reply.headers).end(text);
-    } else await pipeline(reply, response.writeHead(reply.statusCode ?? 502, reply.headers));
+      const received = await buffer(reply);
+      if (received.includes('"token":')) this.stallsMessages = false;
+      else response.writeHead(reply.statusCode ?? 502, reply.headers).end(received);
+    } else await respond(reply);
   }
 }

@@ -307,7 +307,7 @@ export class ScenarioRun {
       const { steps } = await this.#waitFor({ job });
       compare('backoff', countHoursUntil(steps.at(-1)?.until), backoffHours);
     }
-    const { bytes } = this.#workers.meter;
+    const { bytes } = this.#workers.proxy;
     if (receivedBytes !== undefined && (bytes < receivedBytes[0] || bytes > receivedBytes[1]))
       throw new Error(`The worker received ${bytes} bytes.`);
     if (Object.keys(wanted).length === 0) return;

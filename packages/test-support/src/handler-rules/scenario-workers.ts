@@ -1,5 +1,5 @@
-import { ByteMeter } from './byte-meter.ts';
-import { DiskProxy } from './disk-proxy.ts';
+import { TestProxy } from '../test-proxy.ts';
+import { FullDisk } from './full-disk.ts';
 import type { Host } from './host.ts';
 import { createLimiter } from './limiter.ts';
 import type { Scenario, WorkerSpec } from './scenario.ts';
@@ -20,8 +20,8 @@ interface Worker {
 /** The workers of one scenario, with the effects and gates that they share. */
 export class ScenarioWorkers implements Disposable {
   readonly effects: unknown[] = [];
-  readonly meter = new ByteMeter();
-  readonly disk = new DiskProxy();
+  readonly proxy: TestProxy;
+  readonly disk = new FullDisk();
   readonly #host: Host;
   readonly #scenario: Scenario;
   readonly #prefix: string;
@@ -34,6 +34,7 @@ export class ScenarioWorkers implements Disposable {
 
   constructor(host: Host, scenario: Scenario, prefix: string, expireLeases: () => Promise<void>) {
     this.#expireLeases = expireLeases;
+    this.proxy = new TestProxy(host.url);
     this.#host = host;
     this.#scenario = scenario;
     this.#prefix = prefix;
@@ -46,11 +47,9 @@ export class ScenarioWorkers implements Disposable {
 
   async start(spec: WorkerSpec): Promise<void> {
     this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
-    const { url } = this.#host;
-    const proxy = { metered: this.meter, proxied: this.disk, own: undefined }[
-      spec.process ?? 'own'
-    ];
-    const target = (await proxy?.listen(url)) ?? url;
+    if (spec.process === 'proxied') this.proxy.intercept = (each) => this.disk.intercept(each);
+    const isDirect = spec.process === undefined || spec.process === 'own';
+    const target = (isDirect ? this.#host : await this.proxy.listen()).url;
     await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));
   }
 
@@ -92,8 +91,7 @@ export class ScenarioWorkers implements Disposable {
       if (isShared) process.post(number, { kind: 'begin-stop' });
       else process[Symbol.dispose]();
     }
-    this.meter[Symbol.dispose]();
-    this.disk[Symbol.dispose]();
+    this.proxy[Symbol.dispose]();
   }
 
   get #latest(): Worker {

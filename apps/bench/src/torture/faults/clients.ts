@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Outage } from '../gateways.ts';
+import type { Outage } from '@rrmq/test-support/test-proxy';
 import type { Application } from '../loads/application.ts';
 import type { Trial } from '../trial.ts';
 

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type Topic } from '@rrmq/client';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { findFreePorts } from '../../cluster/server-process.ts';
 import { namesOf } from '../../flags.ts';
 import { Worker } from '../../load/worker.ts';
 import { poll } from '../../waiting.ts';
-import { Gateway } from '../gateways.ts';
 import type { Account } from '../ledger.ts';
 import { type Load, type Trial, untilConsumed } from '../trial.ts';
 import type { JobBody } from './job-worker.ts';
@@ -58,7 +58,7 @@ interface Stall {
 
 /** Producers, waits, watches and two worker processes with default options, which reach the nodes through gateways. */
 export class Application implements Load {
-  readonly gateways: readonly Gateway[];
+  readonly gateways: readonly TestProxy[];
   readonly #trial: Trial;
   readonly #account: Account;
   readonly #journal: string;
@@ -67,7 +67,7 @@ export class Application implements Load {
   readonly #stops: (() => Promise<void>)[] = [];
   #observed: Call[] | undefined;
 
-  private constructor(trial: Trial, gateways: readonly Gateway[]) {
+  private constructor(trial: Trial, gateways: readonly TestProxy[]) {
     this.gateways = gateways;
     this.#trial = trial;
     this.#account = trial.ledger.open('application');
@@ -78,7 +78,7 @@ export class Application implements Load {
   static async start(trial: Trial): Promise<Application> {
     const { run, cluster } = trial;
     const ports = (await findFreePorts(cluster.urls.length)).map(({ port }) => port);
-    const gateways = await Gateway.start(cluster.urls, ports);
+    const gateways = await TestProxy.startAll(cluster.urls, ports);
     for (const gateway of gateways) run.defer(() => gateway[Symbol.dispose]());
     const application = new Application(trial, gateways);
     await cluster.createTopics([application.#account.topic], SETTINGS);
