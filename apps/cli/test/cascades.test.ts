@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { until } from '@rrmq/test-support/until';
+import { RealNodes } from './support/real-nodes.ts';
 
 const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' } };
 

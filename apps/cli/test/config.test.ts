@@ -8,12 +8,13 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import type { NewSchedule } from '@rrmq/client';
 import { fieldAt } from '@rrmq/contract';
 import type { JsonSchema } from '@rrmq/contract/openapi';
+import { until } from '@rrmq/test-support/until';
 import { Ajv } from 'ajv';
 import { parse } from 'yaml';
 import { fileSchema, resourceSchemas, variantOf } from '../src/commands/config/file-schema.ts';
 import type { Fields } from '../src/commands/config/resources.ts';
 import { sample } from './support/config-sample.ts';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 import type { RunResult } from './support/shell.ts';
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));

@@ -5,10 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
+import { until } from '@rrmq/test-support/until';
 import { Webhook } from 'standardwebhooks';
 import { OverloadDetector } from '../src/commands/forward/overload.ts';
 import { retryAfterMs } from '../src/commands/forward/responses.ts';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 import type { RunOptions } from './support/shell.ts';
 import { WebhookReceiver } from './support/webhook-receiver.ts';
 

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from '@jest/globals';
+import { until } from '@rrmq/test-support/until';
 import {
   type HandlerOptions,
   HandlerNotStarted,
   HandlerProcess,
 } from '../src/commands/work/handler-process.ts';
-import { until } from './support/real-nodes.ts';
 
 interface Written {
   stdout: string;

@@ -1,7 +1,8 @@
 // Stages incidents on one cluster with 100,000 completed jobs, and answers each question with one command.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { MessageFields, Topic, TopicSettings } from '@rrmq/client';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { until } from '@rrmq/test-support/until';
+import { RealNodes } from './support/real-nodes.ts';
 import type { RunOptions } from './support/shell.ts';
 
 const JOBS = 100_000;
@@ -293,7 +294,7 @@ describe('retrying what failed', () => {
     });
     const running = run(`dead redrive --all-topics --since ${since} --rate 1000`, onTerminal);
     await until('a step', async () => (await stats(mail)).ready > 0 || undefined);
-    await real.nodes.kill(leader);
+    await real.cluster.node(leader).kill();
     await rejectReady(mail, 'outage');
     const { code, out, err } = await running;
     expect(err).toMatch(/^Since \d{4}-.* ago\)$/m);

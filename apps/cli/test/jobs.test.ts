@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { until } from '@rrmq/test-support/until';
+import { RealNodes } from './support/real-nodes.ts';
 import type { RunOptions } from './support/shell.ts';
 
 const BIG = '{"id":12345678901234567890}';

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { until } from '@rrmq/test-support/until';
+import { RealNodes } from './support/real-nodes.ts';
 
 const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' }, size: { columns: 120, rows: 24 } };
 const quiet = { onError: () => undefined };

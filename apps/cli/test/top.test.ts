@@ -1,5 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { freePortRow } from '@rrmq/test-support/free-ports';
+import { until } from '@rrmq/test-support/until';
 import { failoverLines } from '../src/commands/bench/failover.ts';
 import { Latencies } from '../src/commands/bench/latencies.ts';
 import {
@@ -11,8 +13,8 @@ import {
 } from '../src/commands/top/samples.ts';
 import { type Frame, topScreen } from '../src/commands/top/screen.ts';
 import { noColors, widthOf } from '../src/terminal/text.ts';
-import { RealNodes, until } from './support/real-nodes.ts';
-import { Captured } from './support/shell.ts';
+import { RealNodes } from './support/real-nodes.ts';
+import { Captured, rrmq } from './support/shell.ts';
 
 const url = 'http://127.0.0.1:7001';
 const nodes: readonly NodeSample[] = [
@@ -142,6 +144,13 @@ describe('the failover report', () => {
       '1 publishes meanwhile, none failed; the slowest took 200 ms',
     ]);
   });
+});
+
+it('rrmq bench failover starts its own cluster, and times each failover', async () => {
+  const ports = ['--base-port', String(await freePortRow(3, 100))];
+  const { code, out } = await rrmq(['bench', 'failover', '--rounds', '1', ...ports, '-o', 'json']);
+  expect(code).toBe(0);
+  expect(JSON.parse(out)).toMatchObject({ bench: 'failover', outagesMs: [expect.any(Number)] });
 });
 
 describe('against real nodes', () => {

@@ -6,14 +6,15 @@ import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from '@jest/globals';
-import { RealNodes, freeBase } from './support/real-nodes.ts';
+import { freePorts } from '@rrmq/test-support/free-ports';
+import { RealNodes } from './support/real-nodes.ts';
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 
 it('the webhooks guide runs and prints what it shows', async () => {
   await using real = await RealNodes.start();
   const guide = readFileSync(pathOf('../../../docs/guides/webhooks.md'), 'utf8');
-  const page = guide.replaceAll('3000', String(await freeBase(1)));
+  const page = guide.replaceAll('3000', String((await freePorts(1))[0]));
   const blocks = Array.from(page.matchAll(/^```\w+\n(.*?)^```$/gms), ([, code]) => code);
   const [receiver = '', script = '', shown] = blocks;
   const folder = mkdtempSync(join(tmpdir(), 'rrmq-webhooks-'));

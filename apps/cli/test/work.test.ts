@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
-import { RealNodes, until } from './support/real-nodes.ts';
+import { until } from '@rrmq/test-support/until';
+import { RealNodes } from './support/real-nodes.ts';
 import { Captured, ClosedPipe } from './support/shell.ts';
 
 let real: RealNodes;

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 /**
  * The range lies below the ephemeral ports, which an outgoing connection could take before the node binds, and above
  * 10,080, the highest port that `fetch` blocks. Jest's two workers have separate ranges, because a port looks free
- * while its node is starting or has been killed. The CLI's tests use the ports from 25,000.
+ * while its node is starting or has been killed.
  */
 const PORT_MIN = 10_081 + 7000 * (Number(process.env['JEST_WORKER_ID'] ?? 0) % 2);
 const PORT_MAX = PORT_MIN + 6800;

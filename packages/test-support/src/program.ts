@@ -1,12 +1,16 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { until } from './until.ts';
 
+/** The root directory of this checkout. */
+export const THIS_RELEASE = fileURLToPath(new URL('../../../', import.meta.url));
+
 /** Package directories, keyed by command name. */
-const PROGRAMS = { 'rrmq-node': '../../../apps/node/', rrmq: '../../../apps/cli/' } as const;
+const PROGRAMS = { 'rrmq-node': 'apps/node', rrmq: 'apps/cli' } as const;
 
 export interface Exit {
   readonly code: number | null;
@@ -24,6 +28,8 @@ export interface LogLine {
 export interface ProgramOptions {
   /** Defaults to `rrmq-node`. */
   readonly program?: keyof typeof PROGRAMS;
+  /** The directory of a built checkout. Defaults to this one. */
+  readonly release?: string;
   readonly cwd: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Opens an IPC channel to the child, as the dev cluster does. */
@@ -46,7 +52,8 @@ export class Program {
   readonly startedAtMs = performance.now();
 
   constructor(args: readonly string[], options: ProgramOptions) {
-    const file = builtFile(options.program ?? 'rrmq-node');
+    const { program = 'rrmq-node', release = THIS_RELEASE } = options;
+    const file = builtFile(program, release);
     const [command = '', ...all] = commandLine([file, ...args], options);
     this.child = spawn(command, all, {
       cwd: options.cwd,
@@ -58,7 +65,7 @@ export class Program {
     this.child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));
     // A killed process may reset its pipes instead of closing them.
     for (const output of this.#outputs) output.on('error', () => undefined);
-    this.exited = this.#watch();
+    this.exited = this.#watch(release);
   }
 
   get pid(): number {
@@ -80,7 +87,7 @@ export class Program {
   }
 
   signal(signal: NodeJS.Signals): void {
-    if (this.isRunning) process.kill(this.pid, signal);
+    this.child.kill(signal);
   }
 
   /** Waits for the first log line with this event. Rejects if the process exits first. */
@@ -114,24 +121,23 @@ export class Program {
     if (odd !== undefined) throw new Error(`a key stands twice: ${odd}`);
   }
 
-  async #watch(): Promise<Exit> {
+  async #watch(release: string): Promise<Exit> {
     // The `close` event is unusable here, because it never fires after this side calls `disconnect`.
     const read = Promise.all(
       this.#outputs.map((output) => new Promise<void>((resolve) => output.once('close', resolve))),
     );
     const [code, signal] = (await once(this.child, 'exit')) as [number | null, Exit['signal']];
     await read;
-    this.#requireSingleKeys();
+    if (release === THIS_RELEASE) this.#requireSingleKeys();
     this.exit = { code, signal };
     return this.exit;
   }
 }
 
-function builtFile(program: keyof typeof PROGRAMS): string {
-  const fileIn = (path: string): string =>
-    fileURLToPath(new URL(PROGRAMS[program] + path, import.meta.url));
-  if (!existsSync(fileIn('dist'))) throw new Error('build first: pnpm build');
-  return fileIn(`bin/${program}.js`);
+function builtFile(program: keyof typeof PROGRAMS, release: string): string {
+  const folder = join(release, PROGRAMS[program]);
+  if (!existsSync(join(folder, 'dist'))) throw new Error('build first: pnpm build');
+  return join(folder, `bin/${program}.js`);
 }
 
 /** Builds the command line, applying limits with `ulimit`. The shell measures file size in 512-byte blocks. */

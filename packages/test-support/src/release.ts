@@ -1,11 +1,6 @@
-import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { execFile, spawnSync } from 'node:child_process';
 import { promisify } from 'node:util';
-
-/** The root directory of this checkout. */
-export const THIS_RELEASE = fileURLToPath(new URL('../../../', import.meta.url));
+import { THIS_RELEASE } from './program.ts';
 
 /** Returns whether the commit is available. A shallow clone or an archive lacks earlier commits. */
 export const hasCommit = (commit: string): boolean =>
@@ -23,31 +18,4 @@ export async function buildRelease(commit: string, folder: string): Promise<void
   const script = 'git -C "$1" archive "$2" | tar -x && nice npm run prestart';
   const options = { cwd: folder, env: environmentForPnpm(), maxBuffer: 2 ** 26 };
   await promisify(execFile)('sh', ['-ec', script, 'sh', THIS_RELEASE, commit], options);
-}
-
-/** An `rrmq-node` process from the release in a given directory. */
-export class ReleaseNode {
-  readonly #child: ChildProcess;
-  /** Resolves to the exit code. */
-  readonly exited: Promise<unknown>;
-  output = '';
-
-  constructor(release: string, args: readonly string[], cwd: string) {
-    const file = join(release, 'apps/node/bin/rrmq-node.js');
-    this.#child = spawn(process.execPath, [file, ...args], { cwd, env: {} });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.on('data', (text: Buffer) => (this.output += text.toString()));
-    }
-    this.exited = once(this.#child, 'close').then(([code]: unknown[]) => code);
-  }
-
-  get isRunning(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null;
-  }
-
-  /** Resolves to the exit code. */
-  end(signal: NodeJS.Signals): Promise<unknown> {
-    this.#child.kill(signal);
-    return this.exited;
-  }
 }

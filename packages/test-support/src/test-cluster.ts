@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { freePorts } from './free-ports.ts';
-import { Program } from './program.ts';
+import { Program, THIS_RELEASE } from './program.ts';
 import { getStatus } from './root-api-calls.ts';
 import { TempFolder } from './temp-folder.ts';
 import { PATIENCE_MS, until } from './until.ts';
@@ -30,6 +30,8 @@ export class TestCluster {
   readonly ports: readonly number[];
   readonly #flags: readonly string[];
   readonly #nodes: (Program | undefined)[] = [];
+  /** Includes the processes that a later start has replaced in `#nodes`. */
+  readonly #started: Program[] = [];
 
   private constructor(ports: readonly number[], flags: readonly string[]) {
     this.size = ports.length / 2;
@@ -46,9 +48,14 @@ export class TestCluster {
   /** Starts a cluster, and resolves once all nodes are listening and a leader is elected. */
   static async start(size: number, flags: readonly string[] = []): Promise<TestCluster> {
     const cluster = await TestCluster.plan(size, flags);
-    await cluster.startAll();
-    await cluster.leader();
-    return cluster;
+    try {
+      await cluster.startAll();
+      await cluster.leader();
+      return cluster;
+    } catch (error) {
+      await cluster[Symbol.asyncDispose]();
+      throw error;
+    }
   }
 
   /** Makes peers use the client ports. Call this before starting any nodes. */
@@ -82,9 +89,14 @@ export class TestCluster {
   spawn(index: number, flags: readonly string[] = [], clusterFlags = this.#flags): Program {
     const all = ['--log-format', 'json', ...clusterFlags, ...flags];
     if (!all.includes('--data-dir')) all.push('--data-dir', this.dataDirectory(index));
-    const args = [this.configFile, String(index), ...all];
-    const node = new Program(args, { cwd: this.folder.path });
+    return this.spawnWith(index, [this.configFile, String(index), ...all]);
+  }
+
+  /** Starts or restarts a node with exactly these arguments. `release` is the directory of a built checkout. */
+  spawnWith(index: number, args: readonly string[], release = THIS_RELEASE): Program {
+    const node = new Program(args, { cwd: this.folder.path, release });
     this.#nodes[index] = node;
+    this.#started.push(node);
     return node;
   }
 
@@ -159,8 +171,8 @@ export class TestCluster {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const node of this.#nodes) node?.signal('SIGCONT');
-    await Promise.all(this.#nodes.map(async (node) => node?.kill()));
+    for (const node of this.#started) node.signal('SIGCONT');
+    await Promise.all(this.#started.map((node) => node.kill()));
     this.folder[Symbol.dispose]();
   }
 }

@@ -1,4 +1,4 @@
-import { until } from './real-nodes.ts';
+import { until } from '@rrmq/test-support/until';
 import type { RunResult } from './shell.ts';
 
 /**

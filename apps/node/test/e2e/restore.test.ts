@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { BACKUP_MEDIA_TYPE } from '@rrmq/contract';
-import { THIS_RELEASE } from '@rrmq/test-support/release';
+import { THIS_RELEASE } from '@rrmq/test-support/program';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';

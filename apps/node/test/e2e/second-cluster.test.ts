@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import type { ClusterView } from '@rrmq/contract';
-import { Program } from '@rrmq/test-support/program';
+import type { Program } from '@rrmq/test-support/program';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
@@ -36,39 +36,24 @@ async function expectStopped(node: Program): Promise<void> {
   expect(node.stderr).toContain('an older cluster exists at the same addresses');
 }
 
-/** Starts the nodes of a planned cluster with `--peers`, which lists the first `listed` of them. */
-class PeerNodes {
-  readonly #cluster: TestCluster;
-  readonly #listed: number;
-  readonly #programs: Program[] = [];
-
-  constructor(cluster: TestCluster, listed: number) {
-    this.#cluster = cluster;
-    this.#listed = listed;
-  }
-
-  start(index: number, ...flags: string[]): Program {
-    const { ports, indexes, folder } = this.#cluster;
+/** Returns a function that starts a node of a planned cluster with `--peers`, which lists the first `listed` nodes. */
+const withPeers =
+  (cluster: TestCluster, listed: number) =>
+  (index: number, ...flags: string[]): Program => {
+    const { ports, indexes } = cluster;
     const addressOf = (each: number) => `127.0.0.1:${ports[2 * each]}:${ports[2 * each + 1]}`;
-    const peers = indexes.slice(0, this.#listed).map(addressOf).join();
+    const peers = indexes.slice(0, listed).map(addressOf).join();
     const place = ['--advertise', addressOf(index)];
-    if (!flags.includes('--data-dir')) place.push('--data-dir', this.#cluster.dataDirectory(index));
-    const program = new Program(['--peers', peers, ...place, ...flags], { cwd: folder.path });
-    this.#programs.push(program);
-    return program;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#programs.map((each) => each.kill()));
-  }
-}
+    if (!flags.includes('--data-dir')) place.push('--data-dir', cluster.dataDirectory(index));
+    return cluster.spawnWith(index, ['--peers', peers, ...place, ...flags]);
+  };
 
 describe('a node with an empty disk', () => {
   it('stops the cluster of one that it founded, keeps its writes, and joins the older cluster', async () => {
     await using cluster = await TestCluster.plan(3);
-    await using nodes = new PeerNodes(cluster, 1);
+    const start = withPeers(cluster, 1);
     const [url = '', other = ''] = cluster.urls;
-    const [founder, ...later] = cluster.indexes.map((index) => nodes.start(index));
+    const [founder, ...later] = cluster.indexes.map((index) => start(index));
     const { foundingId } = await viewWithVoters(other, [1, 2, 3]);
     expect(foundingId).toMatch(/^[0-9a-f]{32}$/);
     await createTopic(url, 'first');
@@ -77,13 +62,13 @@ describe('a node with an empty disk', () => {
     rmSync(directory, { recursive: true });
 
     for (const node of later) node.signal('SIGSTOP');
-    const wiped = nodes.start(0);
+    const wiped = start(0);
     await createTopic(url, 'second');
     expect((await viewWithVoters(url, [1])).foundingId).not.toBe(foundingId);
     for (const node of later) node.signal('SIGCONT');
     await expectStopped(wiped);
 
-    const rejoined = nodes.start(0);
+    const rejoined = start(0);
     expect(await viewWithVoters(url, [2, 3, 4])).toMatchObject({ foundingId });
     await hasTopic(url, 'first');
     expect(await statusOf(`${url}/v1/topics/second`)).toBe(404);
@@ -93,15 +78,15 @@ describe('a node with an empty disk', () => {
     await Promise.all([rejoined, ...later].map((node) => node.kill()));
     const former = join(directory, 'former');
     rmSync(join(former, 'superseded.json'));
-    nodes.start(0, '--data-dir', former);
+    start(0, '--data-dir', former);
     await hasTopic(url, 'second');
   });
 
   it('waits for a silent member unless it is forced, and never founds with --join-only', async () => {
     await using cluster = await TestCluster.plan(3);
-    await using nodes = new PeerNodes(cluster, 3);
+    const start = withPeers(cluster, 3);
     const [url = '', , third = ''] = cluster.urls;
-    const waiting = [0, 1].map((index) => nodes.start(index));
+    const waiting = [0, 1].map((index) => start(index));
     for (const node of waiting) {
       expect((await node.logged('waiting')).msg).toContain('--force-bootstrap');
       const only = `No confirmation has come from 127.0.0.1:${cluster.ports[4]}:`;
@@ -110,9 +95,9 @@ describe('a node with an empty disk', () => {
     expect(await statusOf(`${url}/v1/topics/first`, 'PUT')).toBe(503);
     await Promise.all(waiting.map((node) => node.kill()));
 
-    const joining = nodes.start(2, '--join-only');
+    const joining = start(2, '--join-only');
     expect((await joining.logged('waiting')).msg).toContain('--join-only');
-    for (const index of [0, 1]) nodes.start(index, '--force-bootstrap');
+    for (const index of [0, 1]) start(index, '--force-bootstrap');
     await createTopic(url, 'first');
     await viewWithVoters(third, [1, 2, 4]);
   });

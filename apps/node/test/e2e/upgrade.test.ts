@@ -1,15 +1,16 @@
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { type RrmqClient, connect } from '@rrmq/client';
 import { VERSION_MAX } from '@rrmq/queue';
-import { freePorts } from '@rrmq/test-support/free-ports';
 import { playAcrossUpgrade } from '@rrmq/test-support/handler-rules/across-upgrade';
 import { hasPostgres } from '@rrmq/test-support/postgres';
-import { THIS_RELEASE, buildRelease, hasCommit } from '@rrmq/test-support/release';
+import { THIS_RELEASE } from '@rrmq/test-support/program';
+import { buildRelease, hasCommit } from '@rrmq/test-support/release';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { runLibraryHandlers } from '../support/library-handlers.ts';
-import { IDS, MixedCluster } from '../support/mixed-cluster.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
 
 /**
@@ -39,12 +40,45 @@ function describeRelease(
   });
 }
 
-/** Starts a cluster of the earlier release under load, with one message that stays leased throughout. */
+const IDS = [1, 2, 3];
+
+/** Waits until there are three voters that have applied everything committed so far, and returns their IDs. */
+async function untilCaughtUp(cluster: TestCluster, client: RrmqClient): Promise<number[]> {
+  const { committed } = (await client.cluster.status()).indexes;
+  return until('all have caught up', async () => {
+    const ended = cluster.indexes.map((each) => cluster.node(each)).find((node) => !node.isRunning);
+    if (ended !== undefined) throw new Error(`A node has exited: ${ended.stdout}${ended.stderr}`);
+    const views = await Promise.all(
+      cluster.urls.map((from) => client.cluster.status({ from }).catch(() => undefined)),
+    );
+    const isReady = views.every(
+      (view) =>
+        view?.ready === true &&
+        view.isSettled &&
+        view.members.length === 3 &&
+        view.indexes.applied >= committed,
+    );
+    return isReady ? views[0]?.members.map(({ id }) => id) : undefined;
+  });
+}
+
+/**
+ * Starts a cluster of the earlier release under load, with one message that stays leased throughout. The tests upgrade it
+ * and roll it back as described in docs/operate/scale-and-upgrade.md.
+ */
 async function startUnderLoad(earlier: string) {
-  const cluster = new MixedCluster(await freePorts(6));
-  const { client } = cluster;
-  for (const id of IDS) cluster.start(id, earlier);
-  await cluster.caughtUp();
+  const cluster = await TestCluster.plan(3);
+  const client = connect(cluster.urls, { timeoutMs: 30_000 });
+  /** Starts a node with the same working directory and arguments for every release. */
+  const start = (id: number, release: string, flags: readonly string[] = []) =>
+    cluster.spawnWith(id - 1, ['config.json', String(id - 1), ...flags, ...STEADY_LEADER], release);
+  const stop = async (id: number): Promise<void> => {
+    cluster.node(id - 1).signal('SIGTERM');
+    expect(await cluster.node(id - 1).exited).toMatchObject({ code: 0 });
+  };
+  const caughtUp = () => untilCaughtUp(cluster, client);
+  for (const id of IDS) start(id, earlier);
+  await caughtUp();
   await client.topics.create('kept');
   for (const body of ['leased', 'ready']) await client.topic('kept').publish(body);
   const [leased] = await client.topic('kept').receive({ leaseMs: 3_600_000 });
@@ -56,8 +90,24 @@ async function startUnderLoad(earlier: string) {
     await load.goesOn();
   };
   return {
-    cluster,
+    client,
+    start,
+    stop,
+    caughtUp,
     lead,
+    /** Starts a new node at the address of a stopped one. */
+    replace(id: number, release: string) {
+      const [port, internal] = cluster.ports.slice(2 * (id - 1));
+      const role = `--join ${cluster.url(id % 3)} --replaces ${id} --data-dir instead-of-${id}`;
+      const args = `${role} --port ${port} --internal-port ${internal}`.split(' ');
+      return cluster.spawnWith(id - 1, [...args, ...STEADY_LEADER], release);
+    },
+    /** Waits until the leader reports this cluster version and upgrade state. */
+    reaches: (current: number, state: string) =>
+      until(`cluster version ${current} is ${state}`, async () => {
+        const { clusterVersion } = await client.cluster.status();
+        return (clusterVersion?.current === current && clusterVersion.state === state) || undefined;
+      }),
     /** Restarts a node with another release, and makes it the leader. */
     async install(
       id: number,
@@ -65,10 +115,10 @@ async function startUnderLoad(earlier: string) {
       flags: readonly string[] = [],
       how: 'stop' | 'kill' = 'stop',
     ) {
-      await cluster[how](id);
+      await (how === 'stop' ? stop(id) : cluster.node(id - 1).kill());
       await load.goesOn();
-      cluster.start(id, release, flags);
-      await cluster.caughtUp();
+      start(id, release, flags);
+      await caughtUp();
       await lead(id);
     },
     async expectNoLoss() {
@@ -78,6 +128,7 @@ async function startUnderLoad(earlier: string) {
     },
     async [Symbol.asyncDispose]() {
       await load[Symbol.asyncDispose]();
+      await client.close();
       await cluster[Symbol.asyncDispose]();
     },
   };
@@ -88,16 +139,15 @@ const HOLD = ['--hold-version', 'current'];
 const heldUpgradeFrom = (version: number) => (earlier: () => string) => {
   it('a held upgrade survives a restart, can be rolled back in place, and can be finalized', async () => {
     await using run = await startUnderLoad(earlier());
-    const { cluster } = run;
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
     await run.install(1, THIS_RELEASE, HOLD, 'kill');
-    expect((await cluster.client.cluster.status()).clusterVersion?.current).toBe(version);
+    expect((await run.client.cluster.status()).clusterVersion?.current).toBe(version);
     for (const id of IDS) await run.install(id, earlier());
-    await cluster.reaches(version, 'complete');
+    await run.reaches(version, 'complete');
 
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
-    await cluster.client.cluster.finalizeUpgrade();
-    await cluster.reaches(VERSION_MAX, 'complete');
+    await run.client.cluster.finalizeUpgrade();
+    await run.reaches(VERSION_MAX, 'complete');
     await run.expectNoLoss();
   });
 };
@@ -160,25 +210,24 @@ describeRelease('1c222295', 'RRMQ_TEST_LONG', heldUpgradeFrom(10));
 describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
   it('a rolling upgrade with kill -9 raises the version, loses nothing and fails no call', async () => {
     await using run = await startUnderLoad(earlier());
-    const { cluster } = run;
     await run.lead(1);
     await run.install(1, THIS_RELEASE);
-    await cluster.reaches(5, 'upgrading');
-    await expect(cluster.client.cluster.finalizeUpgrade()).rejects.toMatchObject({
+    await run.reaches(5, 'upgrading');
+    await expect(run.client.cluster.finalizeUpgrade()).rejects.toMatchObject({
       code: 'member-outdated',
     });
     await run.install(1, THIS_RELEASE, [], 'kill');
     await run.lead(2);
     await run.install(2, THIS_RELEASE, [], 'kill');
     await run.install(3, THIS_RELEASE);
-    await cluster.reaches(VERSION_MAX, 'complete');
+    await run.reaches(VERSION_MAX, 'complete');
 
-    await cluster.stop(1);
-    expect(await cluster.start(1, earlier()).exited).toBe(5);
-    const outdated = cluster.replace(1, earlier());
+    await run.stop(1);
+    expect(await run.start(1, earlier()).exited).toMatchObject({ code: 5 });
+    const outdated = run.replace(1, earlier());
     await until(
       'the old release is rejected',
-      () => outdated.output.includes('must be upgraded') || undefined,
+      () => (outdated.stdout + outdated.stderr).includes('must be upgraded') || undefined,
     );
     await run.lead(2);
     await run.expectNoLoss();
@@ -186,18 +235,17 @@ describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
 
   it('a held upgrade can be rolled back in place, and then repeated and finalized', async () => {
     await using run = await startUnderLoad(earlier());
-    const { cluster } = run;
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
-    await cluster.reaches(5, 'held');
-    await cluster.client.topics.create('limited', { concurrency: 1 });
+    await run.reaches(5, 'held');
+    await run.client.topics.create('limited', { concurrency: 1 });
     for (const id of IDS.toReversed())
       await run.install(id, earlier(), [], id === 3 ? 'kill' : 'stop');
-    expect((await cluster.client.cluster.status()).clusterVersion).toBeUndefined();
+    expect((await run.client.cluster.status()).clusterVersion).toBeUndefined();
 
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
-    expect(await cluster.client.cluster.finalizeUpgrade()).toMatchObject({ current: VERSION_MAX });
+    expect(await run.client.cluster.finalizeUpgrade()).toMatchObject({ current: VERSION_MAX });
     await run.install(3, THIS_RELEASE, HOLD, 'kill');
-    await cluster.reaches(VERSION_MAX, 'complete');
+    await run.reaches(VERSION_MAX, 'complete');
     await run.expectNoLoss();
   });
 });
@@ -205,15 +253,14 @@ describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
 describeRelease('2769256', 'RRMQ_TEST_LONG', (earlier) => {
   it('a held upgrade can be rolled back by replacing each node', async () => {
     await using run = await startUnderLoad(earlier());
-    const { cluster } = run;
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
-    await cluster.reaches(3, 'held');
-    const limited = cluster.client.topics.create('limited', { concurrency: 1 });
+    await run.reaches(3, 'held');
+    const limited = run.client.topics.create('limited', { concurrency: 1 });
     await expect(limited).rejects.toMatchObject({ code: 'member-outdated' });
     for (const id of IDS) {
-      await cluster.stop(id);
-      cluster.replace(id, earlier());
-      expect(await cluster.caughtUp()).toEqual(IDS.map((each) => each + id));
+      await run.stop(id);
+      run.replace(id, earlier());
+      expect(await run.caughtUp()).toEqual(IDS.map((each) => each + id));
       await run.lead(id + 3);
     }
     await run.expectNoLoss();

@@ -1,12 +1,13 @@
 /** Runs the handlers in `e2e/libraries`, which use popular libraries, with the SDKs of several releases. */
 import { execFile } from 'node:child_process';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from '@rrmq/test-support/free-ports';
 import { startPostgres } from '@rrmq/test-support/postgres';
-import { ReleaseNode, THIS_RELEASE, environmentForPnpm } from '@rrmq/test-support/release';
+import { THIS_RELEASE } from '@rrmq/test-support/program';
+import { environmentForPnpm } from '@rrmq/test-support/release';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 
 /** For each handler, what happened to its job on a topic without retention and on a topic that stores results. */
 export type Outcomes = Record<string, { state: string; runs: number; effects: number }[]>;
@@ -25,24 +26,12 @@ export async function runLibraryHandlers(releases: readonly string[]): Promise<O
   await promisify(execFile)('npx', ['-y', '--prefer-offline', packageManager, ...install], options);
 
   await using postgres = await startPostgres();
-  const [port, internal] = await freePorts(2);
-  const addresses = [{ ip: '127.0.0.1', port, internal_port: internal }];
-  writeFileSync(folder.file('config.json'), JSON.stringify({ addresses }));
-  const node = new ReleaseNode(THIS_RELEASE, ['config.json', '0'], folder.path);
-  try {
-    const outcomes: Outcomes[] = [];
-    for (const release of releases) {
-      const args = [
-        'main.mjs',
-        release,
-        `http://127.0.0.1:${port}`,
-        postgres.pool.options.host ?? '',
-      ];
-      const { stdout } = await promisify(execFile)(process.execPath, args, { ...options, env: {} });
-      outcomes.push(JSON.parse(stdout) as Outcomes);
-    }
-    return outcomes;
-  } finally {
-    await node.end('SIGKILL');
+  await using cluster = await TestCluster.start(1);
+  const outcomes: Outcomes[] = [];
+  for (const release of releases) {
+    const args = ['main.mjs', release, cluster.url(0), postgres.pool.options.host ?? ''];
+    const { stdout } = await promisify(execFile)(process.execPath, args, { ...options, env: {} });
+    outcomes.push(JSON.parse(stdout) as Outcomes);
   }
+  return outcomes;
 }

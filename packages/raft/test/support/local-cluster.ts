@@ -1,9 +1,8 @@
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { freePorts } from '@rrmq/test-support/free-ports';
 import {
   type Machine,
   type RaftError,
@@ -44,18 +43,6 @@ export async function until(what: string, isDone: () => boolean): Promise<void> 
   }
 }
 
-/** Finds a free port below the ephemeral range, where no outgoing connection can take it. Each Jest worker has its own range. */
-async function freePort(): Promise<number> {
-  const first = 10_081 + 7000 * (Number(process.env['JEST_WORKER_ID'] ?? 0) % 2);
-  for (;;) {
-    const port = first + Math.floor(Math.random() * 6800);
-    const probe = createServer().listen(port, '127.0.0.1');
-    if (!(await once(probe, 'listening').catch(() => false))) continue;
-    await once(probe.close(), 'close');
-    return port;
-  }
-}
-
 /** Real nodes in this process, with real sockets and directories. */
 export class LocalCluster {
   readonly #root = mkdtempSync(join(tmpdir(), 'rrmq-test-'));
@@ -71,9 +58,7 @@ export class LocalCluster {
 
   /** Reserves addresses for `size` founding nodes and two more. */
   static async plan(size: number): Promise<LocalCluster> {
-    const ports = new Set<number>();
-    while (ports.size < size + 2) ports.add(await freePort());
-    return new LocalCluster(size, [...ports]);
+    return new LocalCluster(size, await freePorts(size + 2));
   }
 
   static async start(size: number, options: Partial<StartRaftOptions> = {}): Promise<LocalCluster> {

@@ -1,10 +1,7 @@
 import { EventEmitter, once } from 'node:events';
-import { writeFileSync } from 'node:fs';
 import { connect } from '@rrmq/client';
 import { VERSION_MAX } from '@rrmq/queue';
-import { freePorts } from '../free-ports.ts';
-import { ReleaseNode, THIS_RELEASE } from '../release.ts';
-import { TempFolder } from '../temp-folder.ts';
+import { TestCluster } from '../test-cluster.ts';
 import { PATIENCE_MS, until } from '../until.ts';
 import { Host } from './host.ts';
 import { ScenarioRun } from './scenario-run.ts';
@@ -19,18 +16,15 @@ export async function playAcrossUpgrade(
   earlier: string,
 ): Promise<string> {
   const plays = listPlays(files.flatMap((file) => readScenarios(file)));
-  using folder = new TempFolder();
-  const [port, internal] = await freePorts(2);
-  const addresses = [{ ip: '127.0.0.1', port, internal_port: internal }];
-  writeFileSync(folder.file('config.json'), JSON.stringify({ addresses }));
-  const url = `http://127.0.0.1:${port}`;
+  await using cluster = await TestCluster.plan(1);
+  const url = cluster.url(0);
   await using client = connect(url, { timeoutMs: PATIENCE_MS });
   const hosts = [...new Set(plays.map(({ engine }) => engine))].map(
     (engine) => new Host(engine, url, earlier),
   );
   const events = new EventEmitter().setMaxListeners(0);
   const upgraded = once(events, 'upgraded');
-  let node = new ReleaseNode(earlier, ['config.json', '0'], folder.path);
+  const node = cluster.spawnWith(0, ['config.json', '0'], earlier);
   try {
     const runs = hosts.flatMap((host) =>
       plays
@@ -49,8 +43,9 @@ export async function playAcrossUpgrade(
         }),
     );
     await Promise.all(runs.map(({ ready }) => ready));
-    await node.end('SIGTERM');
-    node = new ReleaseNode(THIS_RELEASE, ['config.json', '0'], folder.path);
+    node.signal('SIGTERM');
+    await node.exited;
+    cluster.spawnWith(0, ['config.json', '0']);
     await until('the cluster has the newest version', async () => {
       const { clusterVersion } = await client.cluster.status();
       return clusterVersion?.current === VERSION_MAX || undefined;
@@ -59,6 +54,5 @@ export async function playAcrossUpgrade(
     return (await Promise.all(runs.map(({ deviation }) => deviation))).join('');
   } finally {
     for (const host of hosts) host[Symbol.dispose]();
-    await node.end('SIGKILL');
   }
 }

@@ -3,7 +3,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { THIS_RELEASE } from '../release.ts';
+import { THIS_RELEASE } from '../program.ts';
 import { createLimiter } from './limiter.ts';
 import { type Observed, SETTINGS, compare, compareEffects, project } from './scenario-run.ts';
 import type { Action, Engine, Expectation, Scenario } from './scenario.ts';

@@ -1,4 +1,4 @@
-import { THIS_RELEASE } from '../release.ts';
+import { THIS_RELEASE } from '../program.ts';
 import type { Engine, WorkerSpec } from './scenario.ts';
 import { WorkerProcess } from './worker-process.ts';
 

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { transformSync } from 'esbuild';
-import { THIS_RELEASE } from '../release.ts';
+import { THIS_RELEASE } from '../program.ts';
 import { until } from '../until.ts';
 import type { Engine, WorkerSpec } from './scenario.ts';
 

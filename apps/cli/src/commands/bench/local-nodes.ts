@@ -15,11 +15,8 @@ export class LocalNodes {
   readonly #directory = mkdtempSync(join(tmpdir(), 'rrmq-nodes-'));
   readonly #config = join(this.#directory, 'config.json');
   readonly #nodes: ChildProcess[] = [];
-  readonly #flags: readonly string[];
 
-  /** `flags` are passed to every node. */
-  constructor(count: number, basePort: number, flags: readonly string[] = []) {
-    this.#flags = flags;
+  constructor(count: number, basePort: number) {
     const ports = Array.from({ length: count }, (_, index) => basePort + index);
     const addresses = ports.map((port) => ({
       ip: '127.0.0.1',
@@ -35,7 +32,7 @@ export class LocalNodes {
   start(index: number): void {
     const data = join(this.#directory, `node-${index}`);
     const args = [...nodeProgram(), this.#config, String(index), '--data-dir', data];
-    this.#nodes[index] = spawn(process.execPath, [...args, ...this.#flags], {
+    this.#nodes[index] = spawn(process.execPath, args, {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
       cwd: this.#directory,
       detached: true, // Keeps Ctrl-C from reaching the node.
