@@ -11,6 +11,7 @@ import { RetryingCaller } from './transport/retrying-caller.ts';
 import { explainHangUp } from './transport/tls-errors.ts';
 import { Transport, type TransportPort } from './transport/transport.ts';
 import { ClusterClient } from './admin/cluster.ts';
+import { type ConsumerSide, consumerSide as fullConsumerSide } from './consuming/consumer-side.ts';
 import { joinEmbeddedQueue } from './consuming/running/embedded-link.ts';
 import { type Isolation, isolation as sharedIsolation } from './consuming/running/isolation.ts';
 import { LeaseThread, type LeaseThreadPort } from './consuming/leases/lease-thread.ts';
@@ -110,7 +111,12 @@ export class RrmqClient {
   readonly #leaveEmbeddedQueue: () => void;
   #hasDiscovered = false;
 
-  constructor(urls: readonly string[], settings: Settings, ports: Partial<Ports>) {
+  constructor(
+    urls: readonly string[],
+    settings: Settings,
+    ports: Partial<Ports>,
+    consumerSide: ConsumerSide | undefined,
+  ) {
     this.#urls = urls;
     this.#transport = ports.transport ?? new Transport(settings);
     const leaders = new LeaderLocator(urls, (url, timeoutMs) => this.#probe(url, timeoutMs));
@@ -136,7 +142,17 @@ export class RrmqClient {
     const waits = new Waits(api, new EventStreams(api, caller, this.#transport));
     const topics = new TopicsClient(api);
     const { isolation = sharedIsolation } = ports;
-    this.#parts = { api, publishing, waits, consumers, thread, isolation, topics, discoverMembers };
+    this.#parts = {
+      api,
+      publishing,
+      waits,
+      consumers,
+      thread,
+      isolation,
+      topics,
+      discoverMembers,
+      consumerSide,
+    };
     this.#leaveEmbeddedQueue = joinEmbeddedQueue(urls, {
       inspect: () => ({
         isSending: api.isSending || isSendingOutput(api) || !publishing.validations.isEmpty,
@@ -306,13 +322,33 @@ export function connect(
   return connectWith({}, urls, options);
 }
 
+/**
+ * Works like {@link connect}, but the client cannot call `consume`, `receive` or `settle` on a topic. Use it in a web page
+ * or an edge function, so that the bundler can omit the consumer and the step engine.
+ */
+export function connectProducer(
+  urls: string | readonly string[],
+  options: ConnectOptions = {},
+): RrmqClient {
+  return createClient(urls, options, {}, undefined);
+}
+
 /** Works like `connect`, but replaces the given ports. The package does not export this function. */
 export function connectWith(
   ports: Partial<Ports>,
   urls: string | readonly string[],
   options: ConnectOptions = {},
 ): RrmqClient {
+  return createClient(urls, options, ports, fullConsumerSide);
+}
+
+function createClient(
+  urls: string | readonly string[],
+  options: ConnectOptions,
+  ports: Partial<Ports>,
+  consumerSide: ConsumerSide | undefined,
+): RrmqClient {
   checkOptions('connect()', options, OPTIONS.connect);
   const { urls: nodes, logins } = parseUrls(urls);
-  return new RrmqClient(nodes, { ...parseOptions(options), logins }, ports);
+  return new RrmqClient(nodes, { ...parseOptions(options), logins }, ports, consumerSide);
 }

@@ -2,6 +2,7 @@
 
 export {
   connect,
+  connectProducer,
   type ClusterProblem,
   type History,
   type NodeReport,

@@ -15,30 +15,18 @@ import {
 } from './transport/feature-support.ts';
 import type { Waits } from './waiting/waits.ts';
 import type { Consumer } from './consuming/receiving/consumer.ts';
-import {
-  type ConsumeOptions,
-  type ConsumerParts,
-  type HandleOptions,
-  startHandlerConsumer,
-  startLoopConsumer,
-} from './consuming/consuming.ts';
+import type { ConsumeArguments, ConsumerSide } from './consuming/consumer-side.ts';
+import type { ConsumeOptions, ConsumerParts, HandleOptions } from './consuming/consuming.ts';
 import type { Delivery } from './consuming/jobs/delivery.ts';
 import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
-import { type SettleRequest, settleTokens } from './consuming/settling/manual-settling.ts';
-import { applyMiddleware } from './consuming/running/middleware.ts';
-import {
-  type Handlers,
-  areHandlers,
-  checkConsumeCall,
-  dispatchByName,
-} from './consuming/named-handlers.ts';
+import type { SettleRequest } from './consuming/settling/manual-settling.ts';
+import type { Handlers } from './consuming/named-handlers.ts';
 import { noteWait } from './consuming/jobs/handler-context.ts';
-import { createReporter } from './consuming/jobs/error-reporting.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
 import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './admin/job-filter.ts';
 import { type JobRef, encodeRef } from './common/job-ref.ts';
 import { JobResults, type Publish } from './waiting/job-results.ts';
-import { ManualReceiver, type ReceiveOptions } from './consuming/manual-receiver.ts';
+import type { ManualReceiver, ReceiveOptions } from './consuming/manual-receiver.ts';
 import {
   type MessageFields,
   type NewMessage,
@@ -62,22 +50,15 @@ import {
   withBody,
   wrongCall,
 } from './common/call-shapes.ts';
+import { invalidCall } from './common/error.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import { type CallOptions, roundDelay } from './common/options.ts';
 import { type PublishOptions, notAnArray } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
-import { validatingResults } from './consuming/running/result-validation.ts';
 import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
 import { DURABLE_STEPS, REPEATED_SIGNALS, fetchSteps } from './steps/step-requests.ts';
 import type { JobStatus, JobStep } from './steps/step-types.ts';
-import {
-  admit,
-  invalidMessageReporter,
-  tracingHandler,
-  validatingHandler,
-  wrapLoops,
-} from './consuming/topic-consumer.ts';
 import {
   type DefinedSettings,
   RESULT_SCHEMA,
@@ -92,6 +73,8 @@ import { once, readPages } from './admin/requests.ts';
 /** The client internals shared by all topic handles. */
 export interface TopicParts extends Omit<ConsumerParts, 'topic'> {
   readonly waits: Waits;
+  /** Missing in a client from `connectProducer`. */
+  readonly consumerSide: ConsumerSide | undefined;
 }
 
 /** What a handle takes from its options and its definition. */
@@ -399,7 +382,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async receive(options: ReceiveOptions = {}): Promise<Delivery<Body, Result>[]> {
     checkOptions('receive()', options, OPTIONS.receive);
-    this.#receiver ??= new ManualReceiver(
+    this.#receiver ??= this.#consumerSide('receive').createReceiver(
       { ...this.#parts, topic: this.name, schema: this.#schema },
       this.#schema,
     );
@@ -416,7 +399,11 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       Array.isArray(list) && list.every((item) => typeof item === 'string' || isObject(item));
     if (!isObject(settle) || !Object.values(settle).every(isValid))
       throw wrongCall('settle', 'a list for each action', '{ ack: [token] }');
-    return settleTokens({ ...this.#parts, topic: this.name }, settle, options);
+    return this.#consumerSide('settle').settleTokens(
+      { ...this.#parts, topic: this.name },
+      settle,
+      options,
+    );
   }
 
   /** Starts a consumer for use in a `for await` loop. You must settle each delivery. */
@@ -431,38 +418,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     handler: Handler<Body, Result> | Handlers<Body, Result>,
     options?: HandleOptions<Body>,
   ): HandlerConsumer<Body>;
-  consume(
-    ...args: [
-      (Handler<Body> | Handlers<Body> | ConsumeOptions<Body> | undefined)?,
-      (HandleOptions<Body> | undefined)?,
-    ]
-  ): Consumer<Body> | HandlerConsumer<Body> {
-    checkConsumeCall(args);
-    const [first = {}, second] = args;
-    const { name: topic } = this;
-    const schema = this.#schema;
-    const parts = { ...this.#parts, topic, schema };
-    if (typeof first === 'function' || areHandlers(first, second)) {
-      const options = second === undefined ? {} : second;
-      checkOptions('consume()', options, OPTIONS.handle);
-      const validate = (handler: Handler<Body>): Handler<Body> =>
-        validating(topic, handler, { schema, result: this.#resultSchema }, options);
-      const inner =
-        typeof first === 'function' ? validate(first) : dispatchByName(topic, first, validate);
-      const handler = tracingHandler(
-        applyMiddleware(inner, options.middleware),
-        topic,
-        parts.api.server,
-      );
-      return bindMethods(startHandlerConsumer<Body>(parts, handler, options));
-    }
-    checkOptions('consume() without a handler', first, OPTIONS.loop);
-    const report = invalidMessageReporter<Body>(topic, first);
-    return wrapLoops(bindMethods(startLoopConsumer<Body>(parts, first)), {
-      topic,
-      server: parts.api.server,
-      admit: schema && ((delivery) => admit(delivery, schema, report)),
-    });
+  consume(...args: ConsumeArguments<Body>): Consumer<Body> | HandlerConsumer<Body> {
+    const parts = { ...this.#parts, topic: this.name };
+    const schemas = { schema: this.#schema, result: this.#resultSchema };
+    return this.#consumerSide('consume').consume(parts, schemas, args);
   }
 
   /** Iterates over messages without leasing them. Completed messages are ordered by completion, and others by publish. */
@@ -616,6 +575,15 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     return { cancelled: result.changed, ...sumCascades([result]) };
   }
 
+  #consumerSide(method: string): ConsumerSide {
+    const { consumerSide } = this.#parts;
+    if (consumerSide !== undefined) return consumerSide;
+    throw invalidCall(
+      'invalid-parameter',
+      `A client from connectProducer() cannot call ${method}(). Create the client with connect() instead.`,
+    );
+  }
+
   #locate(ref: JobRef): { topic: string; id: string } {
     return { topic: this.name, id: encodeRef(ref) };
   }
@@ -631,20 +599,4 @@ function selectOptions(
   if (isIteration(body, options, extra)) return {};
   checkBodyFirst(method, '', OPTIONS.publish, [body, options, extra]);
   return options;
-}
-
-/** Wraps a handler so that its bodies and results are validated. */
-function validating<Body>(
-  topic: string,
-  handler: Handler<Body>,
-  { schema, result }: Omit<TopicTraits<Body, unknown>, 'settings'>,
-  options: HandleOptions<Body>,
-): Handler<Body> {
-  const checked =
-    result === undefined
-      ? handler
-      : validatingResults(handler, result, createReporter(topic, options).handlerFailed);
-  return schema === undefined
-    ? checked
-    : validatingHandler(checked, schema, invalidMessageReporter(topic, options));
 }

@@ -12,8 +12,6 @@ import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { type BuildOptions, build, transformSync } from 'esbuild';
 import type { Browser } from 'playwright-core';
 
-const WEB_BYTES_MAX = 94 * 1024;
-
 const clients = fileURLToPath(new URL('clients/', import.meta.url));
 const packages = fileURLToPath(new URL('../../../', import.meta.url));
 
@@ -126,19 +124,21 @@ describe('on Node.js, the SDK', () => {
 });
 
 describe('the web build', () => {
-  it.each([
+  describe.each([
     ['browser', { platform: 'browser' }],
     ['workerd', { platform: 'neutral', conditions: ['workerd'] }],
     ['edge-light', { platform: 'neutral', conditions: ['edge-light'] }],
-  ] satisfies [string, BuildOptions][])(
-    'is at most 94 KiB compressed and imports nothing, under the condition %s',
-    async (_, options) => {
-      const everything = "import * as sdk from '@rrmq/client'; globalThis.sdk = sdk;";
-      const source = await bundle(everything, { ...options, format: 'esm', minify: true });
-      expect(gzipSync(source).length).toBeLessThanOrEqual(WEB_BYTES_MAX);
+  ] satisfies [string, BuildOptions][])('under the condition %s', (_, options) => {
+    it.each([
+      ['* as sdk', 94],
+      ['{ connectProducer as sdk }', 53],
+    ])('adds %s in at most %d KiB compressed, and imports nothing', async (names, kibMax) => {
+      const page = `import ${names} from '@rrmq/client'; globalThis.sdk = sdk;`;
+      const source = await bundle(page, { ...options, format: 'esm', minify: true });
+      expect(gzipSync(source).length).toBeLessThanOrEqual(kibMax * 1024);
       expect(source).not.toMatch(/["']node:|\bprocess\.[a-z]/);
-    },
-  );
+    });
+  });
 });
 
 // The flags keep both runtimes from downloading packages.
@@ -176,6 +176,25 @@ const browserPath = findBrowser();
 
   it('runs through a follower', async () => {
     expect(await evaluate(origin, `sdk.${callTour('chromium')}`)).toEqual(expected('Uint8Array'));
+  });
+
+  it('publishes and reads output in a page without the consumer', async () => {
+    const exported = "export { connectProducer } from '@rrmq/client';";
+    const script = await bundle(exported, { format: 'iife', globalName: 'producer', minify: true });
+    const page = await browser.newPage();
+    await page.goto(origin);
+    await page.addScriptTag({ content: script });
+    const seen = await page.evaluate(`(async () => {
+      const client = producer.connectProducer('${followerUrl}');
+      await client.topics.create('producer', { retention: { maxMessages: 10 } });
+      const topic = client.topic('producer');
+      const { id } = await topic.publish('hello');
+      const worker = sdk.connect('${followerUrl}').topic('producer').consume((job) => job.emit(job.body));
+      const output = await Array.fromAsync(topic.output(id), ({ value }) => value);
+      await worker.stop();
+      return [output, await topic.receive().catch(({ message }) => message)];
+    })()`);
+    expect(seen).toEqual([['hello'], expect.stringContaining('with connect() instead')]);
   });
 
   it('explains that the origin of a page must be allowed', async () => {

@@ -143,8 +143,11 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #finish: (error: unknown) => void = () => undefined;
   #stopped: Promise<void> | undefined;
   readonly #leaveEmbeddedQueue: (() => void) | undefined;
+  // The constructor assigns this method, because webpack cannot remove an unused class that has a computed key.
+  declare [Symbol.asyncDispose]: () => Promise<void>;
 
   constructor(makePrefetcher: MakePrefetcher<Body>, options: HandlingOptions<Body>) {
+    this[Symbol.asyncDispose] = () => this.stop();
     this.#options = options;
     this.#concurrency = options.concurrency;
     const companion = options.createCompanion?.((error) => {
@@ -260,10 +263,6 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     }
     const stopped = call === undefined ? this.#stopped : this.#stopFromHandler(call);
     return companion === undefined ? stopped : companion.then(() => stopped);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
   }
 
   async #stop(): Promise<void> {
