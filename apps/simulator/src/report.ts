@@ -1,5 +1,12 @@
 import { ApplyFailed } from '@rrmq/raft';
-import type { Searched } from './linearizability/lease-monitor.ts';
+
+/** Number of windows (groups of overlapping operations) that the linearizability search checked, by outcome. */
+export interface Searched {
+  windows: number;
+  ok: number;
+  /** Number of windows for which the search was inconclusive because it reached its step limit. */
+  unknown: number;
+}
 
 /** Thrown when a simulator check fails, for example because a message was lost, duplicated or delivered out of order. */
 export class InvariantViolated extends Error {

@@ -63,8 +63,9 @@ export {
 } from './driver/options.ts';
 export { COMMAND_BYTES_MAX } from './driver/proposals.ts';
 export { RaftNode } from './driver/raft-node.ts';
-export { clusterIdOf, newInstanceId } from './driver/startup.ts';
+export { newInstanceId } from './driver/startup.ts';
 export { ClusterSuperseded } from './founding/guard.ts';
+export { clusterIdOf } from './founding/next-step.ts';
 export { DirectoryLocked, LogCorrupt, NoLog, NotInLog, isDiskFull } from './log/errors.ts';
 export { NodeDisk } from './log/node-disk.ts';
 export { verifyDirectory } from './log/verify.ts';

@@ -4,6 +4,8 @@ import type { ClockStep } from './core/entries.ts';
 import type { LogIndex, LogTime } from './core/numbers.ts';
 import type { AppliedState } from './core/rpc.ts';
 
+export type { Random } from './core/state.ts';
+
 /** The host's monotonic clock and wall clock. */
 export interface Clock {
   /**
@@ -20,12 +22,6 @@ export interface Timers {
   after(delayMs: number, callback: () => void): () => void;
   /** Runs `callback` in the current event loop turn, after pending I/O events have been delivered. */
   afterIo(callback: () => void): void;
-}
-
-/** Source of randomness for timeouts and IDs. Tests use a seeded generator. */
-export interface Random {
-  /** Returns a uniformly distributed number in [0, 1). */
-  next(): number;
 }
 
 /**

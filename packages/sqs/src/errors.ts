@@ -128,3 +128,9 @@ export function fromProblem(
     status > 500 || status === 307 || status === 429 || code === 'paused' || code === 'in-progress';
   return isTemporary ? awsError('ServiceUnavailable', detail) : errors.invalid(detail);
 }
+
+/** Maximum length of a value that an error repeats. It fits any valid receipt handle or redrive policy. */
+const SHOWN_LENGTH_MAX = 1024;
+
+/** Shortens a value from a request for an error message. */
+export const shown = (value: string | number): string => String(value).slice(0, SHOWN_LENGTH_MAX);

@@ -11,7 +11,7 @@ import {
 } from '@rrmq/queue';
 import { withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
-import { isJobTopic } from '../clients/job-topics.ts';
+import { isJobTopic } from '../job-topics.ts';
 import { CHATS, isDurableTopic } from '../durable-topics.ts';
 import { isMoveTopic } from '../move-topics.ts';
 import { isUniqueTopic } from '../unique-topics.ts';

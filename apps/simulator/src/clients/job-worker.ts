@@ -9,7 +9,7 @@ import {
 import { maybePick, pickWeighted } from '../random.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, type JobPace, repeat } from './job-client.ts';
-import { JOB_TOPICS, supportsJobs } from './job-topics.ts';
+import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 
 const RECEIVED_MAX = 5;
 const LARGE_BYTES = 17_000;

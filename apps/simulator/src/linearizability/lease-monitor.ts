@@ -1,4 +1,5 @@
 import type { Delivery, QueueResult, Settled, Settlement, TopicSettings } from '@rrmq/queue';
+import type { Searched } from '../report.ts';
 import { TopicBounds, logTimesOf, ownTimesOf } from './lease-bounds.ts';
 import {
   type Added,
@@ -18,14 +19,6 @@ const STEPS_MAX = 20_000;
 const BEFORE_MAX = 20;
 
 type Violation = NonNullable<Findings<GroupOperation>['violation']>;
-
-/** Number of windows (groups of overlapping operations) that the linearizability search checked, by outcome. */
-export interface Searched {
-  windows: number;
-  ok: number;
-  /** Number of windows for which the search was inconclusive because it reached its step limit. */
-  unknown: number;
-}
 
 interface SearchOptions {
   /** Total time added to the log's clock by clock adjustments. Leases may expire late by up to this amount. */

@@ -1,5 +1,4 @@
 // The state shared by all roles, and the invariants that every update preserves.
-import type { Random } from '../ports.ts';
 import { assert } from './assert.ts';
 import {
   type Configuration,
@@ -28,6 +27,12 @@ import { type Follower, type ReadRequest, type Role, tickWithinMs } from './role
 import { type Envelope, NOTHING_APPLIED, type ReadRefusal, type AppliedState } from './rpc.ts';
 import type { Settings } from './settings.ts';
 import type { VersionOffer } from './versions.ts';
+
+/** Source of randomness for timeouts and IDs. Tests use a seeded generator. */
+export interface Random {
+  /** Returns a uniformly distributed number in [0, 1). */
+  next(): number;
+}
 
 /** The current time, as supplied by the driver. */
 export interface Now {

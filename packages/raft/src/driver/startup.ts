@@ -1,5 +1,4 @@
 // Node startup: opens the log and the store, checks that they match, and builds the core from their contents.
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type Member,
@@ -154,14 +153,6 @@ function requireStoreMatchesLog(
     const reason = `the store needs entry ${neededFrom}, but the log starts at entry ${compacted + 1}`;
     throw new StoreMismatch(directory, reason);
   }
-}
-
-/** Derives a cluster ID of 32 hex digits from the member list, so that nodes with the same config file get the same ID. */
-export function clusterIdOf(members: readonly Member[]): string {
-  const addresses = members
-    .toSorted((a, b) => a.id - b.id)
-    .map(({ id, address: { ip, port, internalPort } }) => [id, ip, port, internalPort]);
-  return createHash('sha256').update(JSON.stringify(addresses)).digest('hex').slice(0, 32);
 }
 
 /** Generates an instance ID of 32 random hex digits. */

@@ -1,8 +1,8 @@
 // Decides whether a node without data should bootstrap a cluster, join an existing cluster or wait. The decision is
 // based on the responses from peers. See docs/decisions/0032-nodes-find-their-peers.md for the reasoning.
+import { createHash } from 'node:crypto';
 import type { Member, NodeAddress } from '../core/configuration.ts';
 import { nodeId } from '../core/numbers.ts';
-import { clusterIdOf } from '../driver/startup.ts';
 
 /** What a member reports about its cluster. */
 interface ProbedCluster {
@@ -189,4 +189,12 @@ const wait = (why: string): StartupStep => ({ kind: 'wait', why });
 function unreachableReasons(probes: readonly PeerProbe[]): string {
   const reasons = probes.flatMap((each) => (each.kind === 'silent' ? [each.why] : []));
   return reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
+}
+
+/** Derives a cluster ID of 32 hex digits from the member list, so that nodes with the same config file get the same ID. */
+export function clusterIdOf(members: readonly Member[]): string {
+  const addresses = members
+    .toSorted((a, b) => a.id - b.id)
+    .map(({ id, address: { ip, port, internalPort } }) => [id, ip, port, internalPort]);
+  return createHash('sha256').update(JSON.stringify(addresses)).digest('hex').slice(0, 32);
 }

@@ -3,7 +3,7 @@
 import type { Founding, Member } from '../core/configuration.ts';
 import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { PeerAddress } from '../ports.ts';
-import type { OlderCluster, Standing } from './standing.ts';
+import type { OlderCluster, Standing } from '../transport/standing.ts';
 
 /** Returns the older cluster that `self` must give way to, or `undefined` if `peer` gives no reason to stop. */
 export function findOlderCluster(self: Standing, peer: Standing): OlderCluster | undefined {

@@ -10,7 +10,8 @@ import {
   StoreMismatch,
 } from '../driver/options.ts';
 import { RaftNode } from '../driver/raft-node.ts';
-import { clusterIdOf, newInstanceId } from '../driver/startup.ts';
+import { newInstanceId } from '../driver/startup.ts';
+import { clusterIdOf } from '../founding/next-step.ts';
 import { ClusterSuperseded } from '../founding/guard.ts';
 import { DirectoryLocked, LogCorrupt, NoLog } from '../log/errors.ts';
 import { NodeDisk } from '../log/node-disk.ts';

@@ -3,7 +3,7 @@ import { type NodeId, nodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
 import { DEFAULT_SETTINGS } from '../core/settings.ts';
-import { clusterIdOf } from '../driver/startup.ts';
+import { clusterIdOf } from '../founding/next-step.ts';
 import type { JoiningNode, NewNode, RaftNodeOptions } from '../driver/options.ts';
 import { RaftNode } from '../driver/raft-node.ts';
 import type { Recovered } from '../log/log-options.ts';

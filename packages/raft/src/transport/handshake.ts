@@ -1,6 +1,6 @@
 // The wire format of the handshake that starts every stream.
 import { assert } from '../core/assert.ts';
-import { type Standing, parseStanding } from '../founding/standing.ts';
+import { type Standing, parseStanding } from './standing.ts';
 import { LENGTH_BYTES } from './frame-reader.ts';
 import { type Greeting, LAYOUT_VERSION, decodeGreeting, encodeGreeting } from './greeting.ts';
 import type { EncodedFrame } from './rpc-codec.ts';

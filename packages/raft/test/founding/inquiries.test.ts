@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId } from '../../src/core/numbers.ts';
-import type { Standing } from '../../src/founding/standing.ts';
+import type { Standing } from '../../src/transport/standing.ts';
 import { NodePeerAuth } from '../../src/node-ports.ts';
 import type { StandingHandlers } from '../../src/transport/context.ts';
 import { encodeRefuse } from '../../src/transport/handshake.ts';

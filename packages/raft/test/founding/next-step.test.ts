@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { clusterIdOf } from '../../src/driver/startup.ts';
 import {
   type Newcomer,
   type PeerProbe,
+  clusterIdOf,
   membersOf,
   nextStep,
 } from '../../src/founding/next-step.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { Member } from '../../src/core/configuration.ts';
 import { nodeId } from '../../src/core/numbers.ts';
 import { findOlderCluster, findOlderRelease } from '../../src/founding/rivals.ts';
-import { type Standing, parseStanding } from '../../src/founding/standing.ts';
+import { type Standing, parseStanding } from '../../src/transport/standing.ts';
 
 /** Creates a member at host `ip`. An instance ID such as `a2` stands for the second disk of host `a`. */
 const member = (id: number, ip: string, instanceId?: string): Member => ({

@@ -1,6 +1,7 @@
 // Redrive policies, and the policies that limit which queues may use a dead-letter queue.
 import { FAILURES_MAX, type TopicSettings } from '@rrmq/queue';
-import { invalidValue, shown } from '../messages/validation.ts';
+import { shown } from '../errors.ts';
+import { invalidValue } from '../messages/validation.ts';
 import { type Queue, isFifo, queueArn, queueInArn } from './queue-lookup.ts';
 import { storedValue } from './topic-tags.ts';
 

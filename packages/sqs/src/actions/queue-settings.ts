@@ -6,13 +6,12 @@ import {
   defaultKeySettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { type AwsError, awsError } from '../errors.ts';
+import { type AwsError, awsError, shown } from '../errors.ts';
 import {
   DELAY_SECONDS_MAX,
   MESSAGE_BYTES_MAX,
   VISIBILITY_SECONDS_MAX,
   WAIT_SECONDS_MAX,
-  shown,
 } from '../messages/validation.ts';
 import {
   parseAllowPolicy,

@@ -16,7 +16,7 @@ import {
   checkRange,
 } from '../messages/validation.ts';
 import { type Values, integer, list, string, structure } from '../protocol/shapes.ts';
-import { deliveredContentOf } from '../sns/envelope.ts';
+import { deliveredContentOf } from './envelope.ts';
 import { attributeMap } from './attributes.ts';
 import { isFifo, queueArn, queueName } from './queue-lookup.ts';
 import { visibilityMsOf } from './queue-settings.ts';

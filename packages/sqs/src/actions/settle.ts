@@ -8,8 +8,8 @@ import {
 } from '@rrmq/queue';
 import { type Action, action, actionWithoutResult } from '../action.ts';
 import type { Context } from '../context.ts';
-import { AwsError, awsError, sqsErrors } from '../errors.ts';
-import { VISIBILITY_SECONDS_MAX, checkRange, invalidValue, shown } from '../messages/validation.ts';
+import { AwsError, awsError, sqsErrors, shown } from '../errors.ts';
+import { VISIBILITY_SECONDS_MAX, checkRange, invalidValue } from '../messages/validation.ts';
 import { integer, list, required, string, structure } from '../protocol/shapes.ts';
 import { checkBatch, failures, runBatch } from './batch.ts';
 import { isFifo, queueName } from './queue-lookup.ts';

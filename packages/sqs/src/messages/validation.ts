@@ -1,5 +1,5 @@
 // Validates parameters. The error messages are those of AWS, because applications and test suites match them.
-import { type AwsError, awsError, sqsErrors } from '../errors.ts';
+import { type AwsError, awsError, sqsErrors, shown } from '../errors.ts';
 import {
   type AttributeValue,
   type Content,
@@ -18,8 +18,6 @@ export const WAIT_SECONDS_MAX = 20;
 const ATTRIBUTES_MAX = 10;
 /** Maximum length of an attribute's name and of its type. */
 const NAME_LENGTH_MAX = 256;
-/** Maximum length of a value that an error repeats. It fits any valid receipt handle or redrive policy. */
-const SHOWN_LENGTH_MAX = 1024;
 
 const ALLOWED_CHARACTERS =
   '#x9 | #xA | #xD | #x20 to #xD7FF | #xE000 to #xFFFD | #x10000 to #x10FFFF';
@@ -29,9 +27,6 @@ const DATA_TYPE = /^(?:String|Number|Binary)(?:\.|$)/;
 const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 export const invalid = (message: string): AwsError => sqsErrors.invalid(message);
-
-/** Shortens a value from a request for an error message. */
-export const shown = (value: string | number): string => String(value).slice(0, SHOWN_LENGTH_MAX);
 
 export const invalidValue = (name: string, value: string | number, reason: string): AwsError =>
   invalid(`Value ${shown(value)} for parameter ${name} is invalid. Reason: ${reason}`);

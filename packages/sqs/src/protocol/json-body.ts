@@ -1,7 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { findDuplicateField } from '@rrmq/http-server';
-import { awsError } from '../errors.ts';
-import { shown } from '../messages/validation.ts';
+import { awsError, shown } from '../errors.ts';
 
 /**
  * Limit on the bytes outside of strings, which bounds the number of values and therefore the time to parse them. A

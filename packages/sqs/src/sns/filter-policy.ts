@@ -9,7 +9,7 @@ import {
 import { findPathProblem } from '@rrmq/queue/internal';
 import { type JsonObject, parseJsonObject } from '../actions/policies.ts';
 import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
-import { invalidParameter } from './sns-errors.ts';
+import { invalidParameter } from '../protocol/sns-errors.ts';
 
 export interface FilterPolicy {
   readonly policy: JsonObject;

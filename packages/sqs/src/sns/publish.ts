@@ -5,7 +5,7 @@ import { checkBatch } from '../actions/batch.ts';
 import { isFifo } from '../actions/queue-lookup.ts';
 import { publishAll } from '../actions/send.ts';
 import type { Context } from '../context.ts';
-import { AwsError } from '../errors.ts';
+import { AwsError, shown } from '../errors.ts';
 import {
   FORBIDDEN_CHARACTER,
   type MessageAttributes,
@@ -15,13 +15,7 @@ import {
   toQueueMessage,
 } from '../messages/content.ts';
 import { sha256, uuidOf } from '../messages/identifiers.ts';
-import {
-  checkAttributes,
-  checkIdentifier,
-  shown,
-  sizeOf,
-  traceHeaderOf,
-} from '../messages/validation.ts';
+import { checkAttributes, checkIdentifier, sizeOf, traceHeaderOf } from '../messages/validation.ts';
 import {
   type Values,
   blob,
@@ -32,10 +26,10 @@ import {
   string,
   structure,
 } from '../protocol/shapes.ts';
-import type { Notification } from './envelope.ts';
-import { invalidParameter, snsError, withSnsErrors } from './sns-errors.ts';
+import type { Notification } from '../actions/envelope.ts';
+import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
 import { hasOptions, subscriptionsTo, upgradeSubscriptions } from './subscription-store.ts';
-import { topicArn, topicInArn } from './topic-lookup.ts';
+import { topicArn, topicInArn } from '../actions/topic-lookup.ts';
 import { dedupsByContent, dedupsByGroup } from './topics.ts';
 
 /** Maximum size of a message with its attributes, and of a whole batch. */

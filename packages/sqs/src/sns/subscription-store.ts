@@ -19,7 +19,7 @@ import {
   toExactFilter,
   toPatterns,
 } from './filter-policy.ts';
-import { invalidParameter, snsError, withSnsErrors } from './sns-errors.ts';
+import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
 
 const RAW_PREFIX = 'aws:raw-from:';
 

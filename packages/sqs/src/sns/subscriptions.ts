@@ -6,10 +6,10 @@ import { currentQueue, isFifo, queueArn, queueInArn } from '../actions/queue-loo
 import { parseJsonObject } from '../actions/policies.ts';
 import type { Context } from '../context.ts';
 import { uuidOf } from '../messages/identifiers.ts';
-import { shown } from '../messages/validation.ts';
+import { shown } from '../errors.ts';
 import { type Values, list, map, required, string, structure } from '../protocol/shapes.ts';
 import { parsePolicy } from './filter-policy.ts';
-import { invalidParameter, notFound } from './sns-errors.ts';
+import { invalidParameter, notFound } from '../protocol/sns-errors.ts';
 import {
   type Options,
   type QueueSubscription,
@@ -17,7 +17,7 @@ import {
   setRawTag,
   subscriptionsTo,
 } from './subscription-store.ts';
-import { pageOfTopics, topicArn, topicInArn } from './topic-lookup.ts';
+import { pageOfTopics, topicArn, topicInArn } from '../actions/topic-lookup.ts';
 
 const DEFAULTS: Options = {
   policy: {},

@@ -6,10 +6,10 @@ import { USER_TAGS_MAX, userTagsOf, withUserTags } from '../actions/tags.ts';
 import { tagOf, updateSettings, withTags } from '../actions/topic-tags.ts';
 import type { Context } from '../context.ts';
 import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
-import { shown } from '../messages/validation.ts';
+import { shown } from '../errors.ts';
 import { type Values, list, map, required, string, structure } from '../protocol/shapes.ts';
-import { invalidParameter, snsError, withSnsErrors } from './sns-errors.ts';
-import { pageOfTopics, topicArn, topicInArn, topicNamed } from './topic-lookup.ts';
+import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
+import { pageOfTopics, topicArn, topicInArn, topicNamed } from '../actions/topic-lookup.ts';
 
 const ATTRIBUTE_PREFIX = 'aws:sns:attribute:';
 const DEDUP_MS = 300_000;

@@ -1,5 +1,5 @@
 import { type DecodedPlainCommand, type QueueResult, messageId, tokenWords } from '@rrmq/queue';
-import { isJobTopic, supportsJobs } from '../../clients/job-topics.ts';
+import { isJobTopic, supportsJobs } from '../../job-topics.ts';
 import type { Coverage } from '../../coverage.ts';
 import { type Step, balanceViolation } from '../rules.ts';
 import { ArrivalAudit } from './arrival-audit.ts';

@@ -10,7 +10,7 @@ import {
   type TopicStats,
   messageId,
 } from '@rrmq/queue';
-import { JOB_SCHEDULE, JOB_TOPICS } from '../../clients/job-topics.ts';
+import { JOB_SCHEDULE, JOB_TOPICS } from '../../job-topics.ts';
 import { InvariantViolated } from '../../report.ts';
 import { type Step, peekAll } from '../rules.ts';
 

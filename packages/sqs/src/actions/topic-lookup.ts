@@ -1,7 +1,7 @@
 // Maps SNS topics to topics. The prefix lets an SNS topic have the same name as a queue.
 import type { TopicView } from '@rrmq/queue';
 import type { Context } from '../context.ts';
-import { invalidParameter } from './sns-errors.ts';
+import { invalidParameter } from '../protocol/sns-errors.ts';
 
 const PREFIX = 'sns:';
 const PAGE_SIZE = 100;

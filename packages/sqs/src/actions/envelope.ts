@@ -1,8 +1,8 @@
 // All copies of a message have the same content, so a receive builds the JSON envelope that SNS delivers by default.
 import { isUtf8 } from 'node:buffer';
 import { type Message, readCopySource } from '@rrmq/queue';
-import { isFifo } from '../actions/queue-lookup.ts';
-import { sequenceNumberOf } from '../actions/send.ts';
+import { isFifo } from './queue-lookup.ts';
+import { sequenceNumberOf } from './send.ts';
 import type { Context } from '../context.ts';
 import {
   type Content,
