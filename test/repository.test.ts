@@ -23,7 +23,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     '@rrmq/dashboard',
   ],
   '@rrmq/cli': ['@rrmq/client', '@rrmq/contract', '@rrmq/contract/openapi'],
-  '@rrmq/bench': ['@rrmq/client', '@rrmq/outbox', '@rrmq/contract', '@rrmq/raft', '@rrmq/queue'],
+  '@rrmq/bench': ['@rrmq/client', '@rrmq/test-support/test-proxy'],
+  '@rrmq/test-support': ['@rrmq/client', '@rrmq/http-server', '@rrmq/queue', '@rrmq/raft'],
   '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
 };
 
@@ -54,48 +55,6 @@ const lateEntry = '@rrmq/contract/openapi';
 
 /** Secondary entry points that are only for tests. */
 const testingEntries: readonly string[] = ['@rrmq/raft/testing', '@rrmq/queue/testing'];
-
-/** The folders and top-level files of the queue package, from the lowest layer to the highest. */
-const queueLayers = [
-  'versions.ts',
-  'limits.ts',
-  'bytes',
-  'collections',
-  'message',
-  'store',
-  'results',
-  'settings',
-  'views',
-  'state',
-  'lifecycle',
-  'verify',
-  'snapshot',
-  'commands',
-  'leader',
-  'queue-machine.ts',
-  'testing',
-  'internal',
-  'index.ts',
-];
-
-/** The same for the SDK. */
-const clientLayers = [
-  'platform',
-  'common',
-  'transport',
-  'messages',
-  'publishing',
-  'waiting',
-  'handlers',
-  'output',
-  'steps',
-  'consuming',
-  'admin',
-  'topic.ts',
-  'named-topic.ts',
-  'client.ts',
-  'index.ts',
-];
 
 interface Manifest {
   readonly name: string;
@@ -186,17 +145,24 @@ describe('package layers', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('no import reaches into the folder of another package, except to start real nodes in a test', () => {
+  it('no import reaches into the folder of another package', () => {
     const wrong = code.flatMap((file) => {
       const folder = file.split('/').slice(0, 2).join('/');
       return importsOf(file)
         .filter((specifier) => specifier.startsWith('.'))
         .map((specifier) => posix.join(dirname(file), specifier))
         .filter((path) => !path.startsWith(`${folder}/`))
-        .filter((path) => !(file.includes('/test/e2e/') && /^apps\/(?:node|bench)\//.test(path)))
         .map((path) => `${file}: ${path}`);
     });
-    expect(wrong).toEqual([]);
+    // The embedded queue is built separately, so the test package takes only its types from the source.
+    expect(wrong).toEqual([
+      'packages/test-support/src/embedded.ts: apps/node/src/embedded/index.ts',
+    ]);
+  });
+
+  it("the root's tests import nothing from the tests of a package", () => {
+    const rootTests = files.filter((file) => /^test\/.*\.ts$/.test(file));
+    expect(rootTests.flatMap(importedBy).filter((path) => path.includes('/test/'))).toEqual([]);
   });
 
   it('there are no import cycles, even through types', () => {
@@ -211,25 +177,11 @@ describe('package layers', () => {
     expect([...imports.keys()]).toEqual([]);
   });
 
-  it.each([
-    ['queue', queueLayers],
-    ['client', clientLayers],
-  ])('the folders of the %s package import only from the folders below them', (name, layers) => {
-    const layerOf = (file: string) => layers.indexOf(file.split('/')[3] ?? '');
-    const layered = sources.filter((file) => file.startsWith(`packages/${name}/src/`));
-    expect(layered.filter((file) => layerOf(file) < 0)).toEqual([]);
-    const upward = layered.flatMap((file) =>
-      importedBy(file)
-        .filter((other) => layerOf(other) > layerOf(file))
-        .map((other) => `${file}: ${other}`),
-    );
-    expect(upward).toEqual([]);
-  });
-
   it('packages are imported only through their known entry points', () => {
     const wrong = code.flatMap((file) =>
       importsOf(file)
         .filter((specifier) => packageNamedBy(specifier) !== undefined)
+        .filter((specifier) => packageNamedBy(specifier) !== '@rrmq/test-support')
         .filter(
           (specifier) =>
             ![...names, ...testingEntries, ...internalEntries, lateEntry, featuresEntry].includes(
@@ -252,6 +204,61 @@ describe('package layers', () => {
           .map((specifier) => `${file}: ${specifier}`),
       );
     expect(wrong).toEqual([]);
+  });
+});
+
+describe('the folder tables of the architecture page', () => {
+  const found = read('docs/internals/architecture.md').matchAll(
+    /^\| `(\S+\/src\S*)` .*\n.*\n((?:\|.*\n)+)/gm,
+  );
+  /** Each row names the folders of one layer. The highest layer comes first. */
+  const tables = Array.from(found, ([, parent = '', body = '']) => ({
+    parent,
+    rows: body
+      .trim()
+      .split('\n')
+      .map((row): string[] => row.split('|')[1]?.match(/[\w-]+/g) ?? []),
+  }));
+
+  /** Returns the folder of `parent` that contains a file, if there is one. */
+  function folderOf(parent: string, file: string): string | undefined {
+    const [first, second] = file.slice(parent.length + 1).split('/');
+    return file.startsWith(`${parent}/`) && second !== undefined ? first : undefined;
+  }
+
+  const foldersOf = (parent: string) =>
+    new Set(files.flatMap((file) => folderOf(parent, file) ?? []));
+
+  it('cover every package that has several folders', () => {
+    const missing = packages
+      .map(({ folder }) => `${folder}/src`)
+      .filter(
+        (parent) => foldersOf(parent).size > 1 && !tables.some((each) => each.parent === parent),
+      );
+    expect(missing).toEqual([]);
+  });
+
+  it.each(tables)('list the folders of $parent, whose imports point down', ({ parent, rows }) => {
+    expect(rows.flat().toSorted()).toEqual([...foldersOf(parent)].toSorted());
+    const rowOf = (file: string) =>
+      rows.findIndex((row) => row.includes(folderOf(parent, file) ?? ''));
+    const isLoose = (file: string) => dirname(file) === parent;
+    const upward = sources
+      .filter((file) => rowOf(file) >= 0)
+      .flatMap((file) => {
+        const direct = importedBy(file);
+        // A file outside the folders has no row, so everything that it leads to must be in a lower row.
+        const indirect = new Set(direct.filter(isLoose));
+        for (const other of indirect)
+          if (isLoose(other)) for (const next of importedBy(other)) indirect.add(next);
+        return [
+          ...direct.filter((other) => rowOf(other) < rowOf(file)),
+          ...[...indirect].filter((other) => rowOf(other) <= rowOf(file)),
+        ]
+          .filter((other) => rowOf(other) >= 0)
+          .map((other) => `${file}: ${other}`);
+      });
+    expect(upward).toEqual([]);
   });
 });
 
