@@ -71,7 +71,7 @@ it('new internal names go under /internal, so the other entry points keep only t
     '@rrmq/contract/features': 6,
     '@rrmq/contract/openapi': 4,
     '@rrmq/http-server': 12,
-    '@rrmq/queue': 132,
+    '@rrmq/queue': 129,
     '@rrmq/raft': 16,
   });
 });

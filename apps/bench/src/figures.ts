@@ -52,7 +52,7 @@ export function percentile(values: readonly number[], percent: number): number {
 }
 
 /** Returns columns with the count, minimum, percentiles and maximum of the values. */
-export function distributionOf(values: readonly number[]): Row {
+function distributionOf(values: readonly number[]): Row {
   const [min, p90, p99, max] = [0, 90, 99, 100].map((percent) => percentile(values, percent));
   return { count: values.length, min, p50: median(values), p90, p99, max };
 }

@@ -125,14 +125,14 @@ export {
 } from './lifecycle/prefetch.ts';
 export {
   /** @internal */ ATTRIBUTES_BYTES_MAX,
-  /** @internal */ ATTRIBUTES_MAX,
+  /** @deprecated */ ATTRIBUTES_MAX,
   /** @internal */ CLIENT_TOKENS_MAX,
   /** @internal */ FILTER_BYTES_MAX,
   /** @internal */ FILTER_VALUES_MAX,
   /** @internal */ SCHEDULED_BYTES_MAX,
   /** @internal */ SCHEDULES_MAX,
   /** @internal */ SUBSCRIPTIONS_MAX,
-  /** @internal */ COPIES_MAX,
+  /** @deprecated */ COPIES_MAX,
   /** @internal */ FAILURES_MAX,
   /** @internal */ IN_FLIGHT_MAX,
   /** @internal */ LEASE_MS_MIN,
@@ -213,7 +213,7 @@ export {
 } from './settings/subscribers.ts';
 export type {
   /** @internal */ Tag,
-  /** @internal */ TopicLimits,
+  /** @deprecated */ TopicLimits,
   /** @internal */ Retention,
 } from './settings/topic-settings.ts';
 export { /** @internal */ hasAllFeatures } from './versions.ts';
