@@ -259,9 +259,10 @@ export class ReplayOrder {
     if (first === undefined || first.call.place === 'unknown') return undefined;
     const { call, step } = first;
     const hasUnplaced = open.some(({ place }) => place === 'unknown');
+    const missingRank = this.#findMissingRank();
     const hasPassed = open.some(({ key, place, isOld, isPrompt }) => {
       const own = place === 'ordered' && isOld && isPrompt ? this.#steps.get(key) : undefined;
-      return own?.after !== undefined && afterOf(own) > this.position;
+      return own?.after !== undefined && afterOf(own) >= missingRank;
     });
     if (
       hasUnplaced &&
@@ -279,14 +280,15 @@ export class ReplayOrder {
         this.doubt = { ...this.doubt, wasActedOn: true };
     }
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
+    // After an added step, `position` can trail the recorded ranks, so an overtaken call may not have been skipped.
+    this.doubt ??= this.#findDoubt(step, this.#expected);
     this.#differences++;
     return call;
   }
 
   /** Returns the earliest `held` call whose result precedes both an added step's `rank` and every later missing result. */
   findEarlier<Call extends OrderedCall>(held: readonly Call[], rank: number): Call | undefined {
-    const ranks = this.#listMissing().map(rankOf);
-    const limit = Math.min(rank, ...ranks.filter((each) => each > this.position));
+    const limit = Math.min(rank, this.#findMissingRank());
     const [first] = this.#sortResults(held);
     return first !== undefined && this.turnOf(first.step) < limit ? first.call : undefined;
   }
@@ -309,6 +311,12 @@ export class ReplayOrder {
   finish(): void {
     for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
     this.#expected = [];
+  }
+
+  /** Returns the rank of the next result whose call is missing, or `Infinity` if there is none. */
+  #findMissingRank(): number {
+    const ranks = this.#listMissing().map(rankOf);
+    return Math.min(...ranks.filter((rank) => rank > this.position));
   }
 
   /** Returns the doubt that receiving `by` raises while the calls of `others` are missing. */

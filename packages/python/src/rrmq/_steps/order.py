@@ -191,9 +191,7 @@ class ReplayOrder(Generic[C]):
 
     def find_earlier(self, added: Turn[C]) -> Turn[C]:
         """Returns the first turn that precedes both that of an added step and every later missing one."""
-        limit = min(
-            (each.rank for each in self._list_missing() if each.rank > self.position), default=math.inf
-        )
+        limit = self._find_missing_rank()
         earlier = (each for each in self.list_first() if each.rank < limit)
         return min((added, *earlier), key=lambda turn: turn.rank)
 
@@ -272,8 +270,9 @@ class ReplayOrder(Generic[C]):
         first = min(held, key=lambda turn: turn.rank, default=None)
         if first is None or first.call.place == "unknown" or (first.is_rerun and unplaced):
             return False
+        missing_rank = self._find_missing_rank()
         has_passed = any(
-            "after" in (step := self._steps[each.key]).fields and step.after > self.position
+            "after" in (step := self._steps[each.key]).fields and step.after >= missing_rank
             for each in calls
             if each.is_old and each.place == "ordered" and not each.follows_work
         )
@@ -319,7 +318,14 @@ class ReplayOrder(Generic[C]):
         if self.doubt and any(each.after >= self.doubt.overtaken.rank for each in due):
             self.doubt = self.doubt._replace(was_acted_on=True)
         self._expected = [each for each in self._expected if each.key not in self.skipped]
+        # After an added step, `position` can trail the recorded ranks, so an overtaken call may not be due.
+        self.doubt = self.doubt or self._find_doubt(turn.step, self._list_missing())
         self._patience /= 2
+
+    def _find_missing_rank(self) -> float:
+        """Returns the rank of the next result whose call is missing, or infinity if there is none."""
+        ranks = (each.rank for each in self._list_missing())
+        return min((rank for rank in ranks if rank > self.position), default=math.inf)
 
     def _find_doubt(self, by: Step, others: Iterable[Step]) -> Doubt | None:
         """Returns the doubt that receiving `by` raises while the calls of `others` are missing."""
