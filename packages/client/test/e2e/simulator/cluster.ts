@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream';
 import { type SimulatedNode, startSimulatedNode } from '@rrmq/test-support/simulated-node';
 import { type RrmqClient, connectWith } from '../../../src/client.ts';
 import { type ConnectOptions, parseOptions } from '../../../src/common/options.ts';
@@ -13,6 +14,7 @@ const URL = 'http://192.0.2.1:7001';
 export class SimulatedCluster {
   readonly simulation: Simulation;
   readonly node: SimulatedNode;
+  readonly #sockets = new Set<Duplex>();
 
   private constructor(simulation: Simulation, node: SimulatedNode) {
     [this.simulation, this.node] = [simulation, node];
@@ -33,7 +35,11 @@ export class SimulatedCluster {
     process: Process,
     options: ConnectOptions,
   ): { readonly client: RrmqClient; readonly transport: SimulatedTransport } {
-    const server = { process: this.simulation.main, accept: this.node.accept };
+    const accept = (socket: Duplex): void => {
+      this.#sockets.add(socket.on('close', () => this.#sockets.delete(socket)));
+      this.node.accept(socket);
+    };
+    const server = { process: this.simulation.main, accept };
     const transport = new SimulatedTransport(
       process,
       server,
@@ -42,5 +48,11 @@ export class SimulatedCluster {
     // The web build's lease thread does nothing, and no simulated handler blocks the event loop.
     const ports = { transport, isolation: new Isolation(), thread: new LeaseThread() };
     return { client: connectWith(ports, URL, options), transport };
+  }
+
+  /** Closes the node's sockets after a simulation. The HTTP parser of an open one would keep all of it in memory. */
+  async close(): Promise<void> {
+    for (const socket of this.#sockets)
+      await new Promise((resolve) => void socket.once('close', resolve).destroy());
   }
 }

@@ -54,6 +54,7 @@ const RUNS_MAX = 200;
 
 export async function play(scenario: Scenario): Promise<Report> {
   const simulation = new Simulation(scenario.seed);
+  let cluster: SimulatedCluster | undefined;
   let playthrough: Playthrough | undefined;
   const onRejection = (reason: unknown): void => playthrough?.onRejection(reason);
   const onWarning = (warning: Error): void => playthrough?.onWarning(warning);
@@ -63,12 +64,14 @@ export async function play(scenario: Scenario): Promise<Report> {
     .on('warning', onWarning);
   try {
     return await simulation.run(async () => {
-      playthrough = new Playthrough(scenario, await SimulatedCluster.start(simulation));
+      cluster = await SimulatedCluster.start(simulation);
+      playthrough = new Playthrough(scenario, cluster);
       return playthrough.run();
     });
   } catch (cause) {
     throw new Error(`The simulation of seed ${scenario.seed} failed.`, { cause });
   } finally {
+    await cluster?.close();
     process.off('unhandledRejection', onRejection);
   }
 }
