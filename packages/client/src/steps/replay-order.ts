@@ -147,6 +147,12 @@ export class ReplayOrder {
     return this.#isEarly(this.position + 1);
   }
 
+  /** Whether the run has given up on the winner of a race, although the handler may call it after a pending added step. */
+  get mayCallWinner(): boolean {
+    if (this.doubt?.wasActedOn !== true || this.#called.has(this.doubt.overtaken.key)) return false;
+    return [...this.#unplaced].some(({ place }) => place === 'added');
+  }
+
   /** Whether `takeMoves` or `takeSkipped` may have anything to record. */
   get hasChanges(): boolean {
     return this.#moved.size + this.#skipped.size > 0 || (this.#unplaced.size > 0 && !this.missing);

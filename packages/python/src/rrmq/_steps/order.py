@@ -135,9 +135,14 @@ class ReplayOrder(Generic[C]):
     def is_guarded(self) -> bool:
         """Whether calls must have no effect, because the run could be on another branch."""
         has_free_retry = self._delivery.attempt == 1 and not self._delivery.is_last_attempt
-        # A retry shows whether the code was only slow, or whether a deploy has removed the step.
-        if self.doubt and self.doubt.was_acted_on and has_free_retry and not self._has_passed:
-            return True
+        if self.doubt and self.doubt.was_acted_on:
+            # A retry shows whether the code was only slow, or whether a deploy has removed the step.
+            if has_free_retry and not self._has_passed:
+                return True
+            # The code may still call the winner of the race after a pending added step.
+            is_awaited = self.doubt.overtaken.key not in self._called
+            if is_awaited and any(each.place == "added" for each in self._unplaced):
+                return True
         is_careful = self._is_strict or self.doubt is not None
         return self._was_slow or (is_careful and self.missing is not None)
 
