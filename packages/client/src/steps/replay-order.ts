@@ -287,7 +287,7 @@ export class ReplayOrder {
     }
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
     // After an added step, `position` can trail the recorded ranks, so an overtaken call may not have been skipped.
-    this.doubt ??= this.#findDoubt(step, this.#expected);
+    this.doubt ??= this.#findDoubt(step, [...this.#skipped.values(), ...this.#expected]);
     this.#differences++;
     return call;
   }

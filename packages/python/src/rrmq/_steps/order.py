@@ -324,7 +324,7 @@ class ReplayOrder(Generic[C]):
             self.doubt = self.doubt._replace(was_acted_on=True)
         self._expected = [each for each in self._expected if each.key not in self.skipped]
         # After an added step, `position` can trail the recorded ranks, so an overtaken call may not be due.
-        self.doubt = self.doubt or self._find_doubt(turn.step, self._list_missing())
+        self.doubt = self.doubt or self._find_doubt(turn.step, (*self.skipped.values(), *self._expected))
         self._patience /= 2
 
     def _find_missing_rank(self) -> float:
