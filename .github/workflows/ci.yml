@@ -28,7 +28,7 @@ jobs:
           go-version: '1.26'
           cache: false
       # .ci/run installs the oldest and the newest supported Python with micromamba.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # The checkout belongs to the runner's user, but the container runs as root.
