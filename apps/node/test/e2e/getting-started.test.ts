@@ -1,0 +1,106 @@
+// Follows the README, the quick start and the Express guide against real clusters.
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { describe, expect, it } from '@jest/globals';
+import { freePortRow, freePorts } from '@rrmq/test-support/free-ports';
+import { THIS_RELEASE } from '@rrmq/test-support/program';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
+
+const read = (page: string): string => readFileSync(join(THIS_RELEASE, page), 'utf8');
+
+/** Links the packages into a project. `scripts/test-quick-start.mjs` and the release rehearsal really install them. */
+function install(folder: TempFolder): void {
+  const links = {
+    '@rrmq/client': 'packages/client',
+    '.bin/rrmq': 'apps/cli/bin/rrmq.js',
+    express: 'examples/node_modules/express',
+  };
+  for (const [name, target] of Object.entries(links)) {
+    const link = folder.file(`node_modules/${name}`);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(THIS_RELEASE, target), link);
+  }
+}
+
+const FOLLOW_PAGE = `
+  import { followPage } from './scripts/release/quick-start.mjs';
+  const [, page, cwd] = process.argv;
+  await followPage(page, { cwd, env: process.env });`;
+
+/** Follows a page in a new project with a cluster on free ports, and rejects if the page's output does not appear. */
+async function follow(page: string): Promise<void> {
+  using folder = new TempFolder();
+  install(folder);
+  const port = await freePortRow(3, 100);
+  const filledIn = page
+    .replace(/^npm start\b.*/m, 'npx rrmq dev')
+    .replaceAll(/^npm .*\n/gm, '')
+    .replace(/^npx rrmq dev$/m, `$& --base-port ${port}`)
+    .replaceAll(/:700([1-3])/g, (_port, node) => `:${port + Number(node) - 1}`);
+  const args = ['--input-type=module', '--eval', FOLLOW_PAGE, filledIn, folder.path];
+  const env = { ...process.env, RRMQ_URL: `http://127.0.0.1:${port}` };
+  await promisify(execFile)(process.execPath, args, { cwd: THIS_RELEASE, env });
+}
+
+describe('the first pages', () => {
+  it.each(['README.md', 'docs/getting-started/quick-start.md'])(
+    '%s prints the output that it shows',
+    async (page) => {
+      expect(read(page)).toContain('```text\nSent an email to ada@example.com\n');
+      await expect(follow(read(page))).resolves.toBeUndefined();
+    },
+  );
+
+  it('fails a page whose output does not appear', async () => {
+    const page = '```sh\nnode --print 6*7\n```\n\n```text\n43\n```\n';
+    await expect(follow(`# Answer\n\n${page}`)).rejects.toThrow(/No command printed:\n43\n/);
+  });
+});
+
+describe('the Express guide', () => {
+  /** Starts one of the guide's programs. `stop` resolves to the exit code after SIGTERM. */
+  function start(file: string, cwd: string, env: NodeJS.ProcessEnv) {
+    const child = spawn(process.execPath, [file], { cwd, env, stdio: 'inherit' });
+    const exited = once(child, 'exit');
+    const stop = async (signal: NodeJS.Signals = 'SIGTERM'): Promise<unknown> => {
+      child.kill(signal);
+      return (await exited)[0];
+    };
+    return { stop, [Symbol.asyncDispose]: async () => void (await stop('SIGKILL')) };
+  }
+
+  it('accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
+    await using cluster = await TestCluster.start(1, STEADY_LEADER);
+    const { folder } = cluster;
+    install(folder);
+    const guide = read('docs/guides/express-and-nextjs.md');
+    for (const [, name = '', code = ''] of guide.matchAll(/`([\w.]+)`:\n\n```js\n(.*?)^```$/gms))
+      writeFileSync(folder.file(name), code);
+    const [port] = await freePorts(1);
+    const env = { RRMQ_URL: cluster.url(0), PORT: String(port) };
+    const url = `http://127.0.0.1:${port}/reports`;
+
+    await using server = start('server.mjs', folder.path, env);
+    const unknown = await until('the server', () => fetch(`${url}/none`).catch(() => undefined));
+    expect(unknown.status).toBe(404);
+    const accepted = await fetch(url, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: '{"month":"may"}',
+    });
+    expect(accepted.status).toBe(202);
+    const { id } = (await accepted.json()) as { id: string };
+    const getStatus = async () => (await (await fetch(`${url}/${id}`)).json()) as { state: string };
+    expect(await getStatus()).toEqual({ state: 'ready' });
+
+    await using worker = start('worker.mjs', folder.path, env);
+    await until('the job', async () => (await getStatus()).state === 'completed' || undefined);
+    expect(await getStatus()).toMatchObject({ result: { file: 'report-may.pdf' } });
+    expect([await server.stop(), await worker.stop()]).toEqual([0, 0]);
+  });
+});
