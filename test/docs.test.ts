@@ -55,6 +55,8 @@ describe('links', () => {
       'README.md',
       'docs/README.md',
       'docs/decisions/README.md',
+      'docs/internals/README.md',
+      'docs/reference/cli.md',
       'docs/reference/http-api.md',
       'docs/reference/semantics.md',
     ].flatMap(linksOf);
@@ -67,7 +69,9 @@ describe('file names in backticks', () => {
   /** Files that a user, a node or a benchmark creates. */
   const createdAtRunTime = new Set([
     'config.json',
-    'examples/hello.mjs',
+    'producer.mjs',
+    'queue.mjs',
+    'server.mjs',
     'worker.mjs',
     'founded.json',
     'joined.json',
@@ -100,6 +104,24 @@ describe('file names in backticks', () => {
       .flatMap(([, inline = '']) => inline.split(/\s+/))
       .map((word) => word.replace(/\/$/, ''));
     expect(names.filter((name) => looksLikeRepositoryPath(name) && !exists(name))).toEqual([]);
+  });
+});
+
+describe('code blocks', () => {
+  /** The site's column shows this many characters without scrolling. It wraps the lines of generated pages. */
+  const COLUMNS_MAX = 80;
+  const handwritten = pages.filter(
+    (page) =>
+      /^(?:README|examples\/README|docs\/(?:getting-started|guides|operate|reference)\/)/.test(
+        page,
+      ) && !/^docs\/reference\/(?:cli|http-api)\//.test(page),
+  );
+
+  it.each(handwritten)(`the examples in %s have at most ${COLUMNS_MAX} columns`, (page) => {
+    const lines = Array.from(read(page).matchAll(/^ *```(.*)\n([\s\S]*?)^ *```/gm))
+      .filter(([, language]) => language !== 'mermaid')
+      .flatMap(([, , code = '']) => code.split('\n'));
+    expect(lines.filter((line) => line.length > COLUMNS_MAX)).toEqual([]);
   });
 });
 
