@@ -21,6 +21,11 @@ describe('a lone job', () => {
   });
 });
 
+it('a request that carries several acks is not held, so that the next batch has time to grow', () => {
+  expect(seen.batches.acked).toBe(60);
+  expect(seen.batches.requests).toBeGreaterThanOrEqual(2 * 20);
+});
+
 it('a proxy that mishandles interim responses causes ever rarer timeouts, and no lost job', () => {
   expect(seen.mishandledInterims).toEqual({ acked: 100, retries: 2 });
 });

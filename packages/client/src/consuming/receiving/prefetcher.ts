@@ -289,7 +289,8 @@ export class Prefetcher<Body> {
         startedMs: performance.now(),
         waitMs: isLongPoll ? pollMs : 0,
         isWaiting: isLongPoll,
-        mayHold: !this.#isLimited,
+        // On a busy topic, a held request would return the first job alone, and smaller batches cost more than a request.
+        mayHold: !this.#isLimited && (settlements?.size ?? 0) <= 1,
         signal: (this.#isLimited ? this.#aborting : this.#polling).signal,
       };
       this.#receives.set(receive, this.#receive(receive));

@@ -88,6 +88,15 @@ const runLoneJobs = (concurrency: number, handlerMs: number) =>
     return { acked: confirmedAfterMs.length, requests: requests.length, slowestMs };
   });
 
+const runBatches = () =>
+  simulate(async ({ operator, sleep, start }) => {
+    const worker = await start({ concurrency: 20 });
+    const batch = [1, 2, 3].map((body) => ({ body }));
+    for (let round = 0; round < 20; round++)
+      await Promise.all([operator.topic('jobs').publishMany(batch), sleep(300)]);
+    return { acked: worker.confirmedAfterMs.length, requests: worker.requests.length };
+  });
+
 const idle = () =>
   simulate(async ({ sleep, publish, start }) => {
     const worker = await start();
@@ -156,6 +165,7 @@ export async function observeAll() {
     instantJobs: await runLoneJobs(20, 0),
     slowJobs: await runLoneJobs(1, 100),
     slowJobsWithFreeSlots: await runLoneJobs(20, 100),
+    batches: await runBatches(),
     idle: await idle(),
     frozenWorker: await loseWorker((worker) => worker.process.freeze(60_000)),
     pausedWorker: await loseWorker((worker) => worker.time((consumer) => consumer.pause())),
