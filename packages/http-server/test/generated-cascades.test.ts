@@ -37,7 +37,7 @@ interface Operation {
   readonly title: string;
   /** Whether a job in a dead-letter topic is reported under the topic that it failed in. */
   readonly selectsParked?: boolean;
-  /** Whether the operation is exact only within one log entry. See `docs/reference/semantics/removal.md#cascades`. */
+  /** Whether the operation is exact only within one log entry. See `docs/internals/queue-rules.md#purges-and-cascades`. */
   readonly needsOneEntry?: boolean;
   run(isDryRun: boolean): Promise<{ readonly direct: Changes; readonly report: Cascading }>;
 }

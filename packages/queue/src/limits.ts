@@ -261,7 +261,7 @@ interface Charges {
   messages: Map<number, Set<number>> | undefined;
 }
 
-/** The amount of work that an entry may still do. See `docs/reference/semantics/cluster.md#work-per-command`. */
+/** The amount of work that an entry may still do. See `docs/internals/queue-rules.md#work-per-command`. */
 export interface Budget {
   /** The work spent on subscription patterns, if any. See `MATCH_WORK_MAX`. */
   matchWork?: number;

@@ -4,7 +4,7 @@ import type { KeyLimits, Rate, TopicSettings } from '@rrmq/queue';
 import type { Coverage } from '../coverage.ts';
 import type { Step } from './rules.ts';
 
-/** Returns the limits for a key. See `docs/reference/semantics/limits.md`. */
+/** Returns the limits for a key. See `docs/reference/semantics/delivery.md#rate-and-concurrency-limits`. */
 export function limitsOf({ keys }: TopicSettings, key: string): KeyLimits {
   if (keys === undefined) return { concurrency: 1, rate: null };
   const own = keys.exceptions.find((each) => each.key === key);

@@ -25,7 +25,7 @@ type Put = Extract<ScheduleCommand, { kind: 'put-schedule' }>;
 
 /**
  * If a run is due and no scheduled run happens for longer than this, the delay counts as an outage. See
- * `docs/reference/semantics/schedules.md`.
+ * `docs/internals/queue-rules.md#schedules`.
  */
 const OUTAGE_MS = 5_000;
 

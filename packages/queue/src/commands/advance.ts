@@ -51,7 +51,7 @@ export const taskRunners: readonly TaskRunner[] = [
  */
 const OBSOLETE_MAX = 1000;
 
-/** Performs due work in the order specified in `docs/reference/semantics/cluster.md#time`. */
+/** Performs due work in the order specified in `docs/internals/queue-rules.md#order-of-timed-work`. */
 function advance(state: QueueState): QueueResult {
   const { budget } = state;
   endLeases(state, budget);

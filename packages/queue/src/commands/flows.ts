@@ -27,7 +27,7 @@ import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { FlowIdentity } from '../views/job-view.ts';
 import { type CommandDefinition, defineCommand, encodeAs } from './definition.ts';
 
-/** Publishes a graph of messages atomically. See `docs/reference/semantics/flows.md`. */
+/** Publishes a graph of messages atomically. See `docs/internals/queue-rules.md#flows`. */
 export interface PublishFlow<Message = NewMessage> {
   readonly kind: 'publish-flow';
   /** 1 to `MESSAGES_PER_COMMAND_MAX` steps with distinct names, without a cycle. */

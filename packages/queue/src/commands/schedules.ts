@@ -46,7 +46,7 @@ import { receiversOf } from './subscribe.ts';
 
 /*
  * The state machine does no calendar calculations. The leader computes each next run time and writes it to the log, so
- * nodes agree even if their time zone data differs. See `docs/reference/semantics/schedules.md`.
+ * nodes agree even if their time zone data differs. See `docs/internals/queue-rules.md#schedules`.
  */
 
 /** Creates or replaces a schedule. An existing schedule keeps its paused state and its run history. */

@@ -1,4 +1,4 @@
-// Completes acked messages and enforces retention. See `docs/reference/semantics/jobs.md#completed-messages`.
+// Completes acked messages and enforces retention. See `docs/reference/semantics/jobs.md#completed-jobs`.
 import { has } from '@rrmq/contract/features';
 import { hasBudget } from '../limits.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';

@@ -1,4 +1,4 @@
-// Finds the duplicates among new messages. See `docs/reference/semantics/deduplication.md` for the rules.
+// Finds the duplicates among new messages. See `docs/internals/queue-rules.md#deduplication` for the rules.
 import { has } from '@rrmq/contract/features';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { CapacityRefusal, Repeated } from '../results/result.ts';

@@ -1,4 +1,4 @@
-// Decides what a changed step means for its durable job. See `docs/reference/semantics/durable-steps.md`.
+// Decides what a changed step means for its durable job. See `docs/internals/queue-rules.md#durable-steps`.
 import { patch } from '../collections/patch.ts';
 import type { DurableRow } from '../state/jobs/durable-rows.ts';
 import {

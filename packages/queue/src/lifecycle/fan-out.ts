@@ -1,4 +1,4 @@
-// Publishes messages to a topic and its subscribers. See `docs/reference/semantics/subscriptions.md`.
+// Publishes messages to a topic and its subscribers. See `docs/reference/semantics/publishing.md#subscriptions`.
 import { has } from '@rrmq/contract/features';
 import { PatternMatcher } from '../message/pattern-matcher.ts';
 import {

@@ -1,4 +1,4 @@
-// Runs the queued work of flows within the budget of an entry. See `docs/reference/semantics/flows.md`.
+// Runs the queued work of flows within the budget of an entry. See `docs/internals/queue-rules.md#flows`.
 import { has } from '@rrmq/contract/features';
 import { hasBudget, newBudget } from '../limits.ts';
 import { withEvent } from '../message/delivery-history.ts';

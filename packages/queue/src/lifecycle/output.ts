@@ -1,4 +1,4 @@
-// Appends to the output of a job, and decides what a retry supersedes. See `docs/reference/semantics/output.md`.
+// Appends to the output of a job, and decides what a retry supersedes. See `docs/internals/queue-rules.md#output`.
 import {
   OUTPUT_BYTES_MAX,
   OUTPUT_EVENT_OVERHEAD_BYTES,

@@ -1,4 +1,4 @@
-// The rules of `keys.holdWhileWaiting`. See `docs/reference/semantics/limits.md#held-keys`.
+// The rules of `keys.holdWhileWaiting`. See `docs/internals/queue-rules.md#rates-and-held-keys`.
 import { HELD_JOBS_MAX, KEY_CLAIMS_MAX } from '../limits.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
 import { type ModelMessage, blocksKey } from './model-message.ts';

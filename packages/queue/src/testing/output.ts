@@ -1,4 +1,4 @@
-// The output of jobs. See `docs/reference/semantics/output.md`.
+// The output of jobs. See `docs/internals/queue-rules.md#output`.
 import { OUTPUT_BYTES_MAX, OUTPUT_EVENT_OVERHEAD_BYTES, OUTPUT_TOPICS_MAX } from '../limits.ts';
 import type { OutputEvent, OutputSection } from '../views/output-view.ts';
 import type { DurableStep } from '../views/job-view.ts';

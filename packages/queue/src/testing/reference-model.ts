@@ -57,7 +57,7 @@ import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
 import { ReferenceTopic } from './topic.ts';
 
 /**
- * The simplest possible implementation of `docs/reference/semantics.md`, for comparison in tests. It cannot read
+ * The simplest possible implementation of `docs/internals/queue-rules.md`, for comparison in tests. It cannot read
  * backups.
  */
 export class ReferenceModel {

@@ -1,4 +1,4 @@
-// Appended signals. See `docs/reference/semantics/durable-steps.md#signal-queues`.
+// Appended signals. See `docs/internals/queue-rules.md#signals`.
 import { has } from '@rrmq/contract/features';
 import type { Signal } from '../commands/signal.ts';
 import type { StepUpdate } from '../commands/step-update.ts';

@@ -1,4 +1,4 @@
-// Moves the steps of a durable job through the phases that `docs/reference/semantics/durable-steps.md#step-phases` lists.
+// Moves the steps of a durable job through the phases that `docs/internals/queue-rules.md#step-phases` describes.
 import { has } from '@rrmq/contract/features';
 import type { StepUpdate } from '../commands/step-update.ts';
 import type { StepAttempt, StepPhase } from '../views/job-view.ts';

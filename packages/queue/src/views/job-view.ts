@@ -100,7 +100,7 @@ export interface FlowIdentity {
 export const STEP_KINDS = ['job', 'run', 'call', 'signal', 'sleep'] as const;
 export type StepKind = (typeof STEP_KINDS)[number];
 
-/** The states of a durable step. See `docs/reference/semantics/durable-steps.md#step-phases`. The index of each is stored on disk. */
+/** The states of a durable step. See `docs/internals/queue-rules.md#step-phases`. The index of each is stored on disk. */
 export const STEP_PHASES = [
   'pending',
   'running',

@@ -1,7 +1,7 @@
 /** The index of each kind is stored on disk. */
 export const OUTPUT_KINDS = ['output', 'superseded', 'truncated'] as const;
 
-/** Values that a retry supersedes together. See `docs/reference/semantics/output.md`. */
+/** Values that a retry supersedes together. See `docs/internals/queue-rules.md#output`. */
 export interface OutputSection {
   /** The step whose function emitted the values, or an empty string if the handler emitted them outside steps. */
   readonly step: string;

@@ -1,4 +1,4 @@
-// Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics/removal.md#cascades`.
+// Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics/jobs.md#cascades`.
 import type { PeekedMessage, QueueView } from '@rrmq/queue';
 import type { RelatedStep } from '@rrmq/queue/internal';
 import type { Scan } from '../selecting/scanning.ts';

@@ -1,4 +1,4 @@
-"""Stores the steps of one job, by the rules of `docs/reference/semantics/durable-steps.md`."""
+"""Stores the steps of one job, by the rules of `docs/internals/queue-rules.md#durable-steps`."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable

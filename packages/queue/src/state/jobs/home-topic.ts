@@ -1,4 +1,4 @@
-// Lets a job keep its steps in another topic. See `docs/reference/semantics/durable-steps.md#steps-in-other-topics`.
+// Lets a job keep its steps in another topic. See `docs/internals/queue-rules.md#steps-in-other-topics`.
 import { has } from '@rrmq/contract/features';
 import { OUTPUT_TOPICS_MAX } from '../../limits.ts';
 import { type JobFields, isParked } from '../../message/job-fields.ts';

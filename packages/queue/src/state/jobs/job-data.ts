@@ -1,5 +1,5 @@
 // Defines how much the data of jobs counts toward their topics, besides bodies and results. Retention depends on these
-// sizes, so changing one needs a new cluster version. See `docs/reference/semantics/jobs.md#sizes`.
+// sizes, so changing one needs a new cluster version. See `docs/internals/queue-rules.md#sizes`.
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { byteLength } from '../../bytes/byte-writer.ts';
 import { U32, U64, listOf, oneOf, struct, u64From, where } from '../../bytes/layout.ts';

@@ -1,5 +1,5 @@
 /*
- * Chooses the next message of a key that durable jobs hold. See `docs/reference/semantics/limits.md#held-keys`.
+ * Chooses the next message of a key that durable jobs hold. See `docs/internals/queue-rules.md#rates-and-held-keys`.
  *
  * A key has as many *places* as its concurrency. A job that holds the key keeps its place until it ends, and is the
  * *host* of as many places for its descendants. A descendant never needs the place of an ancestor, so the two cannot deadlock.

@@ -1,5 +1,5 @@
 /*
- * The concurrency and rate rules of topics and keys. See `docs/reference/semantics/limits.md`.
+ * The concurrency and rate rules of topics and keys. See `docs/internals/queue-rules.md#rates-and-held-keys`.
  *
  * This folder never calls the key queues. The key queues call `isKeyAtLimit`, and `lifecycle/key-review.ts` repeats
  * that check when a key's limits or rate usage change.

@@ -35,7 +35,7 @@ type ReadyOrigin = PriorityQueueOrigin & KeysOrigin & { readonly returnTimes: Re
 
 /**
  * The ready messages of a topic. The highest priority is served first. Within a priority, keys are served round-robin,
- * and the messages without a key are treated as one more key. See `docs/reference/semantics/delivery.md#receiving`.
+ * and the messages without a key are treated as one more key. See `docs/internals/queue-rules.md#receiving`.
  */
 export class Ready {
   readonly keys: KeyedMessages;
