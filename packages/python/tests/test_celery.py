@@ -15,13 +15,12 @@ from cluster import ROOT, TIMEOUT, Cluster
 from migrating import on_celery, on_rrmq
 from migrating.stage import Stage
 
-GUIDE = (ROOT / "docs/guides/migrating.md").read_text()
-SECTION = GUIDE.split("\n## Migrating from Celery\n")[1].split("\n## ")[0]
+GUIDE = (ROOT / "docs/guides/migrating-from-celery.md").read_text()
 ROWS = {
     task.strip(): cells
-    for task, *cells in re.findall(r"^\| (?!Task +\||-)(.+?)\|(.+?)\|(.+?)\|$", SECTION, re.M)
+    for task, *cells in re.findall(r"^\| (?!Task +\||-)(.+?)\|(.+?)\|(.+?)\|$", GUIDE, re.M)
 }
-WORKER, PRODUCER = re.findall(r"```python\n(.*?)```", SECTION, re.S)
+WORKER, PRODUCER = re.findall(r"```python\n(.*?)```", GUIDE, re.S)
 SETTINGS = ast.literal_eval(re.findall(r"^SETTINGS = (.*?^})", WORKER, re.S | re.M)[0])
 
 # `None` means that the outcome depends on the date, so that Celery's outcome is the expected one.
@@ -117,7 +116,7 @@ def test_the_listed_differences_of_schedules_exist(cluster: Cluster, tmp_path: P
 def test_the_example_runs(cluster: Cluster, tmp_path: Path) -> None:
     (tmp_path / "jobs.py").write_text(WORKER.replace("http://127.0.0.1:7001", ",".join(cluster.urls)))
     (tmp_path / "rrmq").symlink_to(ROOT / "packages/python/src/rrmq")
-    [line] = re.findall(r"`rrmq-worker (.*?)`", SECTION)
+    [line] = re.findall(r"`rrmq-worker (.*?)`", GUIDE)
     with closing(Stage(tmp_path)) as stage:
         stage.run(f"rrmq {line}")
         output = subprocess.check_output(

@@ -1,16 +1,17 @@
-// Runs each row of the migration guide on real BullMQ or pg-boss and on RRMQ, and expects the same outcome from both.
+// Runs each row of the migration guides on real BullMQ or pg-boss and on RRMQ, and expects the same outcome from both.
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect, type RrmqClient } from '@rrmq/client';
 import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import type PgBoss from 'pg-boss';
+import { DIFFERENCES } from './migrating/bullmq-differences.ts';
 import { FAILURES } from './migrating/bullmq-failures.ts';
 import { JOBS } from './migrating/bullmq-jobs.ts';
 import { SCHEDULES_AND_FLOWS } from './migrating/bullmq-schedules-and-flows.ts';
 import { UNIQUE_JOBS } from './migrating/bullmq-unique-jobs.ts';
 import { WORKERS } from './migrating/bullmq-workers.ts';
-import { namesIn, readSection } from './migrating/guide.ts';
+import { namesIn, readGuide } from './migrating/guide.ts';
 import { PG_BOSS } from './migrating/pg-boss.ts';
 import { hasRedis, startRedis } from './migrating/redis.ts';
 import { BullSide, BossSide, RrmqSide, type Scenarios } from './migrating/sides.ts';
@@ -26,7 +27,7 @@ describe.each([
   ['BullMQ', BULLMQ],
   ['pg-boss', PG_BOSS],
 ])('the tables for %s', (library, scenarios) => {
-  const { rows } = readSection(library);
+  const { rows } = readGuide(library);
 
   it('have exactly one scenario for each row', () => {
     expect(rows.map(({ task }) => task).toSorted()).toEqual(Object.keys(scenarios).toSorted());
@@ -84,11 +85,11 @@ describe.each([
     scenarios: Scenarios<Peer>,
     open: (name: string) => Peer,
   ): void {
-    const section = readSection(library);
+    const guide = readGuide(library);
     it.concurrent.each(Object.entries(scenarios))(`${library}: %s`, async (task, scenario) => {
       const name = toQueueName(library, task);
       await using peerSide = open(name);
-      await using rrmqSide = await RrmqSide.open(name, { client, url }, section);
+      await using rrmqSide = await RrmqSide.open(name, { client, url }, guide);
       const [peer, rrmq] = await Promise.all([scenario.peer(peerSide), scenario.rrmq(rrmqSide)]);
       expect({ peer, rrmq }).toEqual({ peer: scenario.expected, rrmq: scenario.expected });
     });
@@ -96,4 +97,12 @@ describe.each([
 
   compare('pg-boss', PG_BOSS, (name) => new BossSide(name, boss));
   compare('BullMQ', BULLMQ, (name) => new BullSide(name, redisPort));
+
+  it.concurrent.each(Object.entries(DIFFERENCES))('except that %s', async (title, difference) => {
+    const name = toQueueName('difference', title);
+    await using peerSide = new BullSide(name, redisPort);
+    await using rrmqSide = await RrmqSide.open(name, { client, url }, readGuide('BullMQ'));
+    const [peer, rrmq] = await Promise.all([difference.peer(peerSide), difference.rrmq(rrmqSide)]);
+    expect({ peer, rrmq }).toEqual(difference.expected);
+  });
 });

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 
-const GUIDE = new URL('../../../../../docs/guides/migrating.md', import.meta.url);
+const GUIDES = new URL('../../../../../docs/guides/', import.meta.url);
 
-/** The part of the guide that covers one library. */
-export interface Section {
+/** The migration guide for one library. */
+export interface Guide {
   readonly rows: readonly { task: string; peer: string; rrmq: string }[];
   /** The topic settings that imitate the library's defaults. */
   readonly settings: object;
@@ -12,9 +12,8 @@ export interface Section {
   readonly options: object;
 }
 
-export function readSection(library: string): Section {
-  const sections = readFileSync(GUIDE, 'utf8').split(/^## /m);
-  const text = sections.find((each) => each.startsWith(`Migrating from ${library}\n`)) ?? '';
+export function readGuide(library: string): Guide {
+  const text = readFileSync(new URL(`migrating-from-${library.toLowerCase()}.md`, GUIDES), 'utf8');
   const rows = text
     .split('\n')
     .filter((line) => line.startsWith('|') && !/^\| *(?:Task +\||-)/.test(line))
@@ -23,7 +22,7 @@ export function readSection(library: string): Section {
       return { task, peer, rrmq };
     });
   const constants = /^const .*?^const options = .*?;$/ms.exec(text)?.[0] ?? '';
-  const defaults = runInNewContext(`${constants} ({ settings, options })`) as Omit<Section, 'rows'>;
+  const defaults = runInNewContext(`${constants} ({ settings, options })`) as Omit<Guide, 'rows'>;
   return { rows, ...defaults };
 }
 

@@ -13,7 +13,7 @@ import type {
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import type * as BullMq from 'bullmq';
 import type PgBoss from 'pg-boss';
-import type { Section } from './guide.ts';
+import type { Guide } from './guide.ts';
 
 export const bullmq = createRequire(import.meta.url)('bullmq') as typeof BullMq;
 
@@ -227,7 +227,7 @@ export class RrmqSide extends Side<PublishOptions> {
     this.#options = options;
   }
 
-  static async open(name: string, node: Node, { settings, options }: Section): Promise<RrmqSide> {
+  static async open(name: string, node: Node, { settings, options }: Guide): Promise<RrmqSide> {
     await node.client.topics.create(name, settings);
     return new RrmqSide(name, node, options);
   }
