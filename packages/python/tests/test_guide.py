@@ -18,8 +18,6 @@ def run(*command: str | Path, cwd: Path) -> str:
 
 @pytest.fixture(scope="module")
 def snippets(cluster: Cluster) -> list[str]:
-    for line in re.findall(r"^rrmq (topic .*)$", GUIDE, re.M):
-        run("node", "apps/cli/bin/rrmq.js", *line.split(), "--url", cluster.urls[0], cwd=ROOT)
     return re.findall(
         r"```python\n(.*?)```", GUIDE.replace("http://127.0.0.1:7001", ",".join(cluster.urls)), re.S
     )

@@ -105,6 +105,26 @@ def test_a_step_with_a_policy_gets_every_keyword(topic: rrmq.Topic) -> None:
     assert topic.publish_and_wait(1, timeout=TIMEOUT) == {"name": 1, "timeout": 2, "function": 3}
 
 
+def test_a_step_that_runs_out_of_attempts_ends_its_job_after_a_refund(topic: rrmq.Topic) -> None:
+    calls: list[str] = []
+
+    def ship() -> None:
+        calls.append("ship")
+        raise ConnectionError("The carrier is down.")
+
+    def handle(job: rrmq.Job) -> None:
+        try:
+            job.with_policy(rrmq.StepPolicy(max_failures=2, backoff_initial=0)).step("ship", ship)
+        except ConnectionError:
+            job.step("refund", calls.append, "refund")
+            raise
+
+    topic.start(handle)
+    with pytest.raises(rrmq.JobFailed, match='Step "ship" ran out of attempts: The carrier is down'):
+        topic.publish_and_wait(1, timeout=TIMEOUT)
+    assert calls == ["ship", "ship", "refund"]
+
+
 @pytest.mark.parametrize(
     "fields", [{"max_failures": 0}, {"max_failures": 1.5}, {"timeout": 0}, {"backoff_jitter": 2}]
 )

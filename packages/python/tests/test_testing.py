@@ -38,11 +38,12 @@ def fail(*_: object) -> None:
 
 
 def test_the_examples_of_the_guide_pass(tmp_path: Path) -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/testing.md").read_text(), re.S)
+    guide = (ROOT / "docs/guides/python-testing.md").read_text()
+    examples = re.findall(r"```python\n(.*?)```", guide, re.S)
     (tmp_path / "test_examples.py").write_text("\n".join(examples))
     source = f"pythonpath={ROOT / 'packages/python/src'}"
-    command = [sys.executable, "-m", "pytest", "-W", "error", "-o", source, "-k", "not trio"]
-    assert "4 passed" in subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT)
+    command = [sys.executable, "-m", "pytest", "-W", "error", "-o", source]
+    assert "3 passed" in subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT)
 
 
 @pytest.mark.parametrize("body", [{"cents": [5]}, None, b"\xff"])

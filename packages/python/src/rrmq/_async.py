@@ -38,7 +38,11 @@ class AsyncTopic(BaseTopic[Body, Result]):
     async def publish(
         self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]
     ) -> Receipt:
-        """Publishes a message. The client's retries never add it twice."""
+        """Publishes a message. The client's retries never add it twice.
+
+        The client retries through a failover, and while the topic is paused or full. If the call raises an
+        `RrmqError` whose `outcome` is "unknown", only a `dedup_id` makes it safe to repeat.
+        """
         refuse_extra(extra, PUBLISH_USAGE)
         [receipt] = await await_on(self._publish([self._codec.encode(body, options)]))
         return receipt
@@ -46,7 +50,11 @@ class AsyncTopic(BaseTopic[Body, Result]):
     async def publish_many(
         self, bodies: Iterable[Body | Message[Body]], *extra: Never, **options: Unpack[MessageOptions]
     ) -> list[Receipt]:
-        """Publishes messages in order, in batches of up to 1,000."""
+        """Publishes messages in order, in batches of up to 1,000.
+
+        Each batch is atomic and has up to 1 MB. If one fails, the error's `published` attribute has the
+        receipts of the earlier batches.
+        """
         refuse_extra(extra, 'publish_many([data, data], name="welcome")')
         return await await_on(self._publish(self._codec.encode_many(bodies, options)))
 
@@ -64,7 +72,12 @@ class AsyncTopic(BaseTopic[Body, Result]):
         )
 
     async def wait_for(self, id: str, *extra: Never, timeout: Duration | None = None) -> Result:
-        """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter."""
+        """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter.
+
+        Only `timeout` ends the wait during an outage, and `timeout=0` polls. The call then raises `RrmqError`
+        with the code "timeout", and the job keeps running. If the worker could not store the result, the
+        code is "result-dropped". A client waits for up to 128 results at once, and further waits take turns.
+        """
         refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
         check_id(id, "wait_for(receipt.id)")
         return self._load_result(await await_on(self._wait_for(id, timeout)))
@@ -100,7 +113,11 @@ class AsyncTopic(BaseTopic[Body, Result]):
         return await await_on(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
     def output(self, id: str, **options: Unpack[OutputOptions]) -> AsyncGenerator[OutputEvent, None]:
-        """Yields the values that a job emits, until the job has finished. It reconnects after a failover."""
+        """Yields the values that a job emits, until the job has finished. It reconnects after a failover.
+
+        The reader reads ahead, so a slow loop loses nothing. It uses one connection, which
+        leaving the loop releases within two seconds. If you keep the iterator, call its `aclose` method.
+        """
         check_id(id, "output(receipt.id)")
         return OutputReader(self._sender, self.name, id, options).read_async()
 
@@ -142,7 +159,10 @@ class AsyncClient:
     def topic(
         self, name: str, *, schema: type[Body] | None = None, result: type[Result] | None = None
     ) -> AsyncTopic[Body, Result]:
-        """Returns a handle to an existing topic. Pydantic validates `schema` and `result`, if given."""
+        """Returns a handle to an existing topic. Pydantic validates `schema` and `result`, if given.
+
+        See `Client.topic` for the values that it refuses.
+        """
         return AsyncTopic(self, TopicCodec(name, schema, result))
 
     async def close(self) -> None:
@@ -161,5 +181,10 @@ class AsyncClient:
 
 
 def connect_async(urls: str | Sequence[str], **options: Unpack[ClientOptions]) -> AsyncClient:
-    """Creates a client from a list or a comma-separated string of node URLs. It connects on first use."""
+    """Creates a client from a list or a comma-separated string of node URLs. It connects on first use.
+
+    Await every method except `client.topic`, `topic.start`, `job.with_policy`, `job.emit`, `job.progress`,
+    `job.publish`, `worker.resume` and `worker.set_concurrency`. Use `async for` with `topic.peek`,
+    `topic.output` and `job.signals`.
+    """
     return AsyncClient(Transport(urls, options))

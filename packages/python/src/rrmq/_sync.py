@@ -40,7 +40,11 @@ class Topic(BaseTopic[Body, Result]):
         return run_blocking(self._publish(messages))
 
     def publish(self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]) -> Receipt:
-        """Publishes a message. The client's retries never add it twice."""
+        """Publishes a message. The client's retries never add it twice.
+
+        The client retries through a failover, and while the topic is paused or full. If the call raises an
+        `RrmqError` whose `outcome` is "unknown", only a `dedup_id` makes it safe to repeat.
+        """
         refuse_extra(extra, PUBLISH_USAGE)
         [receipt] = self._send([self._codec.encode(body, options)])
         return receipt
@@ -48,7 +52,11 @@ class Topic(BaseTopic[Body, Result]):
     def publish_many(
         self, bodies: Iterable[Body | Message[Body]], *extra: Never, **options: Unpack[MessageOptions]
     ) -> list[Receipt]:
-        """Publishes messages in order, in batches of up to 1,000."""
+        """Publishes messages in order, in batches of up to 1,000.
+
+        Each batch is atomic and has up to 1 MB. If one fails, the error's `published` attribute has the
+        receipts of the earlier batches.
+        """
         refuse_extra(extra, 'publish_many([data, data], name="welcome")')
         return self._send(self._codec.encode_many(bodies, options))
 
@@ -66,7 +74,12 @@ class Topic(BaseTopic[Body, Result]):
         )
 
     def wait_for(self, id: str, *extra: Never, timeout: Duration | None = None) -> Result:
-        """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter."""
+        """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter.
+
+        Only `timeout` ends the wait during an outage, and `timeout=0` polls. The call then raises `RrmqError`
+        with the code "timeout", and the job keeps running. If the worker could not store the result, the
+        code is "result-dropped". A client waits for up to 128 results at once, and further waits take turns.
+        """
         refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
         check_id(id, "wait_for(receipt.id)")
         return self._load_result(run_blocking(self._wait_for(id, timeout)))
@@ -102,7 +115,11 @@ class Topic(BaseTopic[Body, Result]):
         return run_blocking(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
     def output(self, id: str, **options: Unpack[OutputOptions]) -> Generator[OutputEvent, None, None]:
-        """Yields the values that a job emits, until the job has finished. It reconnects after a failover."""
+        """Yields the values that a job emits, until the job has finished. It reconnects after a failover.
+
+        The reader reads ahead, so a slow loop loses nothing. It uses one connection and one thread, which
+        leaving the loop releases within two seconds. If you keep the iterator, call its `close` method.
+        """
         check_id(id, "output(receipt.id)")
         return OutputReader(self._sender, self.name, id, options).read()
 
@@ -125,7 +142,11 @@ class Topic(BaseTopic[Body, Result]):
         *extra: Never,
         **options: Unpack[WorkerOptions],
     ) -> None:
-        """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""
+        """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish.
+
+        A second signal releases the running jobs. The worker outlasts an outage, but raises a permanent
+        error such as "unknown-topic". To consume several topics, pass their workers to `rrmq.run`.
+        """
         refuse_main_import()
         refuse_extra(extra, START_USAGE.replace("start", "consume"))
         run(self.start(handler, **options))
@@ -145,7 +166,24 @@ class Client:
     def topic(
         self, name: str, *, schema: type[Body] | None = None, result: type[Result] | None = None
     ) -> Topic[Body, Result]:
-        """Returns a handle to an existing topic. Pydantic validates `schema` and `result`, if given."""
+        """Returns a handle to an existing topic. Pydantic validates `schema` and `result`, if given.
+
+        The SDK validates a value's JSON before it sends it, so validators run more than once. It raises a
+        `ValueError` that names the field if the value would arrive changed, as in these cases:
+
+        - A validator converts valid values. With a schema, publish the input as a dictionary instead.
+        - Validation does not reverse a serializer.
+        - An excluded field or a private attribute has been changed.
+        - A subclass or a union member would arrive as another type. Use a discriminated union instead.
+        - A number is NaN or infinite.
+
+        This check also covers child jobs, follow-up messages, and every model in a signal or in a body
+        without a schema. A job is rejected if its result, or a model that a step returns, would change.
+
+        A field with different aliases for validation and serialization is sent under both, unless `extra` is
+        "forbid" or "allow". Where no type is declared, a tuple arrives as a list, and dictionary keys must
+        be strings.
+        """
         return Topic(self, TopicCodec(name, schema, result))
 
     def close(self) -> None:
@@ -166,5 +204,12 @@ class Client:
 
 
 def connect(urls: str | Sequence[str], **options: Unpack[ClientOptions]) -> Client:
-    """Creates a client from a list or a comma-separated string of node URLs. It connects on first use."""
+    """Creates a client from a list or a comma-separated string of node URLs. It connects on first use.
+
+    The client publishes from the calling thread, without an event loop or a background thread. You can share
+    it between threads or gevent greenlets, and use it after a fork and in `atexit` handlers.
+
+    If a node does not respond within 1.5 seconds, the client continues with the next one, and later returns
+    to the leader. That time grows on slow links, and starts at 3 seconds for requests of 64 KiB or more.
+    """
     return Client(Transport(urls, options))

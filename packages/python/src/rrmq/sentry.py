@@ -11,7 +11,12 @@ __all__ = ["RrmqIntegration"]
 
 
 class RrmqIntegration(Integration):
-    """Reports each failed attempt of a job as one event, and tags all events of a job."""
+    """Reports each failed attempt of a job as one event, and tags all events of a job.
+
+    A `job_timeout` and an exception in a hook also become events, but a hard timeout is only logged. A
+    `RetryLater` that leaves another attempt has the level "warning". An event has the user and the tags that
+    its own job has set, and the tags `rrmq.topic`, `rrmq.job.name`, `rrmq.job.id` and `rrmq.job.attempt`.
+    """
 
     identifier = "rrmq"
 

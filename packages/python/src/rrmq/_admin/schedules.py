@@ -139,7 +139,10 @@ class Schedules(BaseSchedules):
         *extra: Never,
         **options: Unpack[ScheduleOptions],
     ) -> Schedule:
-        """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts."""
+        """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts.
+
+        A paused schedule stays paused, and the next run time changes only if the timing does.
+        """
         refuse_extra(extra, PUT_USAGE)
         return run_blocking(self._put(name, _encode_schedule(topic, body, options), options.get("dry_run")))
 

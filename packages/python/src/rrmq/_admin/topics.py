@@ -40,7 +40,11 @@ class KeyLimits(TypedDict, total=False):
 
 
 class TopicSettings(TypedDict, total=False):
-    """Settings of a new topic. `None` selects the default."""
+    """Settings of a new topic. `None` selects the default.
+
+    See docs/reference/settings-and-limits.md#topic-settings for their meanings. The target of
+    `dead_letter_to` or `copy_dead_to` must already exist.
+    """
 
     lease: Duration | None
     max_failures: int | Literal["unlimited"] | None

@@ -80,7 +80,7 @@ class AsyncJob(BaseJob[Body]):
     async def step(
         self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
     ) -> Any:
-        """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
+        """Works like `Job.step`. Canceling the calling task, or the step's timeout, cancels `function`."""
         return await self._durable().step(name, None, function, lambda _: function(*args, **kwargs))
 
     async def step_with_context(
@@ -108,7 +108,10 @@ class AsyncJob(BaseJob[Body]):
         *extra: Never,
         **options: Unpack[ChildOptions],
     ) -> Result:
-        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
+        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently.
+
+        Canceling the calling task does not cancel the child.
+        """
         [value] = await self._durable().call(describe_child(name, topic, body, extra, options))
         return cast(Result, to_codec(topic).result.load(value))
 
@@ -142,6 +145,7 @@ class AsyncJob(BaseJob[Body]):
         """Yields the payloads of the signals that are sent with `append=True`, in order.
 
         The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
+        If you cancel the task, its wait stays open, and the next loop gets that wait's signal or timeout.
         """
         return AsyncSignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
 

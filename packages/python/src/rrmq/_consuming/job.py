@@ -234,7 +234,14 @@ class BaseJob(Generic[Body]):
     def emit(self, value: object) -> None:
         """Appends a value to the job's output in the background. Any thread may call it.
 
-        Raises `TypeError` or `ValueError` if the value is not JSON.
+        Raises `TypeError` or `ValueError` if the value is not JSON. The secrets of a model stay masked.
+
+        A pool's threads do not inherit context variables, so their values belong to the step that is running
+        in the handler's thread or, with asyncio, to the only running step. To emit for the handler itself
+        while a step runs, start the thread with `contextvars.copy_context().run` or `asyncio.to_thread`.
+
+        A `logging.Handler` can call it. The SDK ignores calls from its own background thread, after the job
+        has ended, and while the worker discards a suspended handler.
         """
         self._emit(value, None)
 

@@ -11,16 +11,68 @@ Middleware = Callable[[Any, Callable[[], Any]], Any]
 
 
 class WorkerOptions(TypedDict, total=False):
+    """Options of `topic.start` and `topic.consume`.
+
+    Hooks occupy no handler slot and run outside of the middleware. Up to `concurrency` calls of each hook run
+    at once. In an asyncio worker, a hook can be an `async def` function.
+    """
+
     concurrency: int
+    """The number of handlers that run at once. The default is 1."""
     lease: Duration | None
+    """How long a crashed worker keeps its jobs. The default is the topic's setting."""
     job_timeout: Duration | None
+    """The time after which an attempt fails. By default, there is no limit.
+
+    A handler that ignores the timeout loses its slot after one second, and blocks neither later jobs nor a
+    shutdown. Once a worker has 64 such handlers, it logs an error, and further ones keep their slots.
+    """
     shutdown_timeout: Duration | None
+    """The time after which a stopping worker releases its running jobs. By default, there is no limit."""
     step_policy: StepPolicy | None
+    """The retry policy of every durable step. `job.with_policy` overrides the fields that it sets."""
     strict_steps: bool
+    """Whether an attempt fails if the handler's steps differ from the recorded ones. It is off by default."""
     idle: Duration | None
+    """How long a handler waits in a durable call before its job is suspended. The default is 1 second."""
     drain: Duration | None
+    """How long running steps may take to finish after their handler has raised. The default is 10 seconds."""
     max_waiting: int
+    """The number of waiting handlers that stay in memory, each with the results of its steps.
+
+    The default is 64 threads or 2,000 asyncio tasks.
+    """
     middleware: Sequence[Middleware] | None
+    """Functions that run around each job, in the handler's thread or task. The first is the outermost.
+
+    Each gets the job and `call_next`, which returns the handler's result or raises its exception. With
+    asyncio, write an `async def` function that awaits `call_next()`. If the body is invalid, both
+    `call_next()` and `job.body` raise `Reject`. The middleware decides the job as follows:
+
+    - A value other than `None` acks the job with that result, even if the handler failed or was skipped.
+    - `None` keeps the outcome of `call_next()`.
+    - An exception counts as if the handler had raised it.
+    - The attempt fails if the middleware returns `None` without calling `call_next()`, does not wait for
+      that call, or repeats it.
+
+    Middleware runs again whenever a durable handler resumes, and `call_next()` does not return while the
+    handler waits, so do not hold a transaction or a lock around such a handler. When the worker discards a
+    waiting handler, `call_next()` raises a `BaseException`, and the middleware's result is ignored.
+    """
     on_completed: Callable[[Any, Any], object] | None
+    """Gets the job and its result after the cluster has confirmed the ack.
+
+    Its exceptions are only logged. A stopping worker waits for it, but a crash can skip it.
+    """
     on_failed: Callable[[Any, BaseException], object] | None
+    """Works like `on_completed`, but gets the job and the exception of each failed attempt.
+
+    That includes `RetryLater`, `Reject` and the `TimeoutError` of `job_timeout`, but not crashes or hard
+    timeouts.
+    """
     on_dead: Callable[[Any], object] | None
+    """Gets a `DeadJob` at least once for each new dead letter, and is retried if it raises.
+
+    It reads the topic that the setting `copy_dead_to` names. If that is unset, the worker creates the topic
+    `<name>.dead` and sets it before taking a job, or stops with an error if its token may not do that.
+    """

@@ -72,14 +72,24 @@ class PolicySteps:
 
 
 class Job(BaseJob[Body]):
-    """A message, as a handler sees it."""
+    """A message, as a handler sees it.
+
+    Returning an exception from the handler has the same effect as raising it. `sys.exit` fails the job
+    instead of ending the process. A child of `os.fork` inherits neither the workers nor their signal
+    handlers. It can publish, but cannot make the job's durable calls.
+    """
 
     def __init__(self, host: StepHost[Consumer], delivery: Delivery) -> None:
         super().__init__(host, delivery)
         self._thread = threading.get_ident()
 
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
-        """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
+        """Calls `function` unless the step is already recorded, and returns the result's JSON form.
+
+        If the function fails, the call raises a copy of its exception, which is the same on every run. The
+        copy has the class, the causes, and the JSON arguments and attributes, but no objects such as an HTTP
+        response. If the class is no longer loaded, the call raises a base class or `StepFailed`.
+        """
         return self._durable().step(name, None, function, lambda _: function(*args, **kwargs))
 
     def step_with_context(
@@ -123,7 +133,11 @@ class Job(BaseJob[Body]):
         return list(map(to_codec(topic).result.load, values))
 
     def sleep(self, name: str, duration: Duration) -> None:
-        """Waits for `duration` without occupying a worker."""
+        """Waits for `duration` without occupying a worker.
+
+        Do not leave work to a background thread outside a step during a wait. A stopping worker does not wake
+        a job whose handler is blocked in its only wait, so that work would be repeated only after the wait.
+        """
         self._durable().sleep(name, duration)
 
     def wait_for_signal(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Any:
@@ -309,7 +323,10 @@ class Worker:
 
 
 def run(*workers: Worker) -> None:
-    """Waits for SIGTERM, SIGINT or the end of any worker, and then stops all the workers gracefully."""
+    """Waits for SIGTERM, SIGINT or the end of any worker, and then stops all the workers gracefully.
+
+    It then calls the application's own handler for that signal. An ignored signal stays ignored.
+    """
     consumers = [worker._consumer for worker in workers]
     with stop_on_signals(consumers):
         try:

@@ -26,6 +26,7 @@ class RepeatableOptions(TypedDict, total=False):
     key: str | None
     priority: int | None
     delay: Duration | None
+    """The time before the job becomes ready. A negative delay counts as 0."""
     ttl: Duration | None
     attributes: Mapping[str, str] | None
     content_type: str | None

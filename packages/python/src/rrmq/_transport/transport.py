@@ -46,10 +46,23 @@ TIMEOUT_SECONDS_MAX = 240
 
 
 class ClientOptions(TypedDict, total=False):
+    """Options of `connect` and `connect_async`.
+
+    The client honors `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`. A SOCKS proxy needs the
+    `socksio` package.
+    """
+
     token: str | None
+    """A client token, if the cluster requires one."""
     timeout: Duration
+    """How long a request is retried. The default is 30 seconds, and the maximum is 240."""
     ssl_context: ssl.SSLContext | None
+    """A context with a private CA or a client certificate. Under gevent, create it after the monkey patch.
+
+    By default, the client trusts the CAs in `SSL_CERT_FILE` or `SSL_CERT_DIR`, or else those of Certifi.
+    """
     worker_name: str | None
+    """The name of this process in the dashboard. The default is the host name and the process ID."""
 
 
 def api_path(*segments: str) -> str:

@@ -56,11 +56,18 @@ class Truncated:
 
 
 class OutputOptions(TypedDict, total=False):
+    """Options of `topic.output`. Callbacks run in order with the loop, and can be async with asyncio."""
+
     after: str | None
+    """The `cursor` of the last event that you have seen. By default, the loop reads from the start."""
     follow: bool
+    """With `False`, the loop ends at the current end of the output."""
     timeout: Duration | None
+    """The time after which the loop raises `RrmqError`. Without it, the loop outlasts any outage."""
     on_superseded: Callable[[Superseded], object] | None
+    """Called when a retry replaces earlier values. Discard the events with the notice's `section`."""
     on_truncated: Callable[[Truncated], object] | None
+    """Called where values were dropped. By default, the SDK logs a warning."""
 
 
 class OutputReader:

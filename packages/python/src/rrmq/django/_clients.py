@@ -19,13 +19,17 @@ _KEYS = dict.fromkeys(["URLS", *map(str.upper, ClientOptions.__annotations__)])
 
 @cache
 def get_client() -> Client:
-    """Returns the process's shared client, which is configured by the `RRMQ` setting."""
+    """Returns the process's shared client, which is configured by the `RRMQ` setting. Do not close it."""
     return _create(connect)
 
 
 @cache
 def get_async_client() -> AsyncClient:
-    """Works like `get_client`, for asyncio."""
+    """Works like `get_client`, for asyncio.
+
+    In a worker of this client, each job gets its own thread for the ORM, as an ASGI request does. That
+    thread's connections are closed with the job regardless of `CONN_MAX_AGE`, so use a pool to reuse them.
+    """
     return _create(connect_async)
 
 

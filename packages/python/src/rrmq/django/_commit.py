@@ -76,7 +76,8 @@ def publish_on_commit(
 ) -> None:
     """Validates and encodes a message now, and publishes it after the current transaction commits.
 
-    `using` and `robust` have the same meaning as in Django's `transaction.on_commit`.
+    `using` and `robust` have the same meaning as in Django's `transaction.on_commit`. Unless `robust` is set,
+    the call raises before the commit if the topic does not exist.
     """
     refuse_extra(extra, 'publish_on_commit(topic, data, name="welcome")')
     if not isinstance(topic, Topic):

@@ -28,7 +28,12 @@ __all__ = [
 def run_handler(handler: Handler, body: Any = None, **options: Unpack[RunOptions]) -> Outcome:
     """Runs a job in the calling thread until it is completed or dead.
 
-    Raises `AssertionError` if the job can never end.
+    Raises `AssertionError` if the job can never end, for example because the test provides no signal or child
+    for one of its waits. As in a new topic, a failing job gets 10 attempts.
+
+    The handler can be an `async def` function or a mapping by job name. To pass extra arguments to an async
+    handler, use `functools.partial` instead of a lambda. If other threads or tasks of the handler are working
+    during a wait, they get up to five seconds before the wait is skipped.
     """
     __tracebackhide__ = True
     cluster = create_cluster(handler, body, options)

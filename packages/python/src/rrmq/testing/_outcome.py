@@ -58,6 +58,7 @@ class Outcome:
     """All of the job's output, including that of failed attempts."""
     output_truncated: bool = False
     follow_ups: list[Published]
+    """The messages from `job.publish`, which are not run."""
     children: list[Published]
     _result: Any = field(repr=False)
 

@@ -35,12 +35,27 @@ class RunOptions(WorkerOptions, MessageOptions, total=False):
     """The options of the worker and of the message, and those that describe the job's surroundings."""
 
     topic: str | BaseTopic[Any, Any]
+    """The topic's name, or your application's topic object with its schemas. The default is `"test"`."""
     schema: object
+    """The type of the body, as in `client.topic`."""
     result: object
+    """The type of the result, as in `client.topic`."""
     signals: Mapping[str, object] | Iterable[Signal]
+    """Payloads by name, which arrive before the job starts, or a list of `Signal` objects."""
     children: Mapping[Any, object]
+    """For each topic, the result of its children, an exception that fails them, or a handler.
+
+    A child in the job's own topic runs the job's handler by default. A child's handler gets no signals or
+    worker options. The parent is unwound while that handler runs, so a step function that has called the
+    child runs again.
+    """
     dependencies: Mapping[str, object]
+    """The value that `job.dependencies()` returns."""
     resume: bool
+    """Whether the handler resumes after every step and wait, and once more after it has returned.
+
+    The test then fails if the resumed handler does not call a recorded step.
+    """
 
 
 def _is_async(handler: Handler) -> bool:

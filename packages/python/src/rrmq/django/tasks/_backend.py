@@ -49,8 +49,27 @@ _KEYS = dict.fromkeys(["TOPIC_PREFIX", "TOPIC", "WORKER", "UNKNOWN_TASK_TIMEOUT"
 
 
 class Backend(BaseTaskBackend):
-    """Django creates an instance for each thread and request, so it holds no connection or cache."""
+    """Runs tasks as jobs that are named after their functions, such as `shop.tasks.send_receipt`.
 
+    `OPTIONS` can have these keys:
+
+    - `TOPIC_PREFIX` starts each topic's name. By default, it is empty for the default backend, and `ALIAS.`
+      for any other.
+    - `TOPIC` has the settings of a new topic. A worker logs a warning if an existing topic differs.
+    - `WORKER` has the options of each queue's worker.
+    - `UNKNOWN_TASK_TIMEOUT` is how long after its enqueue a task waits for a worker that knows it, without
+      counting an attempt. The default is 900 seconds.
+
+    If `QUEUES` is empty, a worker runs "default" and the queues that `@task` names.
+
+    Django's priorities share ten levels, which start at -100, -50, -10, -1, 0, 1, 2, 6, 11 and 51. Tasks of
+    one level run in the order of their arrival. `run_after` can be up to a year ahead.
+
+    A worker sends `task_started` for each attempt and each resumption of a durable task. It sends
+    `task_finished` when the task returns, or raises for the last time.
+    """
+
+    # Django creates an instance for each thread and request, so an instance holds no connection or cache.
     supports_defer = True
     supports_async_task = True
     supports_get_result = True
@@ -75,6 +94,18 @@ class Backend(BaseTaskBackend):
         return cast("TaskResult[P, T]", self._publish(call, self._encode(call)))
 
     def get_result(self, result_id: str) -> AnyResult:
+        """Returns a result, or raises `TaskResultDoesNotExist` if it has expired or its task was canceled.
+
+        A redrive keeps the result's ID, and resets its errors and attempts. A task that waits in a durable
+        call is `RUNNING`. The fields have these limits:
+
+        - A `return_value` that is not JSON or exceeds 1 MiB fails the task without a retry.
+        - `errors` has the last 16 failures, and only the last long traceback is complete. A crash, a timeout
+          or an expiry has the class `rrmq.JobFailed`.
+        - After a success, `started_at` ignores crashed attempts and the earlier runs of a durable task.
+        - `worker_ids` has "unknown" for an attempt that crashed or timed out, and for a running one right
+          after a failover.
+        """
         is_valid = isinstance(result_id, str) and re.fullmatch("[0-9]{1,20}-[0-9]{1,20}", result_id)
         refusal = None
         for queue in (sorted(self.queues) or self._find_queue(result_id)) if is_valid else ():
@@ -182,7 +213,11 @@ class Backend(BaseTaskBackend):
 
 
 def enqueue_on_commit(task: AnyTask, /, *args: Any, **kwargs: Any) -> None:
-    """Validates a call of a task now, and enqueues it after the current transaction commits."""
+    """Validates a call of a task now, and enqueues it after the current transaction commits.
+
+    Outside a transaction, it enqueues the task at once. If several databases have a transaction open, it
+    waits for the default one. About once a minute, it checks the topic and the token for up to a second.
+    """
     if not isinstance(task, Task):
         raise TypeError(f"Expected a task, as in enqueue_on_commit(send_receipt, 42), but got {task!r}.")
     backend = task.get_backend()

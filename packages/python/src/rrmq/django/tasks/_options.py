@@ -35,8 +35,14 @@ class TaskOptions(TypedDict, total=False):
     delay: Duration | None
     ttl: Duration | None
     key: Identifier | None
+    """A format string with the task's parameters, or a function that returns a value or `None`.
+
+    The function takes the task's arguments without the context. A value above 256 bytes becomes its hash.
+    """
     dedup_id: Identifier | None
+    """It has the same forms as `key`, and applies only to the calls of this task."""
     dedup_until: Literal["finished", "started"] | None
+    """The default is "finished" if the task has a `dedup_id`."""
     on_duplicate: Literal["drop", "replace"] | None
 
 
