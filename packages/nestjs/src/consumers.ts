@@ -16,7 +16,11 @@ export class RrmqConsumers {
   }
 
   /**
-   * Returns the controls of a topic's consumer. A change during the startup applies from the first job.
+   * Returns the controls of a topic's consumer. A change during the startup applies from the first job. With
+   * `consume: false`, the controls have no effect.
+   *
+   * Each unnamed processor has its own consumer, and a call applies to all those of the topic. If there are several, do not
+   * await `pause()` in a handler, because their handlers could wait for each other.
    * @throws {Error} before `onModuleInit`, or if the application has no processor for the topic.
    */
   get(topic: TopicReference): ConsumerControl {

@@ -106,7 +106,10 @@ function addRole(role: Role): ClassDecorator & MethodDecorator {
 
 /**
  * Makes a method handle a topic's jobs. On a class, it selects the `process` method. The options are `name` and those of
- * `consume`.
+ * `consume`. Repeat the decorator to handle several names with one method.
+ *
+ * If the method returns an Observable, the job is acked when the Observable completes, with its last value as the result.
+ * The module unsubscribes if the job is canceled or times out.
  */
 export function Processor(
   topic: TopicReference,
@@ -119,10 +122,20 @@ export function Processor(
   return addRole({ decorator: 'Processor', topic, options });
 }
 
-/** Calls a method with the job and its result after the cluster has confirmed an ack by this application's processor. */
+/**
+ * Calls a method with the job and its result after the cluster has confirmed an ack by this application's processor. The
+ * method runs in the job's request scope, and a crash can skip it.
+ *
+ * Hooks start, pause and stop with the topic's consumer, so the application needs a processor for the topic. Several hooks of
+ * one topic run concurrently. If a hook returns an Observable, the module unsubscribes after `shutdownTimeoutMs` at shutdown.
+ */
 export const OnCompleted = (topic: TopicReference): MethodDecorator =>
   addRole({ decorator: 'OnCompleted', topic, options: {} });
 
-/** Calls a method with a `DeadJob` at least once for each new dead letter of a topic. It is retried if it throws. */
+/**
+ * Calls a method with a `DeadJob` at least once for each new dead letter of a topic, in any worker. If one such method throws
+ * or exceeds the processor's `jobTimeoutMs`, all those of the topic run again. Each call gets a new request scope, in which
+ * `REQUEST` is the `DeadJob`.
+ */
 export const OnDead = (topic: TopicReference): MethodDecorator =>
   addRole({ decorator: 'OnDead', topic, options: {} });

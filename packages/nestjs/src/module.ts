@@ -11,12 +11,15 @@ import {
 } from './options.ts';
 
 export class RrmqModule {
-  /** Connects to a cluster. Import this once, in the application's root module. */
+  /** Connects to the application's only cluster. Import this once, in the application's root module. */
   static forRoot(options: RrmqOptions): DynamicModule {
     return createRoot(ConfigurableModuleClass.forRoot(options));
   }
 
-  /** Connects like `forRoot`, with options that come from other providers. */
+  /**
+   * Connects like `forRoot`, with options that come from other providers. Pass `useFactory`, or pass `useClass` or
+   * `useExisting` with a provider that has a `createRrmqOptions` method.
+   */
   static forRootAsync(options: RrmqAsyncOptions): DynamicModule {
     return createRoot(ConfigurableModuleClass.forRootAsync(options));
   }

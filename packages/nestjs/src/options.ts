@@ -7,7 +7,10 @@ export const RRMQ_OPTIONS = 'rrmq:options';
 export interface RrmqOptions extends ConnectOptions {
   /** One node URL, an array of URLs, or a comma-separated string. */
   readonly urls: string | readonly string[];
-  /** Whether to create missing topics at startup. Existing topics are never changed. Default: `true`. */
+  /**
+   * Whether to create missing topics at startup, which then fails if the cluster is unreachable. An existing topic is never
+   * changed, but causes the warning `RRMQ_SETTINGS_DIFFER` if it differs from its definition. Default: `true`.
+   */
   readonly ensureTopics?: boolean | undefined;
   /** Whether to run the processors. Turn this off in a process that only publishes. Default: `true`. */
   readonly consume?: boolean | undefined;

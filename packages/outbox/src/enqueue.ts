@@ -25,6 +25,8 @@ const INSERT = `INSERT INTO rrmq_outbox (topic, key, message) VALUES ($1, nullif
 
 /**
  * Adds a job to an open PostgreSQL transaction. The relay publishes the job after the transaction commits.
+ * The call never contacts the cluster. `delayMs` and `ttlMs` count from the publish, so use `deliverAt` for a fixed time.
+ * Until the publish, `waitFor`, `watch` and `signal` reject with `unknown-message`, so retry them.
  * @throws {RrmqError} if the topic name, the body or an option is invalid. The transaction remains usable.
  */
 export async function enqueue<Target extends TopicTarget>(

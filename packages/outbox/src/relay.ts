@@ -15,7 +15,10 @@ export interface RelayOptions {
   readonly client: RrmqClient;
   /** A connection string, the options of a `pg.Pool`, or a `pg.Pool` whose options and `connect` listeners the relay copies. */
   readonly database: string | object;
-  /** The schema of the outbox table. By default, the relay finds the table through the `search_path`. */
+  /**
+   * The schema of the outbox table. By default, the relay finds the table through the `search_path`. With the default
+   * `search_path`, it refuses to create the table if it can use one in another schema.
+   */
   readonly schema?: string | undefined;
   /** Interval for retries and reconnects, in milliseconds (10 to 10,000). Default: 1,000. */
   readonly pollMs?: number | undefined;
@@ -76,7 +79,17 @@ function parseOptions(options: RelayOptions) {
 
 /**
  * Starts publishing committed jobs, and creates the outbox table if it is missing. Several relays can share a table.
- * Rejects if the first connection to PostgreSQL fails.
+ * Rejects if the first connection to PostgreSQL fails. After that, the relay reconnects and publishes what it has missed.
+ *
+ * The relay polls every few milliseconds while jobs arrive, every 50 ms otherwise, and less often if the database is slow.
+ * It uses no prepared statements, session locks or session settings through a pooler, and holds no transaction open while it
+ * publishes.
+ *
+ * A row that its topic refuses is retried with delays that double from `pollMs` to 256 times `pollMs`. If the topic is missing,
+ * paused or full, or the cluster is unreachable, the longest delay is 16 times `pollMs`. While all retries of a topic fail, at
+ * most 50 of its rows are retried in each `pollMs`. A row that another transaction has locked is skipped until that transaction
+ * ends. Other rows of the topic can be delayed by a few seconds if a subscriber blocks its first row, or while the relay makes
+ * its first attempt at hundreds of failing rows.
  */
 export async function startRelay(options: RelayOptions): Promise<Relay> {
   const settings = parseOptions(options);
