@@ -54,7 +54,7 @@ export class CallCounts {
     return [
       counter(
         'rrmq_http_requests_total',
-        'Completed HTTP requests, by endpoint and status.',
+        'Completed HTTP requests, by endpoint and status. The status is "gone" if the client disconnected.',
         samples,
       ),
       gauge('rrmq_http_requests_in_flight', 'HTTP requests in progress.', this.#inFlight),
@@ -65,7 +65,7 @@ export class CallCounts {
     const all = [...this.#rows.values()].map(({ durations }) => durations);
     return histogram(
       'rrmq_http_request_duration_seconds',
-      'HTTP request duration, by endpoint.',
+      'HTTP request duration, including long polls, by endpoint.',
       all,
     );
   }

@@ -281,7 +281,11 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
     return [{ labels: { topic }, value: Math.max(0, now - oldestPublishedAt) / 1000 }];
   });
   return [
-    gauge('rrmq_topic_messages', 'Messages in a topic, by state.', by('state', STATES)),
+    gauge(
+      'rrmq_topic_messages',
+      'Messages in a topic, by state. A suspended durable job counts as waiting.',
+      by('state', STATES),
+    ),
     gauge(
       'rrmq_topic_bytes',
       'Total size of the unfinished messages, with their steps, signals and output.',
@@ -348,7 +352,11 @@ function labeledMetrics(sums: readonly TopicSum[]): string[] {
       'Messages copied to the subscribers of a topic. Decreases when a subscription is deleted.',
       known('copied'),
     ),
-    counter('rrmq_topic_copied_total', 'Copies that this node has made.', known('copiesMade')),
+    counter(
+      'rrmq_topic_copied_total',
+      'Copies that this node has made since it started, including those in replayed log entries.',
+      known('copiesMade'),
+    ),
   ];
 }
 
@@ -360,7 +368,7 @@ function counterMetrics(
     counter('rrmq_topic_published_total', 'Messages published.', of('published')),
     counter(
       'rrmq_topic_delivered_total',
-      'Message deliveries, including redeliveries.',
+      'Message deliveries, including redeliveries and resumes of durable jobs.',
       of('delivered'),
     ),
     counter('rrmq_topic_acked_total', 'Messages acked or popped.', of('acked')),

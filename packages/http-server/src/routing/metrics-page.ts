@@ -222,7 +222,7 @@ function peerMetrics({ configuration }: GroupStatus, gauges: GroupGauges): strin
     ),
     gauge(
       'rrmq_clock_ahead_seconds',
-      'Clock offset of each node whose clock differs from the others by several seconds. Reported by the leader only.',
+      'Clock offset of each node whose clock differs from the others by 5 seconds or more. Reported by the leader only.',
       gauges.differingClocks.map(({ id, aheadMs }) => ({
         labels: { peer: id },
         value: aheadMs / 1000,
@@ -253,7 +253,7 @@ function scheduleMetrics(
     ),
     counter(
       'rrmq_schedule_runs_handled_total',
-      'Schedule runs that this node has applied, by outcome.',
+      'Schedule runs that this node has applied since it started, including those in replayed log entries, by outcome.',
       outcomes.map((outcome) => ({ labels: { outcome }, value: handled[outcome] ?? 0 })),
     ),
     counter(
