@@ -35,7 +35,8 @@ export interface AdvanceOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * Real time after which a handler with a `jobTimeoutMs` counts as hung, in milliseconds. The clock then moves on and
-   * can trigger the job timeout. Defaults to half of `timeoutMs`.
+   * can trigger the job timeout, if the consumer runs in this thread. Defaults to half of `timeoutMs`. Pass 0 if the
+   * handler hangs on purpose.
    */
   readonly hangMs?: number | undefined;
 }
@@ -47,20 +48,36 @@ export interface IdleOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-/** A single RRMQ node that runs inside this process. */
+/**
+ * A single RRMQ node that runs inside this process. After a fatal error, every method rejects with that error, including
+ * `close`. Restart the process to open the data directory again.
+ *
+ * `advance` and `idle` first wait for the publishes that SDK clients in the same thread have started. Await other
+ * publishes yourself.
+ */
 export interface EmbeddedQueue extends AsyncDisposable {
-  /** The URL to pass to `connect`. */
+  /** The URL to pass to `connect` and `rrmq --url`. The dashboard is at `/ui/`. */
   readonly url: string;
   /** Returns the time on the queue's clock. */
   now(): Promise<Date>;
   /**
    * Moves the queue's clock forward. The clock stops at every delay, retry, TTL, rate limit refill and schedule run on
-   * the way, and consumers handle the resulting messages before the clock moves on.
+   * the way, and consumers handle the resulting messages before the clock moves on. The real time that this takes
+   * depends on the number of stops, not on `ms`. After a timeout, the clock stays at the current stop. Do not await
+   * `advance` inside a handler, because each would wait for the other.
+   *
+   * Ready messages that no consumer takes within about 100 ms stay in their topic. A consumer that is still starting
+   * can miss this window if it runs in another process, or if its lease is shorter than five seconds. To be sure that
+   * it is running, publish a message and await `idle` first.
+   *
+   * Use `advance` only with data that you can discard. After a restart, the clock returns to real time, but anything
+   * that expired in the simulated time stays expired.
    */
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
   /**
    * Resolves when no message is being handled and none can be delivered now. Rejects after `timeoutMs` with an error
-   * that names the topics with unfinished messages.
+   * that names the topics with unfinished messages. It does not wait for messages that are delayed, retrying,
+   * rate-limited or in a paused topic. It waits until emitted output is stored, but not until readers have received it.
    */
   idle(options?: IdleOptions): Promise<void>;
   /** Stops the node and releases its port and data directory. Close your clients first. */
@@ -72,7 +89,21 @@ const TIMEOUT_MS = 3_000;
 
 const PORT_MAX = 65_535;
 
-/** Starts a single RRMQ node inside this process, and resolves when the node accepts requests. */
+/**
+ * Starts a single RRMQ node inside this process, and resolves when the node accepts requests. The node runs in a worker
+ * thread and keeps the process alive until you close it. It never exits the process, installs no signal handlers and
+ * ignores the `RRMQ_` environment variables. You can run several queues side by side.
+ *
+ * An invalid or unknown option causes a `RangeError`. Other errors, also those of the queue's methods, have the name
+ * `EmbeddedError` and one of these codes:
+ *
+ * - `timeout`: Work was still unfinished after `timeoutMs`.
+ * - `invalid-parameter`: A topic does not exist, or the clock would pass the year 9999.
+ * - `port-unavailable`: The node cannot listen on `port`.
+ * - `data-directory`: The directory is in use, was created by `rrmq-node`, or belongs to a larger cluster.
+ * - `closed`: The queue is closed.
+ * - `failed`: The node could not start, or has stopped after a fatal error.
+ */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedQueue> {
   const nodeOptions = parseOptions(options);
   const thread = new NodeThread();

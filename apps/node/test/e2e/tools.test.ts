@@ -17,15 +17,43 @@ beforeAll(() => {
 
 afterAll(() => project[Symbol.dispose]());
 
-function snippetsOf(page: string): string {
-  const blocks = readFileSync(join(repository, page), 'utf8').matchAll(/^```js\n(.*?)^```$/gms);
-  return Array.from(blocks, ([, code]) => code).join('\n');
-}
+/** The guide's tests, and its example of an application. */
+const [GUIDE = '', APPLICATION = ''] = readFileSync(
+  join(repository, 'docs/guides/testing.md'),
+  'utf8',
+)
+  .split('## Embed a queue in your application')
+  .map((part) => Array.from(part.matchAll(/^```js\n(.*?)^```$/gms), ([, code]) => code).join('\n'));
 
-const GUIDE = snippetsOf('docs/guides/testing.md');
+/** Tests for the guide's tips, and for values that cross the boundary of a test runner's sandbox. They use the guide's setup. */
+const MORE_TESTS = `
+test('reads the output of an unfinished job', async () => {
+  await client.topics.ensure('chats');
+  const chats = client.topic('chats');
+  chats.consume(async (job) => {
+    for await (const name of job.signals('name', { timeoutMs: 86_400_000 })) job.emit(name);
+  });
+  const { id } = await chats.publish({});
+  await chats.signal(id, 'name', 'Ada', { append: true });
+  await queue.idle();
 
-/** A test for values that cross the boundary of a test runner's sandbox. It uses the guide's setup. */
-const SANDBOX_TEST = `
+  const answers = [];
+  for await (const { value } of chats.output(id, { follow: false })) answers.push(value);
+  expect(answers).toEqual(['Ada']);
+  await queue.advance(86_400_000);
+  expect((await client.topics.get('chats')).stats.acked).toBe(1);
+});
+
+test('redelivers the job of a crashed worker', async () => {
+  await client.topics.ensure('emails', { leaseMs: 30_000 });
+  const emails = client.topic('emails');
+  await emails.publish({ to: 'ada' });
+  await emails.receive();
+  await queue.advance(30_000, { waitForConsumers: false });
+  const [again] = await emails.receive();
+  expect(again.failures).toBe(1);
+});
+
 test('errors and bytes belong to the realm of the test', async () => {
   const missing = client.topic('missing').publish(1);
   await expect(missing).rejects.toBeInstanceOf(Error);
@@ -48,7 +76,7 @@ test('errors and bytes belong to the realm of the test', async () => {
   expect(reasons).toEqual([expect.stringContaining('ENOENT'), expect.stringContaining('ENOENT')]);
 });`;
 
-/** The number of tests in the guide, plus `SANDBOX_TEST`. */
+/** The number of tests in the guide, plus `MORE_TESTS`. */
 const TESTS = 6;
 
 const toCommonJs = (code: string): string =>
@@ -58,7 +86,7 @@ const toCommonJs = (code: string): string =>
 
 describe('the testing guide passes with real and fake timers', () => {
   it('in Jest', async () => {
-    const tests = toCommonJs(GUIDE + SANDBOX_TEST);
+    const tests = toCommonJs(GUIDE + MORE_TESTS);
     project.write({
       'jest/real.test.js': tests,
       // This is the hardest case, because the timers are already fake when RRMQ is loaded.
@@ -77,8 +105,8 @@ describe('the testing guide passes with real and fake timers', () => {
 
   it('in Vitest', async () => {
     project.write({
-      'vite/real.test.js': GUIDE + SANDBOX_TEST,
-      'vite/fake.test.js': `import { vi } from 'vitest';\nvi.useFakeTimers();\n${GUIDE}${SANDBOX_TEST}`,
+      'vite/real.test.js': GUIDE + MORE_TESTS,
+      'vite/fake.test.js': `import { vi } from 'vitest';\nvi.useFakeTimers();\n${GUIDE}${MORE_TESTS}`,
     });
     const flags = [
       '--maxWorkers=1',
@@ -142,8 +170,8 @@ describe.each([
 });
 
 describe('the embedded queue', () => {
-  it('runs the example in its reference', async () => {
-    project.write({ 'example.mjs': snippetsOf('docs/reference/embedded.md') });
+  it('runs the application in the guide', async () => {
+    project.write({ 'example.mjs': APPLICATION });
     expect(await project.node('example.mjs')).toEqual({ failure: undefined, output: '' });
   });
 
