@@ -5,12 +5,25 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from datetime import timedelta
+from typing import Any
 
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
 
+import rrmq
+from rrmq.testing import run_handler
+
 # These guides have tests of their own, or show only fragments.
-TESTED_ELSEWHERE = {"django", "migrating", "other-languages", "python", "python-workers", "sqs", "testing"}
+TESTED_ELSEWHERE = {
+    "django",
+    "migrating-from-celery",
+    "other-languages",
+    "python",
+    "python-testing",
+    "python-workers",
+    "sqs",
+}
 
 PAGES = {
     page.stem: snippets
@@ -40,6 +53,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
+def drain(cluster: Cluster, topic: str) -> None:
+    until(lambda: not any(map(cluster.stats(topic).get, ("ready", "leased", "delayed"))))
+
+
 def run_snippet(cluster: Cluster, snippet: str) -> str:
     marker = cluster.folder / "consuming"
     marker.unlink(missing_ok=True)
@@ -53,7 +70,9 @@ def run_snippet(cluster: Cluster, snippet: str) -> str:
         if ".consume(" in snippet:
             [topic] = re.findall(r'\.topic\("(.+?)"\)', snippet)
             until(lambda: marker.exists() or program.poll() is not None)
-            until(lambda: not any(map(cluster.stats(topic).get, ("ready", "leased", "delayed"))))
+            drain(cluster, topic)
+            if "on_dead" in snippet:
+                drain(cluster, f"{topic}.dead")
             program.terminate()
         output, _ = program.communicate(timeout=TIMEOUT)
     finally:
@@ -69,6 +88,33 @@ def test_the_snippets_print_what_they_claim(cluster: Cluster, page: str) -> None
         output = run_snippet(cluster, snippet)
         if claims := re.findall(r"# Prints (.*)", snippet):
             assert output.splitlines() == claims
+
+
+def load_durable_handler(name: str, **helpers: object) -> Any:
+    page = (ROOT / "docs/guides/durable-steps.md").read_text()
+    [source] = re.findall(rf"^def {name}\(.*?\n\n\n", page, re.S | re.M)
+    scope = {"rrmq": rrmq, "timedelta": timedelta, **helpers}
+    exec(source, scope)
+    return scope[name]
+
+
+@pytest.mark.parametrize(("signals", "result"), [({"approved": True}, 2), ({}, "expired")])
+def test_the_document_example_waits_for_an_approval(signals: dict[str, object], result: object) -> None:
+    process = load_durable_handler("process", split=str.split, ocr="ocr", archive=len)
+    outcome = run_handler(process, {"file": "a b"}, signals=signals, children={"ocr": "text"})
+    assert outcome.result == result
+
+
+def test_the_order_example_refunds_after_the_last_retry() -> None:
+    calls: list[str] = []
+
+    def ship(key: str) -> None:
+        calls.append(key)
+        raise ConnectionError("The carrier is down.")
+
+    fulfill = load_durable_handler("fulfill", charge=calls.append, ship=ship, refund=calls.append)
+    assert run_handler(fulfill, strict_steps=True).state == "dead"
+    assert [calls.index(key) for key in calls] == [0, 1, 1, 1, 4]
 
 
 def test_the_main_guides_show_python() -> None:

@@ -68,7 +68,7 @@ function answerMessages(topic: Topic, idleMs = 1000): string[] {
   topic.consume(
     async (job) => {
       let turn = 0;
-      for await (const text of job.signals('message', { timeoutMs: LOOP_TIMEOUT_MS }))
+      for await (const text of job.signals('question', { timeoutMs: LOOP_TIMEOUT_MS }))
         await job.step(`answer-${turn++}`, () => answers.push(`${String(text)} in ${job.id}`));
     },
     { idleMs },

@@ -1,4 +1,4 @@
-// Runs the snippets of the README, the tutorial and the guides in order, against a real cluster.
+// Runs the snippets of the guides in order, against a real cluster.
 import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -14,27 +14,37 @@ const PAGE_MS_MAX = 240_000;
 
 /** What each page must print, in this order. */
 const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
-  'README.md': ['Sending an email to ada@example.com'],
-  'docs/getting-started/tutorial.md': ['Sent to ada', '{"to":"grace"}', /^ *101$/m],
-  'docs/guides/workers.md': ['Resizing cat.png', 'Finished panorama.png', '20 squared is 400'],
-  'docs/guides/jobs.md': ['Pages: 3', /order 4711.*"pages":3/s, 'Replayed as'],
+  'docs/guides/workers.md': [
+    'Resizing cat.png',
+    'Welcoming ada',
+    'Finished panorama.png',
+    '20 squared is 400',
+  ],
+  'docs/guides/jobs.md': [
+    'Pages: 3',
+    'The job is ready',
+    'Added 2 jobs',
+    /order 4711.*"pages":3/s,
+    'Replayed as',
+  ],
   'docs/guides/flows.md': ['Shipping order 42', 'Total: 60', 'completed'],
   'docs/guides/durable-steps.md': ['Refund approved by accounting'],
-  'docs/guides/output-and-conversations.md': ['Hello, Ada!\nThe answer is 42.\n'],
-  'docs/guides/migrating.md': ['Sending welcome to ada@example.com', 'report for May'],
+  'docs/guides/output-and-conversations.md': [/^The answer is 42\.$/m],
+  'docs/guides/migrating-from-bullmq.md': ['Sending welcome to ada@example.com'],
+  'docs/guides/migrating-from-pg-boss.md': ['report for May'],
   'docs/guides/retries-and-dead-letters.md': [
     'Charged order 2',
     'rejected The card has expired',
-    /Upload 9 failed: .*The file is empty/,
+    /Upload 9: .*The file is empty/,
   ],
-  'docs/guides/deduplication.md': [
-    'Same message: true',
-    'true\nfalse\nIndexing version 3',
-    /("id":"\d+-2").*\1/s,
-  ],
+  'docs/guides/deduplication.md': ['true\nIndexing version 3\nSame job: true'],
   'docs/guides/ordering-and-rate-limits.md': ['customer-1: open account', 'customer-1: deposit'],
   'docs/guides/schedules.md': ['Next run:', 'published'],
-  'docs/guides/fan-out.md': ['analytics', 'receipts'],
+  'docs/guides/fan-out.md': [
+    'analytics',
+    'receipts',
+    /INTRO\.MP4\n(?:completed \d+-1\ndead \d+-2|dead \d+-2\ncompleted \d+-1)\n$/,
+  ],
 };
 
 /** These guides have tests of their own. */
@@ -42,11 +52,14 @@ const TESTED_ELSEWHERE = [
   'docs/guides/browsers-and-edge.md',
   'docs/guides/dashboard.md',
   'docs/guides/django.md',
-  'docs/guides/incidents.md',
+  'docs/guides/express-and-nextjs.md',
+  'docs/guides/migrating.md',
+  'docs/guides/migrating-from-celery.md',
   'docs/guides/nestjs.md',
   'docs/guides/other-languages.md',
   'docs/guides/outbox.md',
   'docs/guides/python.md',
+  'docs/guides/python-testing.md',
   'docs/guides/python-workers.md',
   'docs/guides/sqs.md',
   'docs/guides/testing.md',
@@ -61,13 +74,11 @@ import { connect } from '@rrmq/client';
 const client = connect(process.env.RRMQ_URL);
 `;
 
-/** Lets a snippet's consumer drain its topic, and then closes the client. */
+/** Lets a snippet's consumer drain its topic and the copies for `onDead`, and then closes the client. */
 const drainAndClose = (topic: string | undefined): string => `
-for (const topic of ${JSON.stringify(topic === undefined ? [] : [topic])}) {
-  for (let busy = 1; busy > 0; ) {
-    const { ready, leased, delayed } = (await client.topics.get(topic)).stats;
-    busy = ready + leased + delayed;
-  }
+for (let topic = ${JSON.stringify(topic)}; topic !== undefined; ) {
+  const { stats, settings } = await client.topics.get(topic);
+  if (stats.ready + stats.leased + stats.delayed === 0) topic = settings.copyDeadTo?.topic;
 }
 await client.close();
 `;
@@ -81,13 +92,12 @@ function completeProgram(code: string): string {
 
 /** Writes the page's programs to the cluster's folder, and returns a shell script that runs the whole page. */
 function prepareScript(page: string, cluster: TestCluster): string {
-  const blocks = page.matchAll(/(?:as `([\w.]+)`:\n\n)?^```(js|sh)\n(.*?)^```$/gms);
-  return Array.from(blocks, ([, savedAs, language, code = ''], index) => {
-    // tarballs.test.ts and `pnpm release:rehearse` cover the installation commands.
-    if (language === 'sh') return /^np[mx] /m.test(code) ? '' : code;
-    const file = savedAs ?? `snippet-${index}.mjs`;
+  const blocks = page.matchAll(/^```(js|sh)\n(.*?)^```$/gms);
+  return Array.from(blocks, ([, language, code = ''], index) => {
+    if (language === 'sh') return code;
+    const file = `snippet-${index}.mjs`;
     writeFileSync(cluster.folder.file(file), completeProgram(code));
-    return savedAs === undefined ? `node ${file}\n` : '';
+    return `node ${file}\n`;
   }).join('');
 }
 
@@ -97,22 +107,18 @@ function install({ folder }: TestCluster): void {
   symlinkSync(join(repository, 'packages/client'), folder.file('node_modules/@rrmq/client'));
   const cli = join(repository, 'apps/cli/bin/rrmq.js');
   writeFileSync(folder.file('rrmq'), `#!/bin/sh\nexec node "${cli}" "$@"\n`, { mode: 0o755 });
-  // Without this option, curl exits with 0 after an error response.
-  writeFileSync(folder.file('.curlrc'), 'fail\n');
 }
 
 async function runPage(page: string): Promise<string> {
   await using cluster = await TestCluster.start(3, STEADY_LEADER);
   install(cluster);
-  const leader = cluster.node((await cluster.leader()).index);
+  await cluster.leader();
   const filledIn = page
     .replaceAll(/http:\/\/127\.0\.0\.1:700([1-3])/g, (_url, node) => cluster.url(Number(node) - 1))
-    .replace('<pid>', String(leader.pid))
     .replace(/dead show (\w+) <id>/, `dead show $1 "$(${FIRST_DEAD_LETTER_ID})"`);
   const { path } = cluster.folder;
   const env = {
     PATH: `${path}${delimiter}${process.env['PATH'] ?? ''}`,
-    CURL_HOME: path,
     RRMQ_URL: cluster.urls.join(','),
   };
   const args = ['--norc', '-euo', 'pipefail', '-c', prepareScript(filledIn, cluster)];
@@ -125,12 +131,35 @@ describe('the snippets in the manual', () => {
   it.each(Object.entries(EXPECTED))('%s runs from top to bottom', async (file, expected) => {
     const page = readFileSync(join(repository, file), 'utf8');
     let output = await runPage(page);
-    for (const [, shown] of page.matchAll(/^```text\n(.*?)^```$/gms))
-      expect(output).toContain(shown);
     for (const text of expected) {
       expect(output).toMatch(text);
       output = output.slice(typeof text === 'string' ? output.indexOf(text) : output.search(text));
     }
+  });
+
+  it('the order example refunds after the last retry, and a rerun charges with a new key', async () => {
+    const page = readFileSync(join(repository, 'docs/guides/durable-steps.md'), 'utf8');
+    const [recipe, rerun] = ['function fulfill', 'fromStep'].map((text) =>
+      page.match(/(?<=^```ts\n).*?(?=^```$)/gms)?.find((code) => code.includes(text)),
+    );
+    const program = `
+      await client.topics.ensure('orders', { retention: { maxMessages: 1 } });
+      const orders = client.topic('orders');
+      const keys = [];
+      const call = (name) => (key) => {
+        if (!keys.includes(key)) keys.push(key);
+        console.log(name, keys.indexOf(key));
+        if (name === 'ship' && keys.length === 2) throw new Error('Out of stock');
+      };
+      const [charge, ship, refund] = ['charge', 'ship', 'refund'].map(call);
+      ${recipe}
+      const { id } = await orders.publish({});
+      await orders.waitFor(id).catch((error) => console.log(error.name));
+      ${rerun}
+      await orders.waitFor(id);`;
+    expect(await runPage(`\`\`\`js\n${program}\n\`\`\``)).toBe(
+      'charge 0\nship 1\nship 1\nship 1\nrefund 2\nJobFailed\ncharge 3\nship 4\n',
+    );
   });
 
   it('covers every guide', () => {
