@@ -1,10 +1,10 @@
 // Runs the commands in docs/operate against real nodes. Requires a build, Linux, and the ports that the pages use.
 // The machines 10.0.0.N become the loopback addresses 127.0.0.N, each with its own working directory.
-// The Docker, Kubernetes and systemd pages are covered by `test:deploy` and `test:systemd`.
+// The Docker, Kubernetes and systemd pages are covered by `pnpm test:long deploy` and `pnpm test:long systemd`.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -31,14 +31,14 @@ const nodes = new Map();
 /** @param {number} machine */
 const homeOf = (machine) => join(folder, `machine-${machine}`);
 
-/** The shell and JSON code blocks of a page, which must all be used, in order. */
+/** The shell code blocks of a page, which must all be used, in order. */
 class Page {
   #blocks;
 
   /** @param {string} name */
   constructor(name) {
     const text = readFileSync(join(root, 'docs/operate', name), 'utf8');
-    this.#blocks = [...text.matchAll(/^ *```(?:sh|json)\n([^]*?)^ *```/gm)].map(([, code = '']) =>
+    this.#blocks = [...text.matchAll(/^ *```sh\n([^]*?)^ *```/gm)].map(([, code = '']) =>
       code
         .replaceAll('10.0.0.', '127.0.0.')
         .replaceAll(/\\\n\s*/g, '')
@@ -145,6 +145,25 @@ async function destroyCluster() {
 const distribute = (files) =>
   execute(`for n in ${OTHER_MACHINES.join(' ')}; do cp -p ${files} ../machine-$n; done`);
 
+async function testSingleServer() {
+  const page = new Page('single-server.md');
+  await execute(page.next('openssl rand'));
+  await start(1, page.next('--peers 127.0.0.1 '));
+  await execute(page.next('backup save'));
+
+  await distribute('cluster.secret admin.token');
+  const clusterCommand = page.next('--join-only');
+  await Promise.all([2, 3].map((machine) => start(machine, clusterCommand)));
+  assert.equal((await execute(page.next('cluster status'))).match(/\tvoter\t/g)?.length, 3);
+
+  await stop([1]);
+  assert.match(await execute('rrmq peek orders'), /hello/);
+  await start(1, clusterCommand);
+  assert.match(await execute('rrmq cluster status | cut -f 1 | xargs'), /^1 2 3$/m);
+  await destroyCluster();
+  page.finish();
+}
+
 /** Leaves the first cluster running and returns the command that starts its nodes. */
 async function testDeploy() {
   const page = new Page('deploy.md');
@@ -153,13 +172,6 @@ async function testDeploy() {
   const startCommand = page.next('--peers');
   await startCluster(startCommand);
   await execute(page.next('rrmq publish'));
-
-  const config = page.next('addresses');
-  const command = page.next('config.json 0');
-  const machines = [4, 5, 6];
-  for (const machine of machines) writeFileSync(join(homeOf(machine), 'config.json'), config);
-  await Promise.all(machines.map((each, index) => start(each, command.replace(/0$/, `${index}`))));
-  await stop(machines);
   page.finish();
   return startCommand;
 }
@@ -181,7 +193,8 @@ async function testTroubleshooting() {
   page.finish();
 }
 
-async function testScaleAndUpgrade() {
+/** @param {string} startCommand */
+async function testScaleAndUpgrade(startCommand) {
   const page = new Page('scale-and-upgrade.md');
   const setup = page.next('export');
   await execute(setup);
@@ -191,24 +204,26 @@ async function testScaleAndUpgrade() {
   /** @param {number} machine @param {string} command */
   const startHere = (machine, command) => start(machine, command, exported);
 
-  const [kill = '', restart = '', wait = ''] = page.next('kill -TERM').split('\n');
   const old = nodes.get(1);
-  await asAdmin(kill.replaceAll('<pid>', String(old?.child.pid)));
-  await startHere(1, restart);
+  await stop([1]);
   assert.equal(await old?.exited, 0);
-  await asAdmin(wait);
+  await startHere(1, `${startCommand} --hold-version current`);
+  await asAdmin(page.next('for=rollout'));
   await asAdmin(page.next('cluster finalize'));
 
-  await startHere(4, page.next('--join'));
+  const joinCommand = page.next('--join');
+  await startHere(4, joinCommand);
   await stop([4]);
-  await startHere(4, page.next('--data-dir'));
-  await asAdmin(page.next('cluster promote'));
-  const [add = '', joinAtAddress = ''] = page.next('cluster add').split('\n');
-  await asAdmin(add);
-  await startHere(5, joinAtAddress);
-  await startHere(6, page.next('--advertise'));
+  await startHere(4, joinCommand);
   await asAdmin(page.next('cluster remove'));
-  await stop([4, 5, 6]);
+  await stop([4]);
+
+  // The manual describes these two ways to add a node without an example.
+  await asAdmin('rrmq cluster add 127.0.0.5:7001:7101');
+  await startHere(5, `${joinCommand} --ip 127.0.0.5 --port 7001 --internal-port 7101`);
+  await startHere(6, `${startCommand} --advertise 127.0.0.6`);
+  await asAdmin('rrmq cluster remove 5 6');
+  await stop([5, 6]);
   await asAdmin(page.next('cluster transfer'));
 
   await stop([3]);
@@ -228,9 +243,7 @@ async function testBackupAndRecovery(startCommand) {
 
   await stop();
   await execute(page.next('rrmq-node verify'));
-  const [unconfirmed = '', confirmed = ''] = page.next('force-new-cluster').split('\n');
-  await execute(unconfirmed, 2);
-  await execute(confirmed);
+  await execute(page.next('--confirm'));
   await start(1, startCommand);
   assert.match(await execute('rrmq peek orders'), /hello/);
   await destroyCluster();
@@ -244,11 +257,12 @@ async function testSecurity(startCommand) {
   await execute(page.next('token create'));
   await execute(page.next('token require on'));
   await execute('rrmq topic ls', 1);
-  await execute(page.next('openssl req'));
+  await execute(page.next('-keyout ca.key'));
+  await execute(page.next('subjectAltName'));
   await distribute('ca.crt node.key node.crt');
   await stop();
   await startCluster(page.next('--tls-key'));
-  await execute(page.next('--cacert'));
+  await execute(page.next('--ca ca.crt'));
   await execute(
     'rrmq token require off --url https://127.0.0.1:7001 --ca ca.crt --token-file admin.token',
   );
@@ -273,10 +287,11 @@ mkdirSync(join(folder, 'bin'));
 symlinkSync(join(root, 'apps/cli/bin/rrmq.js'), join(folder, 'bin/rrmq'));
 symlinkSync(join(root, 'apps/node/bin/rrmq-node.js'), join(folder, 'bin/rrmq-node'));
 
+await testSingleServer();
 const clusterCommand = await testDeploy();
 await testMonitoring();
 await testTroubleshooting();
-await testScaleAndUpgrade();
+await testScaleAndUpgrade(clusterCommand);
 await testBackupAndRecovery(clusterCommand);
 await testSecurity(clusterCommand);
 new Page('proxies.md').finish();

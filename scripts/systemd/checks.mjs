@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { until } from './machines.mjs';
+import { readSecurityBlock } from './page.mjs';
 import { property } from './site.mjs';
 
 /** @import { Machine } from './machines.mjs' */
@@ -35,8 +36,9 @@ async function startThree(site) {
   await site.follow('Start three nodes');
   await site.follow('Start three nodes');
   await site.caughtUp();
-  console.log(await site.follow('Start three nodes'));
-  await site.follow('Prevent a second cluster');
+  console.log(await site.machines[0].sh('rrmq cluster status'));
+  for (const machine of site.machines)
+    await machine.sh('echo RRMQ_JOIN_ONLY=true >> /etc/rrmq.env');
   await site.rrmq('topic create orders');
   await site.publish();
   for (const machine of site.machines) {
@@ -50,7 +52,6 @@ async function startThree(site) {
 
 /** @param {Site} site */
 async function readLog(site) {
-  await site.follow('Read the log');
   const [machine] = site.machines;
   const info = await journal(machine, '-t rrmq -p info..info');
   assert.match(info, /Listening on/);
@@ -155,7 +156,7 @@ async function missingSecret(site) {
 async function renewToken(site) {
   const pids = await site.pids();
   const old = await site.computer.sh('cat credstore/rrmq.admin-token');
-  await site.follow('Rotate a secret');
+  await site.follow('Rotate a secret or certificate');
   const renewed = await site.computer.sh('cat credstore/rrmq.admin-token');
   for (const machine of site.machines) {
     await logged(machine, '-t rrmq -p info..info', /Reloaded the admin token/);
@@ -174,11 +175,13 @@ async function renewToken(site) {
 
 /** @param {Site} site */
 async function turnOnTls(site) {
+  await site.computer.sh(readSecurityBlock('-keyout ca.key'));
+  await site.computer.sh(readSecurityBlock('subjectAltName'));
   await site.follow('Turn on TLS');
   await site.follow('Turn on TLS');
   site.scheme = 'https';
   await site.caughtUp();
-  console.log(await site.follow('Turn on TLS'));
+  console.log(await site.rrmq('cluster status'));
   await site.publish();
 }
 
@@ -187,7 +190,13 @@ async function renewCertificate(site) {
   const pids = await site.pids();
   const serial = () => site.computer.sh('openssl x509 -noout -serial -in credstore/rrmq.tls-cert');
   const old = await serial();
-  await site.follow('Renew the certificate');
+  await site.computer.sh(readSecurityBlock('subjectAltName'));
+  await site.computer.sh('cp node.crt credstore/rrmq.tls-cert; cp node.key credstore/rrmq.tls-key');
+  for (const { ip } of site.machines) {
+    await site.computer.sh(
+      `scp -rp credstore root@${ip}:/etc/; ssh root@${ip} systemctl reload rrmq`,
+    );
+  }
   const renewed = await serial();
   assert.notEqual(renewed, old);
   for (const { ip } of site.machines) {
@@ -220,7 +229,7 @@ async function encryptSecret(site) {
 
 /** @param {Site} site */
 async function hardening(site) {
-  const report = await site.follow('Review the sandbox');
+  const report = await site.machines[0].sh('systemd-analyze security rrmq');
   console.log(report.split('\n').at(-1));
   // The threshold is in tenths. The unit scores 1.3, so a score above 1.5 means that a hardening setting was lost.
   await site.machines[0].sh('systemd-analyze security --threshold=15 rrmq');

@@ -1,5 +1,7 @@
-/** Extracts the commands from docs/operate/systemd.md. */
+/** Extracts the commands from a page in docs/operate. */
 import { readFileSync } from 'node:fs';
+
+const SHELL_BLOCK = /^```sh\n([^]*?)\n```/gm;
 
 /**
  * @typedef {object} Block
@@ -8,13 +10,30 @@ import { readFileSync } from 'node:fs';
  * @property {string[]} commands
  */
 
-/** @returns {Block[]} */
+/** @param {string} name */
+const readPage = (name) =>
+  readFileSync(new URL(`../../docs/operate/${name}`, import.meta.url), 'utf8');
+
+/**
+ * Returns the shell block of the security page that contains `text`.
+ * @param {string} text
+ * @returns {string}
+ */
+export function readSecurityBlock(text) {
+  const blocks = Array.from(readPage('security.md').matchAll(SHELL_BLOCK), ([, code = '']) => code);
+  const block = blocks.find((code) => code.includes(text));
+  if (block === undefined) throw new Error(`security.md has no code block with "${text}"`);
+  return block;
+}
+
+/** Returns the blocks of the systemd page. @returns {Block[]} */
 export function readBlocks() {
-  const page = readFileSync(new URL('../../docs/operate/systemd.md', import.meta.url), 'utf8');
-  return page.split(/^## /m).flatMap((part) =>
-    [...part.matchAll(/^```sh\n([^]*?)\n```/gm)].map(([, text = '']) => {
-      const [comment = '', ...commands] = text.split(/(?<!\\)\n/);
-      return { section: part.slice(0, part.indexOf('\n')), where: comment.slice(2), commands };
-    }),
-  );
+  return readPage('systemd.md')
+    .split(/^## /m)
+    .flatMap((part) =>
+      [...part.matchAll(SHELL_BLOCK)].map(([, text = '']) => {
+        const [comment = '', ...commands] = text.split(/(?<!\\)\n/);
+        return { section: part.slice(0, part.indexOf('\n')), where: comment.slice(2), commands };
+      }),
+    );
 }

@@ -73,8 +73,7 @@ class Machines {
 
   /** Runs one line and checks its exit code. A line that starts a node ends when the node is listening. */
   async run(machine: string, line: string): Promise<string> {
-    const node = this.#nodes.get(machine);
-    const filled = line.replaceAll('<pid>', String(node?.child.pid)).replace('<address>', machine);
+    const filled = line.replace('<address>', machine);
     const startsNode = line.startsWith('rrmq-node --');
     const command = this.#spawn(machine, startsNode ? `exec ${filled}` : filled);
     if (startsNode) {
@@ -88,8 +87,14 @@ class Machines {
     const code = /force-new-cluster \S+$/.test(line) ? ExitCode.usage : ExitCode.done;
     if (command.child.exitCode !== code) throw new Error(`${line}\n${command.output}`);
     if (line.startsWith('export ')) this.#exports.push(line);
-    if (line.startsWith('kill ')) await node?.exited;
     return command.output;
+  }
+
+  /** Stops the nodes on these machines, and waits until they have exited. */
+  async stop(machines: readonly string[]): Promise<void> {
+    const nodes = machines.flatMap((machine) => this.#nodes.get(machine) ?? []);
+    for (const { child } of nodes) child.kill('SIGTERM');
+    await Promise.all(nodes.map(({ exited }) => exited));
   }
 
   #spawn(machine: string, line: string): Command {
@@ -124,9 +129,11 @@ async function startFirstSite(machines: Machines): Promise<void> {
   await machines.runBlock([
     `# On ${WORKSTATION}`,
     ...blockWith('openssl rand'),
-    ...blockWith('openssl req'),
+    ...blockWith('-keyout ca.key'),
+    ...blockWith('subjectAltName').map((line) => line.replace('=IP:', `=IP:${STANDBY},IP:`)),
   ]);
-  machines.copy(['cluster.secret', 'admin.token', 'ca.crt', 'node.key', 'node.crt'], VOTERS);
+  const files = ['cluster.secret', 'admin.token', 'ca.crt', 'node.key', 'node.crt'];
+  machines.copy(files, [...VOTERS, STANDBY]);
   await bootVoters(machines);
 }
 
@@ -142,8 +149,7 @@ const canRun = process.platform === 'linux' && Authority.isPossible;
 
 (canRun ? describe : describe.skip)('the standby runbook', () => {
   it('sets up a standby, takes over, goes back and reboots, while one client keeps working', async () => {
-    const [certify, start, watch, stopVoters, check, takeOver, rejoin, moveVotes, ...unused] =
-      blocksOf('standby.md');
+    const [start, watch, check, takeOver, rejoin, moveVotes, ...unused] = blocksOf('standby.md');
     expect(unused).toEqual([]);
     await using machines = new Machines();
     await startFirstSite(machines);
@@ -153,28 +159,24 @@ const canRun = process.platform === 'linux' && Authority.isPossible;
     await client.topics.create('orders');
     const orders = client.topic('orders');
 
-    await machines.runBlock(certify);
-    machines.copy(
-      ['standby.key', 'standby.crt', 'ca.crt', 'cluster.secret', 'admin.token'],
-      [STANDBY],
-    );
     await machines.runBlock(start);
     await orders.publish('before');
     await learnersCatchUp(client, 1);
     expect(await machines.runBlock(watch)).toMatch(/^4\t.*\tlearner\t.*\t\d+\.\d$/m);
 
-    await machines.runBlock(stopVoters);
+    await machines.stop([...VOTERS, STANDBY]);
     expect(await machines.runBlock(check)).toMatch(/last entry is \d+, written at 20/);
     await machines.runBlock(takeOver);
+    await machines.runBlock(start);
     await orders.publish('during');
 
     await machines.runBlock(rejoin);
     await learnersCatchUp(client, 3);
     await machines.runBlock(moveVotes);
-    await machines.run(STANDBY, 'kill -TERM <pid>');
+    await machines.stop([STANDBY]);
     rmSync(machines.path(STANDBY, 'rrmq-data'), { recursive: true });
     await machines.runBlock(start);
-    await machines.runBlock(stopVoters);
+    await machines.stop(VOTERS);
     await bootVoters(machines);
     await orders.publish('after');
     await learnersCatchUp(client, 1);
