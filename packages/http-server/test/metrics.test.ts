@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it, jest } from '@jest/globals';
 import { type Family, parseExposition } from './support/exposition.ts';
@@ -59,15 +58,6 @@ describe('/metrics', () => {
     expect(samples.find(({ labels }) => labels['le'] === '0.2')?.value).toBeLessThan(
       samples.at(-1)?.value ?? 0,
     );
-  });
-
-  it('has every metric that the documentation names, and no other', async () => {
-    await using node = await startNode();
-    node.group.gaugeOverrides = { freeBytes: 1 };
-    const file = new URL('../../../docs/operate/monitoring.md', import.meta.url);
-    const rows = (await readFile(file, 'utf8')).matchAll(/^\| `(rrmq_\w+)/gm);
-    const own = [...(await scrape(node)).keys()].filter((name) => name.startsWith('rrmq_'));
-    expect(new Set(own)).toEqual(new Set(Array.from(rows, ([, name]) => name)));
   });
 
   it('has a duration histogram with cumulative buckets', async () => {

@@ -1,0 +1,80 @@
+/** Checks docs/reference/metrics.md against `/metrics`. With `RRMQ_UPDATE=1`, as in `pnpm docs:api`, the test rewrites the page. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { expect, it } from '@jest/globals';
+import { type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
+import { type Family, parseExposition } from './support/exposition.ts';
+import { startNode } from './support/node-under-test.ts';
+
+const PAGE = new URL('../../../docs/reference/metrics.md', import.meta.url);
+
+const INTRODUCTION = `<!-- \`pnpm docs:api\` generates this page. Do not edit it. -->
+
+# Metrics
+
+Every node serves these metrics at \`/metrics\`, along with the standard \`process_*\` and \`nodejs_*\` metrics.
+[Monitor a cluster](../operate/monitoring.md#metrics) explains how to aggregate them.
+
+| Metric | Type | Description |
+| --- | --- | --- |
+`;
+
+/** Labels for which a node always reports every possible value. */
+const ENUMERATED_LABELS = new Set(['state', 'cause', 'outcome', 'reason']);
+
+const peer: PeerGauges = {
+  id: nodeId(2),
+  state: 'replicate',
+  match: logIndex(1),
+  lagEntries: 0,
+  lagMs: 0,
+  inflightAppends: 0,
+  inflightBytes: 0,
+  connected: true,
+  queuedBytes: 0,
+  live: true,
+  room: true,
+  reached: { index: logIndex(1), hash: 1 },
+};
+
+/** Scrapes a node on which every metric has a sample, because only samples show the labels. */
+async function scrapeEverything(): Promise<[string, Family][]> {
+  await using node = await startNode();
+  const differingClocks = [{ id: peer.id, aheadMs: 10_000 }];
+  node.group.gaugeOverrides = { peers: [peer], differingClocks, freeBytes: 1 };
+  await node.call('PUT', '/topic', { topic: 'orders' });
+  await node.call('PUT', '/topic', { topic: 'emails' });
+  await node.call('PUT', '/v1/topics/emails/subscriptions/orders', {});
+  await node.call('PUT', '/message', { topic: 'orders', message: 'm' });
+  await node.call('POST', '/v1/topics/orders/receive', { waitMs: 0 });
+  const families = parseExposition((await node.call('GET', '/metrics')).text);
+  return [...families].filter(([name]) => name.startsWith('rrmq_'));
+}
+
+function formatRow([name, { type, help, samples }]: [string, Family]): string {
+  const labels = new Set(samples.flatMap((sample) => Object.keys(sample.labels)));
+  labels.delete('le');
+  // Only the problems of topics have this label, and the node has a problem with its disk.
+  if (name === 'rrmq_problems') labels.add('topic');
+  const choices = [...labels]
+    .filter((label) => ENUMERATED_LABELS.has(label))
+    .map((label) => {
+      const values = new Set(samples.map((sample) => `\`${sample.labels[label]}\``));
+      return ` Values of \`${label}\`: ${[...values].join(', ')}.`;
+    });
+  const selector = labels.size === 0 ? '' : `{${[...labels].join(',')}}`;
+  return `| \`${name}${selector}\` | ${type} | ${help}${choices.join('')} |\n`;
+}
+
+/** Strips the whitespace and table rules that the formatter changes. */
+const bare = (text: string): string => text.replaceAll(/\s+|-{3,}/g, '');
+
+it('the reference lists every metric with its labels and help text (run pnpm docs:api)', async () => {
+  const families = await scrapeEverything();
+  const withoutSamples = families.filter(([, { samples }]) => samples.length === 0);
+  expect(withoutSamples.map(([name]) => name)).toEqual([]);
+
+  const sorted = families.toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const page = INTRODUCTION + sorted.map((family) => formatRow(family)).join('');
+  if (process.env['RRMQ_UPDATE'] === '1') writeFileSync(PAGE, page);
+  expect(bare(readFileSync(PAGE, 'utf8'))).toBe(bare(page));
+});
