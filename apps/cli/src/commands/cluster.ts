@@ -97,7 +97,7 @@ function addRemove(cluster: RrmqCommand): void {
     .details(`
 All listed members are removed in one membership change. The change is rejected
 if the remaining voters could not form a quorum. A removed node cannot rejoin
-with its old ID.
+with its old ID. An unknown ID causes exit code 1.
 
 Examples:
   $ rrmq cluster remove 3

@@ -91,7 +91,9 @@ failure count, so another failure uses up an attempt. Pauses, limits and key
 order still apply. To retry dead letters, use \`rrmq dead redrive\` instead.
 
 The command asks for confirmation before it runs scheduled jobs early, unless
-you pass their IDs. On a terminal, it also asks with --all-topics.
+you pass their IDs. On a terminal, it also asks with --all-topics. If an ID
+matches no job in the selected state, the other jobs still run, and the command
+exits with code 3.
 
 ${ID_HELP}
 
@@ -152,7 +154,9 @@ function addReject(jobs: RrmqCommand): void {
     .details(`
 A rejected job keeps its record, and \`rrmq dead redrive\` can run it again. If
 the job is running, its worker is notified on its next attempt to extend the
-lease or settle the job. To delete jobs instead, use \`rrmq cancel\`.
+lease or settle the job. To delete jobs instead, use \`rrmq cancel\`. If an ID
+matches no job in the selected state, the other jobs are still rejected, and the
+command exits with code 3.
 
 ${ID_HELP}
 

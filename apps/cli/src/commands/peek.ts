@@ -92,8 +92,10 @@ export function addPeekCommand(program: RrmqCommand): void {
     .details(`
 A terminal shows a table with one row per message, followed by the message's
 result, progress or last failure reason. The total follows a list that was cut
-short. Piped output contains only the message bodies. To import an export, use
-\`rrmq publish --messages\`.
+short. Piped output contains only the message bodies.
+
+To import an export, use \`rrmq publish --messages\`. If a JSON body has line
+breaks or surrounding whitespace, the field "bodyText" holds its exact text.
 
 Examples:
   $ rrmq peek orders
@@ -126,9 +128,15 @@ export function addShowCommand(program: RrmqCommand): void {
 If the job has not started, the output says why. An acked message can be shown
 only if its topic has retention. -o json has step results and errors in full.
 
+The timeline of a durable job marks a step as added, removed or moved if a
+resumed handler differed from an earlier run, usually because of a deploy.
+
 --follow prints strings as they are, and other values as lines of JSON. Control
-characters are escaped. -o jsonl prints each exact value with its step, attempt
-and cursor. The exit code is 0 even if the job fails.
+characters are escaped, and notices go to standard error. The exit code is 0
+even if the job fails. With -o jsonl, each record has a "cursor" and a "kind":
+  output      One exact "value", with its "step", "attempt", "section" and "at".
+  superseded  A later run has replaced the values of this "section".
+  truncated   Output was dropped because of a size limit or a full disk.
 
 ${ID_HELP}
 

@@ -61,12 +61,18 @@ topic has moved to its dead-letter topic. With such jobs, with filters or with
 Otherwise, the redrive continues in the cluster until you run
 \`rrmq dead cancel\`.
 
+Jobs that failed because of a dependency or a child are skipped, because they
+continue when their cause completes. If only such flow steps match, the exit
+code is 1. It is also 1 if a topic is paused or full, but the jobs of the other
+topics are still moved.
+
 An ID can be a job's original ID, or "dedup:" followed by its deduplication ID.
 If an ID is not a dead letter, the others are still moved, and the command exits
 with code 3.
 
 With --from-step, a terminal lists the steps that each job will forget, and asks
-for confirmation. If a job has no such step, nothing is changed.
+for confirmation. JSON output has that list in "forgottenSteps". If a job has no
+such step, nothing is changed, and the exit code is 3.
 
 Examples:
   $ rrmq dead redrive orders

@@ -55,7 +55,7 @@ flows and are printed as they are found.
 
 Piped output has the ID, state, time, body, and result or last failure of each
 message. --all-topics and --exact add the topic. To export the matches, use
-\`rrmq peek\` with the same filters.
+\`rrmq peek\` with the same filters. In JSON output, a flow has "kind": "flow".
 
 Examples:
   $ rrmq search orders 4711

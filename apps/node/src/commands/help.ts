@@ -23,13 +23,22 @@ Config file:
 
 Exit codes:
   0  Clean shutdown
-  1  Unexpected error or forced shutdown
-  2  Invalid arguments or configuration
-  3  Port unavailable
-  4  Data directory is in use or belongs to another node
-  5  Corrupt data
-  6  Disk error
+  1  Unexpected error, failed log entry or forced shutdown
+  2  Invalid arguments, settings, secrets or TLS files
+  3  Port unavailable; no data was modified
+  4  Data directory is in use or belongs to another node, or data is elsewhere
+  5  Data is corrupt, outdated or diverged; replace the node
+  6  Disk failed, is full or denied access; acknowledged data is recoverable
   7  Could not join the cluster, or an older cluster exists`;
+
+export const VERIFY_FOOTER = `
+Prints OK or CORRUPT for the Raft log and for the state store, without modifying
+them. The output includes a state hash, which is the same on all nodes that have
+reached the same log entry. The exit code is 5 for corrupt data. Corruption
+inside the store's database pages can crash the command without an error.
+
+To check a running node, take a file system snapshot, delete the lock-* files
+from the snapshot, and verify the snapshot.`;
 
 /** The argument is empty for a flag that takes no value. */
 type SettingHelp = readonly [name: string, argument: string, text: string, defaultText: string];
@@ -40,7 +49,12 @@ type SettingHelp = readonly [name: string, argument: string, text: string, defau
  */
 const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
   'Cluster options:': [
-    ['peers', 'hosts', 'Comma-separated initial members, each as host[:port[:peer-port]]', 'none'],
+    [
+      'peers',
+      'hosts',
+      'Comma-separated initial members, each as host[:port[:peer-port]]. The port defaults to 7001, and the peer port to the port plus 100',
+      'none',
+    ],
     [
       'expect',
       'count',
@@ -69,7 +83,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     [
       'electionTimeoutMs',
       'ms',
-      'Minimum time without a heartbeat before an election, in milliseconds. The actual timeout is random, up to twice this value',
+      'Minimum time without a heartbeat before an election, in milliseconds. It must be at least twice the heartbeat interval. The actual timeout is random, up to twice this value',
       '300',
     ],
     [
@@ -89,7 +103,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     [
       'listen',
       'hosts',
-      'Comma-separated addresses to bind to. Use 0.0.0.0 or :: for all interfaces',
+      'Comma-separated addresses to bind to. Use 0.0.0.0 or :: for all interfaces. The node also accepts clients on 127.0.0.1 if that address is free',
       'the advertised address',
     ],
     [
@@ -190,10 +204,10 @@ function joinOptions(): Option[] {
     ),
     new Option('--port <port>', 'Client port (default: the first free port, starting at 7001)'),
     new Option('--internal-port <port>', 'Peer port (default: the client port plus 100)'),
-    new Option('--as <role>', 'Role after catching up: voter or learner (default: voter)').choices([
-      'voter',
-      'learner',
-    ]),
+    new Option(
+      '--as <role>',
+      'Role after catching up: voter, or learner until "rrmq cluster promote" (default: voter)',
+    ).choices(['voter', 'learner']),
     new Option(
       '--replaces <id>',
       'ID of a dead member to remove when this node becomes a voter (default: none)',

@@ -1,5 +1,5 @@
 import { Command, CommanderError } from 'commander';
-import { HELP_FOOTER, nodeOptions, optionDescription } from './help.ts';
+import { HELP_FOOTER, VERIFY_FOOTER, nodeOptions, optionDescription } from './help.ts';
 import { refuseIgnoredOptions } from './ignored-options.ts';
 import { readManifest } from '../manifest.ts';
 import { ExitCode } from '../process/node-failure.ts';
@@ -46,6 +46,7 @@ function addOffline(program: Command): void {
     .command('verify')
     .description("Check a stopped node's data directory for corruption")
     .argument('<dir>', 'Data directory of the stopped node')
+    .addHelpText('after', VERIFY_FOOTER)
     .action(async (directory: string) => {
       const { verifyCommand } = await import('./verify.ts');
       process.exitCode = await verifyCommand(directory);

@@ -54,6 +54,10 @@ setting that deletes stored messages, such as a lower retention. With --prune,
 each YAML file must end with the line "...", which shows that the file is not
 truncated.
 
+The output has the status, action, kind, name and source of each change. JSON
+output adds the settings "before" and "after". A dry run exits with code 0 even
+if it finds changes.
+
 Examples:
   $ rrmq apply -f rrmq.yaml --dry-run
   $ rrmq apply -f orders.yaml -f emails.yaml --prune --yes

@@ -125,6 +125,7 @@ The file holds an array of steps, one step per line, or {"messages": [...]}.
 Each step needs "name", "topic" and "body". A step waits for the steps that it
 names in "after", and fails if one of them fails, unless "runAnyway" is true.
 Steps also accept message fields such as "key", "delayMs" and "maxFailures".
+Whitespace is removed from their JSON bodies.
 
   [
     { "name": "render", "topic": "pdfs", "body": { "order": 4711 } },

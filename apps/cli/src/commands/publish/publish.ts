@@ -55,7 +55,7 @@ export function addPublishCommand(program: RrmqCommand): void {
     )
     .option(
       '--skip <n>',
-      'Number of messages to skip at the start of the input',
+      'Number of messages to skip at the start of the input, counted across all files',
       parseInteger(0, 1e15),
       0,
     );
@@ -130,13 +130,23 @@ async function publishAndWait(
 const help = `
 A JSON object or array is published as JSON, and any other text as a string. By
 default each whole input is one message, including its final newline, and must
-not be empty. With --lines, the line ending (\\n or \\r\\n) is removed. Text must
-be UTF-8, or UTF-16 with a byte order mark. A .json file must hold valid JSON.
+not be empty. With --lines, the line ending (\\n or \\r\\n) is removed, and a blank
+line is an empty message. --jsonl and --messages skip blank lines.
+
+Text must be UTF-8, or UTF-16 with a byte order mark. Input that looks like JSON
+but does not parse is published as text, with a warning. It is an error if you
+declare the input as JSON with --jsonl, --content-type or a .json file name.
 Windows shells strip quotes, so on Windows write "{\\"id\\":1}" or use a file.
 
 --messages keeps each message's body, content type, key, priority, attributes,
 deduplication ID, retry settings, delivery time and expiry time, unless an
-option overrides it. --wait needs a topic with retention.
+option overrides it. It also reads exports of the dashboard and the HTTP API.
+Imported messages get new IDs and publish times, and lose their state and
+failure history. Those that were dead or completed get the topic's default TTL.
+If you have edited "body" so that it differs from "bodyText", "body" is used.
+
+--wait needs a topic with retention, and has the exit codes of \`rrmq wait\`.
+A duplicate is not an error. --print-ids -o json reports it as "duplicate".
 
 Messages are published in order, and retries do not create duplicates. If one
 message fails, the command stops and prints the --skip value to resume with.

@@ -53,7 +53,7 @@ export function addPut(schedule: RrmqCommand): void {
     )
     .choice(
       '--overlap <what>',
-      "Whether to run while the previous run's message is unfinished (default: allow)",
+      'Whether to run while a job from an earlier run is unfinished (default: allow)',
       ['allow', 'skip'],
     )
     .option('--dry-run', 'Show the next ten run times without saving the schedule');
