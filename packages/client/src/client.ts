@@ -309,7 +309,8 @@ export class RrmqClient {
 }
 
 /**
- * Creates a client for an RRMQ cluster. Connections are opened on first use.
+ * Creates a client for an RRMQ cluster. Connections are opened on first use. A path in a URL is prepended to every
+ * request path, for clusters behind a proxy.
  *
  * @param urls One node URL, an array of URLs, or a comma-separated string. List at least two nodes for failover.
  * @throws {RrmqError} `invalid-parameter` if a URL is invalid, or if an unknown option cannot safely be ignored.

@@ -225,7 +225,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    *
    * Larger arrays are split into consecutive batches. If a batch fails, the error's `published` property is the number
    * of messages already published. If a batch would create more than 10,000 copies for subscribers, the client uses
-   * batches of at most 100 messages for the next minute.
+   * batches of at most 100 messages for the next minute. Binary bodies count toward the size as base64.
    */
   publishMany(
     messages: readonly NewMessage<Input>[],
@@ -246,7 +246,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
 
   /**
    * Publishes a message and waits for its result like `waitFor`. If the topic has no retention, the call rejects with
-   * `no-retention` and publishes nothing. If it fails after publishing, the error has the `messageId`.
+   * `no-retention` and publishes nothing. If it fails after publishing, the error has the `messageId`. Until the
+   * message is published, the time limit is that of `publish`.
    */
   publishAndWait(body: Input, options?: PublishOptions): Promise<Result>;
   async publishAndWait(
@@ -272,9 +273,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   }
 
   /**
-   * Waits until a message is completed and returns its result. There is no time limit unless you set `timeoutMs`. Rejects
-   * with `JobFailed` for a dead letter, with `unknown-message` if the message is gone, and with `no-retention` if the
-   * topic has no retention.
+   * Waits until a message is completed and returns its result. There is no time limit unless you set `timeoutMs`.
+   * Rejects with `JobFailed` for a dead letter, with `unknown-message` if the message is gone, and with `no-retention`
+   * if the topic has no retention. A client can wait for thousands of jobs at once, because long waits share a few
+   * connections.
    */
   waitFor(ref: JobRef, options?: CallOptions): Promise<Result>;
   async waitFor(ref: JobRef, options: CallOptions = {}, extra?: unknown): Promise<Result> {
@@ -316,8 +318,9 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   }
 
   /**
-   * Yields the state, progress and steps of a job now and after each change, until the job is completed, dead or removed.
-   * The iteration continues after any outage. There is no time limit unless you set `timeoutMs`.
+   * Yields the state, progress and steps of a job now and after each change, until the job is completed, dead or
+   * removed. The iteration continues after any outage. There is no time limit unless you set `timeoutMs`. Changes that
+   * follow each other closely are combined.
    */
   async *watch(
     ref: JobRef,
@@ -345,7 +348,9 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
 
   /**
    * Yields the values that a job passes to `job.emit`, in order, until the job is completed, dead or removed. The
-   * iteration continues after any outage. There is no time limit unless you set `timeoutMs`.
+   * iteration continues after any outage. There is no time limit unless you set `timeoutMs`. Each reader uses one
+   * connection and downloads ahead of the loop, so a slow loop misses nothing, but can hold the job's whole output in
+   * memory.
    */
   async *output<Value = unknown>(
     ref: JobRef,

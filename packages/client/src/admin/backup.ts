@@ -33,7 +33,7 @@ export interface BackupOptions {
 }
 
 export interface RestoreOptions extends BackupOptions {
-  /** Pauses all schedules, and receiving from all topics, until you call `resume`. Needs cluster version 10. Default: `false`. */
+  /** Pauses all schedules, and receiving from all topics, until you call `resume`. Default: `false`. */
   readonly paused?: boolean | undefined;
   /**
    * Called if the restore has made tokens valid or has started to require tokens. By default, the client emits the

@@ -32,8 +32,9 @@ export class DeadLetters {
   }
 
   /**
-   * Republishes dead letters, oldest first. A large redrive continues in the background after the call resolves. The jobs
-   * that `deadLetterTo` has moved to another topic return before the call resolves, as far as the target accepts them.
+   * Republishes dead letters, oldest first. A large redrive continues in the background after the call resolves. The
+   * jobs that `deadLetterTo` has moved to another topic return before the call resolves, as far as the target accepts
+   * them. Prefer `client.jobs.redrive`, unless the redrive must outlive your process.
    */
   async redrive(options: RedriveOptions = {}): Promise<Redriven> {
     checkOptions('deadLetters.redrive()', options, OPTIONS.redrive);

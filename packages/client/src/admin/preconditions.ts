@@ -8,7 +8,7 @@ import { requireFeature } from '../transport/feature-support.ts';
 export interface IfMatchOptions extends CallOptions {
   /**
    * Applies the change only if the definition still has this ETag. Otherwise the call rejects with `version-mismatch`.
-   * Pass a schedule or a subscription that you have read, or its `etag`. Needs cluster version 10.
+   * Pass a schedule or a subscription that you have read, or its `etag`.
    */
   readonly ifMatch?: string | { readonly etag?: string | undefined } | undefined;
 }
@@ -17,7 +17,6 @@ export interface IfMatchOptions extends CallOptions {
 export interface PreconditionOptions extends IfMatchOptions {
   /**
    * With `'*'`, the call only creates, and rejects with `schedule-exists` or `subscription-exists` instead of replacing.
-   * Needs cluster version 10.
    */
   readonly ifNoneMatch?: '*' | undefined;
 }

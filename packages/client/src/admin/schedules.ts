@@ -49,7 +49,7 @@ export type NewSchedule<Body = unknown, Target extends TopicTarget = string> = S
   readonly message: Omit<NewMessage<Body>, 'deliverAt' | 'dedupId' | 'dedupUntil' | 'onDuplicate'>;
   /** Whether the schedule runs once after an outage to make up for any missed runs. Default: `true`. */
   readonly catchUp?: boolean | undefined;
-  /** With `skip`, a run is skipped while the previous run's message is unfinished. Default: `allow`. */
+  /** With `skip`, a run is skipped while any job that the schedule has caused is unfinished. Default: `allow`. */
   readonly overlap?: 'allow' | 'skip' | undefined;
 };
 

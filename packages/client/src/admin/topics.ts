@@ -160,8 +160,11 @@ export class TopicsClient {
 
   /**
    * Creates the topics that do not exist, with the given settings, which replace those of their definitions. Existing
-   * topics are never changed, so a restart keeps an operator's changes, but a difference causes a warning. Returns the
-   * topics in the given order. `timeoutMs` applies to each request.
+   * topics are never changed, so a restart keeps an operator's changes, but a difference causes the warning
+   * `RRMQ_SETTINGS_DIFFER`. Returns the topics in the given order. `timeoutMs` applies to each request.
+   *
+   * A dead-letter topic is created first if it is listed or given as a definition. A token needs the `manage` scope
+   * only for missing topics.
    */
   async ensure(
     topics: TopicTarget | readonly TopicTarget[],

@@ -76,6 +76,7 @@ export interface ConnectOptions extends NetworkOptions {
   /**
    * Returns each JSON body, result and progress value as a string that holds its exact source text. Use this for values
    * that `JSON.parse` would change, such as those with 64-bit integers. Publishing is not affected. Default: `false`.
+   * It also applies to a job's output.
    */
   readonly rawJson?: boolean | undefined;
   /**
@@ -96,7 +97,7 @@ export interface ConnectOptions extends NetworkOptions {
   readonly onRequest?: ((report: RequestReport) => void) | undefined;
   /**
    * Called for each published message. The returned fields, such as `traceparent`, are added to the message's
-   * attributes. The callback must not throw.
+   * attributes. The callback must not throw. OpenTelemetry users do not need this option.
    */
   readonly traceContext?: (() => Readonly<Record<string, string>>) | undefined;
 }

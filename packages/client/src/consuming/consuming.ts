@@ -36,7 +36,7 @@ export interface ConsumeOptions<Body = unknown> {
   readonly prefetch?: number | undefined;
   /**
    * Lease duration in milliseconds (1 second to 12 hours). It determines how soon messages are redelivered if this
-   * process dies. Default: the topic's `leaseMs`.
+   * process dies. Default: the topic's `leaseMs`. A running consumer follows changes of that setting.
    */
   readonly leaseMs?: number | undefined;
   /**
@@ -66,19 +66,29 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
   readonly id?: string | undefined;
   /** Functions that run around each job. The first one is the outermost. */
   readonly middleware?: readonly Middleware[] | undefined;
-  /** Called in this worker after the cluster has confirmed a job's ack. A crash can skip the call. Errors go to `onError`. */
+  /**
+   * Called in this worker after the cluster has confirmed a job's ack. A crash can skip the call. Errors go to
+   * `onError`. The call occupies no concurrency slot, and `stop()` waits for it.
+   */
   readonly onCompleted?: ((job: Delivery<Body>, result: unknown) => unknown) | undefined;
   /**
-   * Called in this worker after the cluster has recorded a failed attempt, including `RetryLater`, `Reject` and timeouts.
-   * It does not see crashes, and a crash can skip the call. Errors go to `onError`.
+   * Called in this worker after the cluster has recorded a failed attempt, including `RetryLater`, `Reject` and
+   * timeouts. It does not see crashes, and a crash can skip the call. Errors go to `onError`. After `job.nack()` or
+   * `job.reject()`, the error's message is the reason.
    */
   readonly onFailed?: ((job: Delivery<Body>, error: unknown) => unknown) | undefined;
   /**
    * Called at least once, in any worker, for each new dead letter. It is retried if it throws. Unless the topic has the
-   * setting `copyDeadTo`, the consumer creates the topic `<name>.dead` and sets it.
+   * setting `copyDeadTo`, the consumer creates the topic `<name>.dead` and sets it. If the token may not do that,
+   * `consumer.done` rejects. On a full disk, the consumer warns with `RRMQ_ON_DEAD_DELAYED` and keeps trying, and the
+   * hook misses the jobs that fail meanwhile. The warning `RRMQ_ON_DEAD_BLOCKED` means that the target has a limit per
+   * key, so a retried call holds up later dead letters of its key.
    */
   readonly onDead?: ((job: DeadJob) => unknown) | undefined;
-  /** Maximum number of messages handled concurrently (1 to 10,000). Default: 1. */
+  /**
+   * Maximum number of messages handled concurrently (1 to 10,000). Default: 1. With a higher value, jobs can start out
+   * of order.
+   */
   readonly concurrency?: number | undefined;
   /**
    * Time limit for one handler call, in milliseconds. When the limit is reached, the consumer aborts `delivery.signal`,

@@ -14,13 +14,19 @@ export interface OutputEvent<Value = unknown> extends Omit<OutputEventBody, 'val
 export type SupersededOutput = SupersededBody;
 
 export interface OutputOptions extends CallOptions {
-  /** Starts after the event with this cursor. Default: the start of the output. */
+  /**
+   * Starts after the event with this cursor. Default: the start of the output. A cursor from another job or from before
+   * a restore causes `stale-cursor`.
+   */
   readonly after?: string | undefined;
   /** Whether to wait for more output until the job has finished. Default: `true`. */
   readonly follow?: boolean | undefined;
   /** Called, in order with the values, when a retry replaces earlier values. Discard those of the notice's `section`. */
   readonly onSuperseded?: ((notice: SupersededOutput) => unknown) | undefined;
-  /** Called, in order with the values, where values were dropped because of a limit. Default: emits a warning. */
+  /**
+   * Called, in order with the values, where values were dropped because of a limit. Default: emits the warning
+   * `RRMQ_OUTPUT_TRUNCATED`.
+   */
   readonly onTruncated?: ((notice: { readonly cursor: string }) => unknown) | undefined;
 }
 

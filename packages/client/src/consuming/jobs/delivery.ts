@@ -238,7 +238,10 @@ export class Delivery<Body = unknown, Result = unknown> {
     );
   }
 
-  /** Publishes a child job exactly once and returns its result. Rejects with `JobFailed` if the child fails. */
+  /**
+   * Publishes a child job exactly once and returns its result. Rejects with `JobFailed` if the child fails. The body
+   * and the result are validated if `topic` has validators.
+   */
   call<Target extends TopicTarget>(
     name: string,
     topic: Target,
@@ -330,8 +333,9 @@ export class Delivery<Body = unknown, Result = unknown> {
   }
 
   /**
-   * Changes the stored body or priority for later attempts, and resolves when the change is on disk. This delivery keeps
-   * its `body`. Rejects with `lease-lost` or `cancelled` if the lease is gone.
+   * Changes the stored body or priority for later attempts, and resolves when the change is on disk. This delivery
+   * keeps its `body`. Rejects with `lease-lost` or `cancelled` if the lease is gone. A new body is validated with the
+   * topic's schema, and needs a token that may publish.
    */
   async update(changes: JobUpdate): Promise<void> {
     checkOptions('update()', changes, OPTIONS.updateJob);
@@ -382,7 +386,10 @@ export class Delivery<Body = unknown, Result = unknown> {
     return this.flow === undefined ? [] : fetchDependencies<Value>(parts, this.id, options);
   }
 
-  /** Returns the results of this flow step's completed dependencies by step name. */
+  /**
+   * Returns the results of this flow step's completed dependencies by step name. Rejects with `unknown-flow` in a
+   * replayed step whose flow is gone.
+   */
   async results<Value = unknown>(options: CallOptions = {}): Promise<Record<string, Value>> {
     return resultsOf(await this.dependencies<Value>(options));
   }

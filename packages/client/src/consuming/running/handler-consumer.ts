@@ -205,7 +205,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   /**
    * Stops starting jobs in this consumer, and releases its prefetched messages. Resolves when the running handlers have
-   * finished or the consumer is resumed. When called from a handler, it does not wait for any handler.
+   * finished or the consumer is resumed. When called from a handler, it does not wait for any handler. A running
+   * durable job continues until it ends or is suspended.
    */
   async pause(): Promise<void> {
     if (this.#stopped !== undefined) return;
@@ -244,7 +245,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   /**
    * Stops receiving, releases prefetched messages, and waits for running handlers to finish. A job with durable steps
-   * is released before its next step. You can call `stop` again with a shorter timeout.
+   * is released before its next step. You can call `stop` again with a shorter timeout. On a topic with a rate or
+   * concurrency limit, the consumer waits up to half a second for its pending receive, and runs the jobs that it returns.
    *
    * When called from a handler, `stop` does not wait for that handler or for any other handler that has called `stop`.
    * When those handlers finish, their messages are settled normally.
