@@ -57,6 +57,7 @@ describe('links', () => {
       'docs/decisions/README.md',
       'docs/internals/README.md',
       'docs/reference/cli.md',
+      'docs/reference/cli.md',
       'docs/reference/http-api.md',
       'docs/reference/semantics.md',
     ].flatMap(linksOf);

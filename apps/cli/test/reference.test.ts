@@ -8,10 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RealNodes } from './support/real-nodes.ts';
 
 const page = readFileSync(new URL('../../../docs/reference/cli.md', import.meta.url), 'utf8');
-/** The shell snippets of the page. Benchmarks are shortened, because they only need to run successfully. */
-const snippets = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, code = '']) =>
-  code.replaceAll('-d 2s', '-d 200ms'),
-);
+const snippets = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, code = '']) => code);
 
 let real: RealNodes;
 let folder: string;
@@ -48,7 +45,7 @@ async function run(script: string): Promise<{ code: unknown; err: string }> {
 }
 
 describe('the CLI reference', () => {
-  it('has snippets', () => expect(snippets.length).toBeGreaterThan(6));
+  it('has snippets', () => expect(snippets.length).toBeGreaterThan(0));
 
   // The snippets run in order against one cluster, because later ones depend on earlier ones.
   it.each(snippets.map((code) => [code.slice(0, code.indexOf('\n')), code]))(

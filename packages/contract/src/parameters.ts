@@ -1,5 +1,4 @@
 import * as z from 'zod';
-import { FEATURES } from './features/features.ts';
 import {
   type ParsedBody,
   anyString,
@@ -351,7 +350,7 @@ export const v1Parameters = {
     in: 'query',
     name: 'paused',
     schema: trueOrFalse,
-    summary: `If \`true\`, all schedules and receiving from all topics start paused. Needs cluster version ${FEATURES.pausedRestores}.`,
+    summary: 'If `true`, all schedules and receiving from all topics start paused.',
   },
   credit: {
     in: 'query',

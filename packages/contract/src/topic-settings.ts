@@ -112,7 +112,7 @@ export const TOPIC_SETTINGS = {
     flag: '--backoff-max',
     help: 'Maximum delay between retries',
     description:
-      'Maximum retry delay. If you set only `initialMs`, and the inherited maximum is not above it, the delay keeps doubling up to one year.',
+      'Maximum retry delay. If you set only `initialMs`, and the inherited maximum is not above it, the delay keeps doubling up to one year. For a fixed delay, set both fields to the same value.',
   },
   'backoff.jitter': {
     kind: 'fraction',
@@ -194,7 +194,8 @@ export const TOPIC_SETTINGS = {
     label: 'Max in flight',
     flag: '--max-in-flight',
     help: `Maximum number of leased messages, up to ${IN_FLIGHT_MAX}`,
-    description: 'Maximum number of messages leased at a time.',
+    description:
+      'Maximum number of messages leased at a time, which protects the memory of the nodes.',
   },
   'limits.overflow': {
     kind: 'choice',
@@ -238,7 +239,8 @@ export const TOPIC_SETTINGS = {
     label: 'Max retained size',
     flag: '--retention-bytes',
     help: 'Keep acked messages up to this total size, e.g. 1GiB (default: none)',
-    description: 'Maximum total size of their bodies, results, steps, signals and output.',
+    description:
+      'Maximum total size of the bodies, results, steps, signals and output of completed messages.',
   },
   'deadRetention.maxAgeMs': {
     kind: 'duration',
@@ -343,7 +345,8 @@ export const TOPIC_SETTINGS = {
     label: 'Dead-letter topic',
     flag: '--dead-letter-to',
     help: 'Move messages that run out of attempts or are rejected to this topic (default: none)',
-    description: 'Name of another topic, which must exist.',
+    description:
+      'Another existing topic, to which failed messages move instead of staying in this topic as dead letters.',
   },
   'deadLetterTo.restartTtl': {
     kind: 'switch',
@@ -353,7 +356,7 @@ export const TOPIC_SETTINGS = {
     flag: '--restart-ttl',
     help: "Count the dead-letter topic's TTL from the move instead of the first publish",
     description:
-      "Whether the target's `ttlMs` counts from the move instead of the first publish. Default: `false`.",
+      "Whether the dead-letter topic's `ttlMs` counts from the move instead of the first publish.",
   },
   'copyDeadTo.topic': {
     kind: 'topic',
@@ -362,7 +365,7 @@ export const TOPIC_SETTINGS = {
     label: 'Copy dead letters to',
     flag: '--copy-dead-to',
     help: 'Publish a copy of each new dead letter to this topic (default: none)',
-    description: 'Name of another topic, which must exist.',
+    description: 'Another existing topic, which gets a copy of each new dead letter.',
   },
   lateAcks: {
     kind: 'switch',

@@ -1,4 +1,3 @@
-import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import {
   markdownReference,
@@ -7,20 +6,12 @@ import {
   renderReferencePages,
 } from '@rrmq/contract/openapi';
 
-const folder = new URL('../../../docs/reference/http-api/', import.meta.url);
 const document = openApiDocument('');
 const pages = renderReferencePages(document);
 
-/** Strips the whitespace and table dashes that the formatter adds. */
-const bare = (text: string): string => text.replaceAll(/[\s-]+/g, '');
-
 describe('the HTTP API reference', () => {
-  it('has a file for each page, and no others', () => {
-    expect(readdirSync(folder).toSorted()).toEqual([...pages.keys()].toSorted());
-  });
-
-  it.each([...pages.keys()])('%s matches the endpoint tables (run pnpm docs:api)', (file) => {
-    expect(bare(readFileSync(new URL(file, folder), 'utf8'))).toBe(bare(pages.get(file) ?? ''));
+  it('keeps each row of a table on its own line', () => {
+    expect(pages.get('steps.md')).toContain('\n| Phase | Meaning | `state` |\n| --- |');
   });
 
   it.each([

@@ -18,7 +18,7 @@ import { type Publishing, isList } from './publishing.ts';
 const PAYLOAD_BYTES_MAX = BODY_BYTES_MAX - 1024;
 
 /** Maximum size of the follow-up messages of one ack. It leaves room for any result that is not large. */
-const BYTES_MAX = PAYLOAD_BYTES_MAX - RESULT_BYTES_MAX;
+export const BYTES_MAX = PAYLOAD_BYTES_MAX - RESULT_BYTES_MAX;
 
 /** A message that is published atomically with an ack. */
 export interface FollowUp<Body = unknown> extends NewMessage<Body> {

@@ -34,7 +34,7 @@ import { typedAttributesField } from '../typed-attributes.ts';
 export const scheduleNameSchema = shortText(KEY_BYTES_MAX);
 
 /** Limits on the user's attributes. They leave space for the two attributes that each schedule run adds to its message. */
-const [OWN_ATTRIBUTES_MAX, OWN_BYTES_MAX] = [ATTRIBUTES_MAX - 2, ATTRIBUTES_BYTES_MAX - 512];
+export const [OWN_ATTRIBUTES_MAX, OWN_BYTES_MAX] = [ATTRIBUTES_MAX - 2, ATTRIBUTES_BYTES_MAX - 512];
 
 /** The message that a schedule publishes. It must have exactly one of `body` and `bodyBase64`. */
 const scheduledMessageSchema = strictObject(requestFields('schedule'))
@@ -79,7 +79,7 @@ export const putScheduleBodySchema = strictObject({
   catchUp: [z.boolean('must be true or false').exactOptional(), CATCH_UP],
   overlap: [
     oneOf(['allow', 'skip']).exactOptional(),
-    'With `skip`, a run is skipped while the message of the previous run is ready, delayed or leased. Manual runs are never skipped. Default: `allow`.',
+    'With `skip`, a run is skipped while any job that the schedule has caused is unfinished. Manual runs are never skipped. Default: `allow`.',
   ],
 }).superRefine(({ cron, timeZone, everyMs, at }, context) => {
   const add = (field: string, message: string) =>
@@ -240,7 +240,7 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Create or replace a schedule',
     summary: 'Creates or replaces a schedule. A schedule publishes one message each time it runs.',
-    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nSend \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule. Both headers need cluster version ${FEATURES.etags}.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
+    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nSend \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'timeoutMs'],

@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { FEATURES } from '../features/features.ts';
 import {
   anyString,
   delaySchema,
@@ -27,7 +26,7 @@ import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 const token = [tokenSchema, 'Lease token of the delivery.'] as const;
 const reason = [
   z.string('must be a string').exactOptional(),
-  `Reason or stack trace, stored in the message history with its line breaks. Truncated to ${FAILURE_REASON_BYTES_MAX} bytes (${REASON_BYTES_MAX} below cluster version ${FEATURES.longReasons}).`,
+  `Reason or stack trace, stored in the message history with its line breaks. Truncated to ${FAILURE_REASON_BYTES_MAX} bytes.`,
 ] as const;
 const delayMs = [
   delaySchema.exactOptional(),
@@ -58,7 +57,7 @@ const ackFields = {
   ],
   droppedResult: [
     newDroppedResultSchema.exactOptional(),
-    `Explains why the job's result cannot be sent, and is stored in its place. The reason is truncated to ${REASON_BYTES_MAX} bytes. It is ignored if there is a \`result\`, and below cluster version ${FEATURES.droppedResults}.`,
+    `Explains why the job's result cannot be sent, and is stored in its place. The reason is truncated to ${REASON_BYTES_MAX} bytes. It is ignored if there is a \`result\`.`,
   ],
   publish: [
     listOf(followUpSchema).exactOptional(),

@@ -45,8 +45,6 @@ const matchSchema = partialObject({
   ],
 });
 
-const NEEDS_OPTIONS = `Needs cluster version ${FEATURES.subscriptionOptions}.`;
-
 /** `PUT /v1/topics/{topic}/subscriptions/{source}` */
 export const subscribeBodySchema = partialObject({
   filter: [
@@ -59,19 +57,19 @@ export const subscribeBodySchema = partialObject({
   ],
   match: [
     matchSchema,
-    `Copy only messages that also match these patterns. Each field lists values or the operators \`prefix\`, \`suffix\`, \`equals-ignore-case\`, \`anything-but\`, \`numeric\` and \`exists\`. ${NEEDS_OPTIONS}`,
+    'Copy only messages that also match these patterns. Each field lists values or the operators `prefix`, `suffix`, `equals-ignore-case`, `anything-but`, `numeric` and `exists`.',
   ],
   deadLetterTo: [
     topicNameSchema,
-    `Topic that takes the copies that this topic cannot accept. Implies \`whenFull: dead-letter\`, and requires the \`publish\` scope on that topic. ${NEEDS_OPTIONS}`,
+    'Topic that takes the copies that this topic cannot accept. Implies `whenFull: dead-letter`, and requires the `publish` scope on that topic.',
   ],
   recordSource: [
     anyBoolean,
-    `If true, each copy describes its original in the typed attribute \`rrmq.source\`. ${NEEDS_OPTIONS}`,
+    'If true, each copy describes its original in the typed attribute `rrmq.source`.',
   ],
   keepIfMissing: [
     anyBoolean,
-    `If true, the subscription can exist before this topic is created and after it is deleted. ${NEEDS_OPTIONS}`,
+    'If true, the subscription can exist before this topic is created and after it is deleted.',
   ],
 });
 
@@ -130,7 +128,7 @@ export const subscriptionEndpoints = {
     title: 'Subscribe to a topic',
     summary:
       'Subscribes this topic to `source`. From then on, every message published to `source` is copied into this topic (fan-out).',
-    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it. Both headers need cluster version ${FEATURES.etags}.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
+    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['ifMatch', 'ifNoneMatch', 'timeoutMs'],

@@ -292,7 +292,7 @@ export const topicEndpoints = {
     title: 'Purge a topic',
     summary: 'Deletes the messages that are currently in a topic.',
     notes:
-      'Messages published after the request are kept. The response is normally sent when the purge finishes. If the purge is still running shortly before the request would time out, the response has `goesOn: true` and the purge continues in the background. While ready messages are being purged, receive requests for the topic wait.\n\nA dry run responds with `goesOn: true` if there are too many messages to count. The count is then too low, or too high for the state `completed`.',
+      'Messages published after the request are kept. The response is normally sent when the purge finishes. If the purge is still running shortly before the request would time out, the response has `goesOn: true` and the purge continues in the background. Repeating the request with the same `Idempotency-Key` then waits for that purge. While ready messages are being purged, receive requests for the topic wait.\n\nA dry run responds with `goesOn: true` if there are too many messages to count. The count is then too low, or too high for the state `completed`.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

@@ -21,7 +21,7 @@ const tags: Readonly<Record<string, string>> = {
   Cluster: 'Inspect the cluster, change its membership and transfer leadership.',
   Backups: 'Save or restore all data in a cluster as a single stream.',
   Documents: 'Every node serves a machine-readable description of this API.',
-  Seed: 'The root API consists of five endpoints outside `/v1`. The behavior of these endpoints does not change between releases. Any node serves `GET /status` and `GET /topic`. Requests to the other three endpoints must be sent to the leader. A follower rejects such requests and returns the URL of the leader in the `RRMQ-Leader` header.\n\nEvery error has the body `{"success":false}` and the header `RRMQ-Error: <code>: <text>`. After a 408 or 500, the request may have taken effect. Any other error means that nothing was changed.',
+  Seed: 'The root API consists of five endpoints outside `/v1`. The behavior of these endpoints does not change between releases. Any node serves `GET /status` and `GET /topic`. Requests to the other three endpoints must be sent to the leader. A follower rejects such requests and returns the URL of the leader in the `RRMQ-Leader` header.\n\nEvery error has the body `{"success":false}` and the header `RRMQ-Error: <code>: <text>`. After a 408 or 500, the request may have taken effect. Any other error means that nothing was changed. If a retry reaches the same node while the request that returned 408 is still pending, the node returns the result of that request. A later retry runs as a new request.',
 };
 
 /** Builds the OpenAPI document for `/v1` and the root API. `version` is the RRMQ version to report. */

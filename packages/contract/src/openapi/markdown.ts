@@ -168,13 +168,14 @@ function resolved(schema: JsonSchema, schemas: Schemas): JsonSchema {
 
 /** Base URL used in the examples. It is the address of the first node that `rrmq dev` starts. */
 const BASE = 'http://127.0.0.1:7001';
-const LINE_MAX = 100;
+/** Wider examples would scroll sideways. */
+const LINE_MAX = 80;
 
 /** Formats an example as a curl command. */
 function curlOf({ method, path }: Place, example: Example): string {
   const { params = {}, query, body, text } = example;
   const url = BASE + path.replaceAll(/\{(\w+)\}/g, (_, name: string) => params[name] ?? '');
-  const data = body === undefined ? text : JSON.stringify(body);
+  const data = body === undefined ? text : formatBody(body);
   const isImplied = method === (data === undefined ? 'GET' : 'POST');
   const type = body === undefined ? {} : { 'Content-Type': 'application/json' };
   const target = query === undefined ? url : `'${url}?${query}'`;
@@ -191,7 +192,14 @@ function curlOf({ method, path }: Place, example: Example): string {
   return line.length <= LINE_MAX ? line : parts.join(' \\\n  ');
 }
 
-/** Errors that nearly every endpoint can return. They are listed once instead of under each endpoint. */
+/** Formats a request body on one line, unless that would make its `-d` option too wide. */
+function formatBody(body: unknown): string {
+  const line = JSON.stringify(body);
+  if (`  -d '${line}'`.length <= LINE_MAX) return line;
+  return JSON.stringify(body, undefined, 2).replaceAll('\n', '\n  ');
+}
+
+/** Errors that many endpoints share. They are listed once instead of under each endpoint. */
 const COMMON_ERRORS: ReadonlySet<string> = new Set<ProblemCode>([
   'not-leader',
   'malformed-json',
@@ -199,6 +207,8 @@ const COMMON_ERRORS: ReadonlySet<string> = new Set<ProblemCode>([
   'invalid-parameter',
   'malformed-path',
   'unauthorized',
+  'forbidden',
+  'page-not-allowed',
   'unknown-path',
   'method-not-allowed',
   'not-acceptable',
@@ -206,6 +216,11 @@ const COMMON_ERRORS: ReadonlySet<string> = new Set<ProblemCode>([
   'unsupported-media-type',
   'internal-error',
   'no-leader',
+  'leader-unreachable',
+  'index-not-reached',
+  'key-reused',
+  'member-outdated',
+  'restoring',
   'shutting-down',
   'overloaded',
   'not-committed-in-time',
@@ -239,7 +254,7 @@ export function errorTables(): string[] {
   const some = rows.filter(([code]) => !COMMON_ERRORS.has(code));
   return [
     ...wrapped(
-      'Nearly every endpoint can return the following common errors, so the endpoint sections do not repeat them. Some codes have a different HTTP status in the root API than in `/v1`.',
+      'Many endpoints share the following common errors, so the endpoint sections do not repeat them. The OpenAPI document lists the exact codes of each endpoint. Some codes have a different HTTP status in the root API than in `/v1`.',
     ),
     codeTable(any),
     'The errors in the next table are specific to certain endpoints. The section for each endpoint names the errors that apply.',
@@ -280,9 +295,10 @@ export const anchorOf = (title: string): string =>
 /** Line width of prose, matching the other documentation pages. */
 const PROSE_MAX = 120;
 
-/** Splits text into paragraphs at blank lines and wraps each one to `PROSE_MAX` columns. */
+/** Splits text into paragraphs at blank lines and wraps each one to `PROSE_MAX` columns, except for tables and lists. */
 export function wrapped(text: string): string[] {
   return text.split('\n\n').map((paragraph) => {
+    if (/^[|-] /m.test(paragraph)) return paragraph;
     const lines = [''];
     for (const word of paragraph.split(/\s+/)) {
       const line = lines.at(-1) ?? '';

@@ -65,9 +65,10 @@ const PAGES: readonly Page[] = [
 ];
 
 const ERRORS_FILE = 'errors.md';
+const ERRORS_INTRODUCTION = 'Look up the status and meaning of an error.';
 /** The handwritten page that explains the conventions. */
 const OVERVIEW = '../http-api.md';
-const NOTICE = '<!-- `pnpm docs:api` generates this page. Do not edit it. -->';
+export const NOTICE = '<!-- `pnpm docs:api` generates this page. Do not edit it. -->';
 
 /** Renders the OpenAPI document as one Markdown page per resource, keyed by file name. */
 export function renderReferencePages(document: OpenApiDocument): Map<string, string> {
@@ -81,9 +82,10 @@ export function renderReferencePages(document: OpenApiDocument): Map<string, str
     return [page.file, renderPage(page, own, document)] as const;
   });
   return new Map(
-    [...pages, [ERRORS_FILE, ['# Error codes', ...errorTables()]] as const].map(
-      ([file, blocks]) => [file, `${relink([NOTICE, ...blocks].join('\n\n'), file, files)}\n`],
-    ),
+    [
+      ...pages,
+      [ERRORS_FILE, ['# Error codes', ERRORS_INTRODUCTION, ...errorTables()]] as const,
+    ].map(([file, blocks]) => [file, `${relink([NOTICE, ...blocks].join('\n\n'), file, files)}\n`]),
   );
 }
 

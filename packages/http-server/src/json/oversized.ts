@@ -5,7 +5,7 @@ import type { Content } from './content.ts';
 import { JsonBytes } from './parse-json.ts';
 
 /** The room for everything but the message bodies. It is 128 KiB by default, which holds the options of one message. */
-const envelopeBytesOf = (bytesMax: number): number => Math.floor(bytesMax / 64);
+export const envelopeBytesOf = (bytesMax: number): number => Math.floor(bytesMax / 64);
 
 /** Returns the size of the largest request whose message bodies have at most `bytesMax` bytes. */
 export const encodedBytesMax = (bytesMax: number): number =>

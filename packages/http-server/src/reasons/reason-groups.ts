@@ -55,10 +55,10 @@ function shorten(text: string): string {
   return start.toString('utf8', 0, start.write(text)) + end;
 }
 
-const NAMES_SHOWN_MAX = 10;
+export const NAMES_SHOWN_MAX = 10;
 
 /** Applications have a few dozen names. The limit bounds the memory of a group whose jobs all have different names. */
-const NAMES_COUNTED_MAX = 200;
+export const NAMES_COUNTED_MAX = 200;
 
 /** The dead letters or the retrying messages of one topic whose reasons have the same pattern. */
 export class ReasonGroup {

@@ -172,7 +172,7 @@ export function proposeAfterEffect(
 }
 
 /** Total size of the results that consumers can store under idempotency keys while disk space is low. */
-const LOW_SPACE_RESULT_BYTES = 8_388_608;
+export const LOW_SPACE_RESULT_BYTES = 8_388_608;
 
 type Once = Extract<Command, { readonly kind: 'once' }>;
 

@@ -28,7 +28,7 @@ import {
 } from './waiter-queue.ts';
 
 /** Maximum number of waiting requests. This matches a port's connection limit. Each request uses about 1 KB of memory. */
-const WAITERS_MAX = 10_000;
+export const WAITERS_MAX = 10_000;
 
 /** Delay before retrying when a quorum has not confirmed the leader yet. */
 const RETRY_MS = 20;

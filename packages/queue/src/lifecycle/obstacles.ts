@@ -10,7 +10,7 @@ import type { BlockedKey, ObstaclesView, RefusingSubscriber } from '../views/que
 import { refusalOf } from './capacity.ts';
 
 /** Number of messages in a sample. Each can cost a read from the disk. */
-const SAMPLE_SIZE = 32;
+export const SAMPLE_SIZE = 32;
 /** Number of leases that are searched for a key. Leases are in memory. */
 const LEASES_MAX = 1000;
 

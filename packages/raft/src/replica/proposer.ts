@@ -13,7 +13,7 @@ const BATCH_BYTES_MAX = 1_048_576;
 const BATCH_COMMANDS_MAX = 1_000;
 
 /** Maximum memory for pending proposals. Each proposal counts `PROPOSAL_BYTES` for its promise and timer. */
-const PENDING_BYTES_MAX = 67_108_864;
+export const PENDING_BYTES_MAX = 67_108_864;
 const PROPOSAL_BYTES = 512;
 
 interface ProposerOptions {

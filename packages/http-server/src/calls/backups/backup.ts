@@ -20,7 +20,7 @@ import type { Handlers } from '../../request/handler-types.ts';
  * Maximum number of concurrent backups per node. Each backup keeps a snapshot of the store open, and there is rarely a
  * need for more than one backup at a time.
  */
-const BACKUPS_MAX = 4;
+export const BACKUPS_MAX = 4;
 
 /**
  * Maximum pause between chunks. If a chunk took longer than this to read, most of that time was spent waiting rather

@@ -18,15 +18,15 @@ import { type Scan, checkScannedTopic, serveScan, topicsFrom } from '../selectin
 import { type Place, type ScanLimits, scanPlaces } from '../selecting/topic-scan.ts';
 
 /** Limits of one scan. There is no index of reasons, so every dead letter is read. */
-const SCAN_MESSAGES_MAX = 200_000;
-const SCAN_MS_MAX = 2000;
+export const SCAN_MESSAGES_MAX = 200_000;
+export const SCAN_MS_MAX = 2000;
 
 /** Retries change all the time, so their scan is not cached and must be short. */
 const RETRIES_MAX = 10_000;
 
 /** Maximum number of groups in memory, and in the response. */
 const GROUPS_MAX = 5000;
-const CAUSES_MAX = 100;
+export const CAUSES_MAX = 100;
 
 /** Number of cached responses. Polling scans no dead letters while they stay the same. */
 const CACHED_MAX = 64;

@@ -18,7 +18,7 @@ import { withFirstResponse } from '../../request/repeats.ts';
 import { parseGraph } from './flow-graph.ts';
 
 /** Maximum total size of the attributes that the steps inherit, which make the log entry larger than the request. */
-const INHERITED_BYTES_MAX = 1_048_576;
+export const INHERITED_BYTES_MAX = 1_048_576;
 
 export function publishFlow(call: Call, { body }: Input<'publishFlow'>): MaybeReply {
   for (const { topic } of body.messages) {

@@ -10,9 +10,9 @@ import { type Reader, serveBatchPoll } from '../../request/long-polls.ts';
 import { StepEncoder } from './step-text.ts';
 
 /** Larger changes are left to the list of steps, which has pages. */
-const JOB_BYTES_MAX = 1_048_576;
+export const JOB_BYTES_MAX = 1_048_576;
 /** The size of a page of steps, which all jobs in a response share. */
-const RESPONSE_BYTES_MAX = 4_194_304;
+export const RESPONSE_BYTES_MAX = 4_194_304;
 
 /** Serializes the `changes` objects of one response. */
 export class ChangesEncoder {

@@ -18,7 +18,7 @@ import { SCAN_BATCH, Selection } from '../selecting/selection.ts';
  * Maximum number of concurrent exports per node. Each export keeps a few copies of a page of messages in memory, and a
  * page is about 4 MiB.
  */
-const EXPORTS_MAX = 8;
+export const EXPORTS_MAX = 8;
 
 const TOO_MANY = new ErrorReply(
   'overloaded',

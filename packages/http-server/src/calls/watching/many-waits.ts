@@ -13,7 +13,7 @@ import { type Reader, TOO_MANY_WAITS } from '../../request/long-polls.ts';
 type Reference = V1BodyOf<'waitForMany'>['waits'][number];
 
 /** This many characters of a topic name and an ID can take as much memory as the rest of a wait. */
-const TARGET_LENGTH = 512;
+export const TARGET_LENGTH = 512;
 
 const costOf = ({ topic = '', id }: Reference): number =>
   1 + Math.floor((topic.length + id.length) / TARGET_LENGTH);

@@ -5,7 +5,7 @@ import { type StepRow, isDeadChild } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 
 /** Maximum number of blocked jobs that are followed from one dead letter. It is twice the size of the largest published flow. */
-const BLOCKED_MAX = 2000;
+export const BLOCKED_MAX = 2000;
 
 export const awaitsDependency = (
   { flows }: QueueState,

@@ -7,7 +7,7 @@ import { Term, dedupTermsOf, identityOf } from './job-index.ts';
 /** How long an outcome is kept. This covers the time between a publish and its wait, even during a failover. */
 export const OUTCOME_MS = 60_000;
 /** The estimated memory of one generation. The two generations hold up to 100,000 small outcomes. */
-const GENERATION_BYTES = 16_777_216;
+export const GENERATION_BYTES = 16_777_216;
 /** The estimated memory of an outcome or a flow step, without its text. */
 const OVERHEAD_BYTES = 256;
 /** The endings take 32 bytes each, and a lookup scans them. */

@@ -1,0 +1,134 @@
+// Renders the help of `rrmq` and `rrmq-node` as Markdown.
+import type { Io } from '../../apps/cli/src/io.ts';
+import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
+import { pathOf } from '../../apps/cli/src/command.ts';
+import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
+import { table } from '../../packages/contract/src/openapi/markdown.ts';
+
+type Command = ReturnType<typeof buildCli>;
+
+const cli = buildCli({} as Io, '');
+const node = buildNode({ version: '', saveCodeCache: async () => undefined });
+
+/** The file in docs/captures that shows a command's output. */
+const CAPTURES: Readonly<Record<string, string>> = {
+  'rrmq publish': 'progress.svg',
+  'rrmq status': 'status.svg',
+  'rrmq top': 'top.svg',
+  'rrmq bench put': 'bench.svg',
+  'rrmq bench failover': 'failover.svg',
+};
+
+/** Matches code in backticks, and the flags and variables that help text leaves unmarked. */
+const CODE = /(`[^`]+`|(?<![\w-])--?[a-z][\w*-]*|\bRRMQ_\w+(?:<\w+>)?)/;
+
+/** Converts plain help text to inline Markdown. */
+const toMarkdown = (text: string): string =>
+  text
+    .split(CODE)
+    .map((part, index) => {
+      if (index % 2 === 0) return part.replaceAll(/[\\*<[]/g, '\\$&');
+      return part.startsWith('`') ? part : `\`${part}\``;
+    })
+    .join('');
+
+const fenced = (language: string, code: string): string => `\`\`\`${language}\n${code}\n\`\`\``;
+
+const listCommands = (command: Command): Command[] =>
+  command.commands.filter((each) => command.createHelp().visibleCommands(command).includes(each));
+
+/** Returns the paragraphs that follow the list of options in a command's help. */
+function readNotes(command: Command): string[] {
+  let help = '';
+  command.configureOutput({ getOutHelpWidth: () => 80, writeOut: (text) => (help += text) });
+  command.outputHelp();
+  const notes = help.slice(command.helpInformation().length);
+  return notes.split(/\n\n/).flatMap((each) => each.replaceAll(/^\n|\n$/g, '') || []);
+}
+
+/** Renders one paragraph of notes. Its indented lines are examples or aligned columns. */
+function renderNote(note: string): string[] {
+  return note
+    .split(/((?:^ {2}.*(?:\n|$))+)/m)
+    .filter((part) => part !== '')
+    .map((part) => {
+      if (!part.startsWith('  ')) return toMarkdown(part.trim());
+      const code = part.trimEnd().replaceAll(/^ {2}(?:\$ )?/gm, '');
+      return fenced(note.startsWith('Examples:') ? 'sh' : 'text', code);
+    });
+}
+
+function renderOptions(command: Command, group?: string): string[] {
+  const help = command.createHelp();
+  const rows = command.options
+    .filter(({ hidden, helpGroupHeading }) => !hidden && helpGroupHeading === group)
+    .map((option) => [`\`${option.flags}\``, toMarkdown(help.optionDescription(option))]);
+  return rows.length === 0 ? [] : [table(['Option', 'Description'], rows)];
+}
+
+/** Renders a command and its subcommands under a heading of the given level. */
+function renderCommand(command: Command, level: number): string[] {
+  const help = command.createHelp();
+  const subcommands = listCommands(command);
+  const path = pathOf(command);
+  const capture = CAPTURES[path];
+  const rows = help
+    .visibleArguments(command)
+    .filter(({ description }) => description !== '')
+    .map((each) => [`\`${each.name()}\``, toMarkdown(help.argumentDescription(each))]);
+  return [
+    `${'#'.repeat(level)} ${path}`,
+    `${toMarkdown(command.description())}.`,
+    ...(subcommands.length === 0 ? [fenced('text', help.commandUsage(command))] : []),
+    ...(rows.length === 0 ? [] : [table(['Argument', 'Description'], rows)]),
+    ...renderOptions(command),
+    ...readNotes(command).flatMap(renderNote),
+    ...(capture === undefined ? [] : [`![Example output of ${path}](../../captures/${capture})`]),
+    ...subcommands.flatMap((each) => renderCommand(each, level + 1)),
+  ];
+}
+
+/** Returns the lines below a heading in a program's notes. */
+function readList(program: Command, heading: string): string[] {
+  const note = readNotes(program).find((each) => each.startsWith(heading));
+  if (note === undefined) throw new Error(`The help of ${program.name()} lacks "${heading}".`);
+  return note.split('\n').slice(1);
+}
+
+function renderExitCodes(program: Command): string[] {
+  const rows = readList(program, 'Exit codes:').map((line) => line.trim().split(/ {2,}/));
+  return [table(['Code', 'Meaning'], rows)];
+}
+
+/** The page of each top-level command of `rrmq`, by file name. */
+export const cliPages = new Map(
+  listCommands(cli).map((command) => [`${command.name()}.md`, renderCommand(command, 1)]),
+);
+
+export const cliSections = {
+  commands: [
+    table(
+      ['Command', 'Description'],
+      listCommands(cli).map((each) => [
+        `[\`${pathOf(each)}\`](cli/${each.name()}.md)`,
+        toMarkdown(each.description()),
+      ]),
+    ),
+  ],
+  options: renderOptions(cli),
+  'exit-codes': renderExitCodes(cli),
+};
+
+const nodeGroups = new Set(node.options.flatMap((option) => option.helpGroupHeading ?? []));
+
+export const nodeSections = {
+  commands: [
+    ...renderNote(readList(node, 'Examples:').join('\n')),
+    ...listCommands(node).flatMap((each) => renderCommand(each, 3)),
+  ],
+  options: [...nodeGroups].flatMap((group) => [
+    `### ${group.replace(/:$/, '')}`,
+    ...renderOptions(node, group),
+  ]),
+  'exit-codes': renderExitCodes(node),
+};
