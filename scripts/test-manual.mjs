@@ -154,7 +154,7 @@ async function testSingleServer() {
   await distribute('cluster.secret admin.token');
   const clusterCommand = page.next('--join-only');
   await Promise.all([2, 3].map((machine) => start(machine, clusterCommand)));
-  assert.equal((await execute(page.next('cluster status'))).match(/\tvoter\t/g)?.length, 3);
+  assert.equal((await execute(page.next('cluster status'))).match(/\tvoter\b/g)?.length, 3);
 
   await stop([1]);
   assert.match(await execute('rrmq peek orders'), /hello/);
