@@ -2,7 +2,7 @@
  * Builds the manual as a static site in `site/dist`, and fails if a link is broken. Run it with `pnpm docs:site`.
  *
  * `--base` is the path under which the site is served. `--repository` is the repository's public URL, which links to
- * source files need. `--serve` previews the result.
+ * source files and contributor pages need. `--serve` previews the result.
  */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

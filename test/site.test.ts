@@ -18,6 +18,9 @@ function findFailure(command: string, ...args: string[]): string {
   return status === 0 ? '' : `${status}\n${stdout}${stderr}`;
 }
 
+const listPages = (): string[] =>
+  readdirSync(DIST, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.html'));
+
 beforeAll(() => {
   const args = ['--base', 'rrmq', '--repository', 'https://example.com/rrmq'];
   const failure = findFailure(process.execPath, 'scripts/docs-site.mjs', ...args);
@@ -44,6 +47,13 @@ describe('the build', () => {
     const args = ['--input-type=module', '--eval', program, folder.path, html];
     expect(execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8' })).toBe(
       '/base/gone.png /base/index.html#gone /base/gone.html /index.html\n',
+    );
+  });
+
+  it('leaves out the pages for contributors, and links to them in the repository', () => {
+    expect(listPages().filter((page) => /internals|decisions|contributing/.test(page))).toEqual([]);
+    expect(readFileSync(join(DIST, 'index.html'), 'utf8')).toContain(
+      'href="https://example.com/rrmq/blob/HEAD/docs/internals/README.md"',
     );
   });
 
@@ -87,6 +97,12 @@ describe('the build', () => {
   }
 
   it.each([
+    ['job timeout', 'guides/workers.html#set-a-job-timeout'],
+    ['job status', 'guides/jobs.html#get-the-job-status'],
+    ['bulk add jobs', 'guides/jobs.html#bulk-add-jobs'],
+    ['concurrency', 'guides/workers.html#set-the-concurrency'],
+    ['repeatable job', 'guides/schedules.html#schedule-a-repeatable-job'],
+    ['Next.js', 'guides/express-and-nextjs.html#nextjs'],
     ['debounce', 'guides/deduplication.html#debounce-a-job'],
     ['retry a step', 'guides/durable-steps.html#retry-a-step'],
     ['Django', 'guides/django.html#django'],
@@ -101,8 +117,8 @@ describe('the build', () => {
   });
 
   it('draws the diagrams', async () => {
-    await using page = await open('internals/architecture.html');
-    await page.locator('.diagram svg').nth(1).waitFor();
+    await using page = await open('reference/semantics.html');
+    await page.locator('.diagram svg').waitFor();
     expect(problems).toEqual([]);
   });
 
@@ -114,6 +130,29 @@ describe('the build', () => {
     await page.locator('.VPSidebar').getByText('Deduplication').first().click();
     await shown.getByText('dedup_id').first().waitFor();
     expect(problems).toEqual([]);
+  });
+
+  it('shows every example without scrolling at a width of 1280 pixels', async () => {
+    await using page = await open('index.html');
+    // The layout needs no scripts, and the pages load much faster without them.
+    await page.route('**/*.js', (route) => route.abort());
+    const manual = listPages().filter((path) => !path.startsWith('api/'));
+    const examples: { path: string; start: string; scrolls: boolean }[] = [];
+    for (const path of [...manual, 'api/@rrmq/client/interfaces/Topic.html']) {
+      await page.goto(SITE + path);
+      await page.addStyleTag({
+        content: '.vp-code-group .blocks > * { display: block !important }',
+      });
+      const found = await page.evaluate<{ start: string; scrolls: boolean }[]>(
+        `Array.from(document.querySelectorAll('pre:not(.diagram)'), (block) => ({
+          start: block.textContent.slice(0, 60),
+          scrolls: block.scrollWidth > block.clientWidth,
+        }))`,
+      );
+      examples.push(...found.map((example) => ({ path, ...example })));
+    }
+    expect(examples.length).toBeGreaterThan(100);
+    expect(examples.filter(({ scrolls }) => scrolls)).toEqual([]);
   });
 
   it.each(['index.html', 'reference/http-api/messages.html', 'reference/semantics.html'])(

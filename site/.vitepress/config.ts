@@ -8,6 +8,8 @@ const settings = JSON.parse(readFileSync(join(PAGES, 'settings.json'), 'utf8')) 
 const LOGO =
   "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16' fill='%230d9488'%3E%3Ccircle cx='8' cy='4.5' r='3.5'/%3E%3Ccircle cx='3.5' cy='12' r='2.5'/%3E%3Ccircle cx='12.5' cy='12' r='2.5'/%3E%3C/svg%3E";
 
+const GENERATED_PAGE = /^(?:api|reference\/(?:cli|http-api))\//;
+
 /** Generates the same anchors as GitHub, so that one link works in the repository and on the site. */
 const slugify = (title: string): string =>
   title
@@ -37,9 +39,9 @@ const search: DefaultTheme.LocalSearchOptions = {
     },
     searchOptions: {
       combineWith: 'AND',
-      // Most searches are for a task, so guides rank above the reference, and both rank above the internals.
+      // Most searches are for a task, so guides rank above the reference, and both rank above the API's types.
       boostDocument: (id) => {
-        if (/\/(?:api|decisions|internals|project)\//.test(String(id))) return 0.3;
+        if (/\/(?:api|project)\//.test(String(id))) return 0.3;
         // This page repeats many headings of the main guides, which show Python too.
         return /\/reference\/|\/guides\/python\.html#./.test(String(id)) ? 0.6 : 1;
       },
@@ -64,12 +66,15 @@ export default defineConfig({
     attrs: { disable: true },
     config: configureRenderer,
   },
+  transformPageData: (page) => {
+    if (GENERATED_PAGE.test(page.relativePath)) page.frontmatter['pageClass'] = 'generated';
+  },
   // The search index is large, but a page loads it only when the reader searches.
   vite: { build: { chunkSizeWarningLimit: 4096 } },
   themeConfig: {
     logo: { src: LOGO, alt: '' },
     nav: [
-      { text: 'Tutorial', link: '/getting-started/tutorial.md' },
+      { text: 'Quick start', link: '/getting-started/quick-start.md' },
       { text: 'Guides', link: '/guides/workers.md', activeMatch: '^/guides/' },
       { text: 'Operate', link: '/operate/deploy.md', activeMatch: '^/operate/' },
       { text: 'HTTP API', link: '/reference/http-api.md', activeMatch: '^/reference/http-api' },

@@ -5,6 +5,9 @@ import { PAGES, ROOT } from './folders.mjs';
 
 const FENCE = /(^ *```[^]*?^ *```$)/m;
 const LINK = /(!?)\[([^\]]*)\]\(([^)\s]+)\)/g;
+/** The pages for users. All other pages, such as the internals, stay in the repository. */
+const USER_PAGE =
+  /^(?:(?:docs\/|examples\/)?README|CHANGELOG|SECURITY|docs\/(?:getting-started|guides|operate|reference)\/.+)\.md$/;
 /** A JavaScript or TypeScript block that is directly followed by the same example in Python. */
 const LANGUAGE_PAIR =
   /^```([jt]s)\n((?:(?!```).*\n)*```\n\n)```(py|python)\n((?:(?!```).*\n)*```)$/gm;
@@ -22,8 +25,8 @@ export function toSitePath(file) {
 }
 
 /**
- * Copies the README, and every page and image that its links lead to.
- * @param {string | undefined} repository Without this URL, a link to a source file becomes plain text.
+ * Copies the README, and every user page and image that its links lead to.
+ * @param {string | undefined} repository Without this URL, a link to any other file becomes plain text.
  * @returns {void}
  */
 export function stagePages(repository) {
@@ -56,13 +59,15 @@ function relink(prose, file, files, repository) {
   /** @type {(link: string, image: string, label: string, url: string) => string} */
   const replace = (link, image, label, url) => {
     if (/^(?:[a-z]+:|#)/.test(url)) return link;
-    const [path = '', anchor] = url.split('#');
+    const [path = '', anchor = ''] = url.split(/(?=#)/);
     const target = posix.join(posix.dirname(file), path);
-    if (image === '' && !target.endsWith('.md')) {
-      return repository === undefined ? label : `[${label}](${repository}/blob/HEAD/${target})`;
+    if (image === '' && !USER_PAGE.test(target)) {
+      return repository === undefined
+        ? label
+        : `[${label}](${repository}/blob/HEAD/${target}${anchor})`;
     }
     files.add(target);
-    return `${image}[${label}](/${toSitePath(target)}${anchor === undefined ? '' : `#${anchor}`})`;
+    return `${image}[${label}](/${toSitePath(target)}${anchor})`;
   };
   return prose.replaceAll(LINK, replace);
 }
