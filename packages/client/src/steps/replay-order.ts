@@ -34,9 +34,9 @@ export interface OrderedCall {
 interface Doubt {
   readonly overtaken: RecordedStep;
   readonly by: RecordedStep;
-  /** Whether the earlier run made a call between the two results, as it would after a race, or a later one that was skipped. */
+  /** Whether the earlier run made a call after the first result while a rival was pending, or a later one that was skipped. */
   readonly wasActedOn: boolean;
-  /** Whether such a call is missing too, so that the handler has not simply gone on without the overtaken step. */
+  /** Whether a call between the two results is missing too, so that the handler has not simply gone on without the overtaken step. */
   readonly lacksReaction: boolean;
 }
 
@@ -264,15 +264,18 @@ export class ReplayOrder {
     const [first] = this.#sortResults(held);
     if (first === undefined || first.call.place === 'unknown') return undefined;
     const { call, step } = first;
-    const hasUnplaced = open.some(({ place }) => place === 'unknown');
+    const unplaced = open.filter(({ place }) => place === 'unknown');
     const missingRank = this.#findMissingRank();
-    const hasPassed = open.some(({ key, place, isOld, isPrompt }) => {
-      const own = place === 'ordered' && isOld && isPrompt ? this.#steps.get(key) : undefined;
+    const early = open.filter(({ key, place, isOld }) => {
+      const own = place === 'ordered' && isOld ? this.#steps.get(key) : undefined;
       return own?.after !== undefined && afterOf(own) >= missingRank;
     });
+    const hasPassed = early.some(({ isPrompt }) => isPrompt);
+    // An early call that follows ordinary work outweighs only the new calls that do so too.
+    const isRemoval = unplaced.some(({ isPrompt }) => isPrompt) ? hasPassed : early.length > 0;
     if (
-      hasUnplaced &&
-      (!hasPassed || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
+      unplaced.length > 0 &&
+      (!isRemoval || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
     )
       return undefined;
     // After a skip, such a call can also be the code that follows both branches of a race.
@@ -330,12 +333,14 @@ export class ReplayOrder {
     const current = this.#listMissing(others);
     const [overtaken] = current.filter((each) => overtakes(by, each)).toSorted(byRank);
     if (overtaken === undefined) return undefined;
-    const isBetween = (step: RecordedStep): boolean =>
-      afterOf(step) >= rankOf(overtaken) && afterOf(step) < rankOf(by);
     const calls = [...this.#steps.values()].filter(({ within }) => within === by.within);
-    const reactions = calls.filter(isBetween);
-    const lacksReaction = this.#listMissing(reactions).length > 0;
-    return { overtaken, by, wasActedOn: reactions.length > 0, lacksReaction };
+    const later = calls.filter((each) => afterOf(each) >= rankOf(overtaken));
+    const lastRank = Math.max(
+      ...calls.filter((each) => afterOf(each) < rankOf(overtaken)).map(rankOf),
+    );
+    const wasActedOn = later.some((each) => afterOf(each) < lastRank);
+    const reactions = later.filter((each) => afterOf(each) < rankOf(by));
+    return { overtaken, by, wasActedOn, lacksReaction: this.#listMissing(reactions).length > 0 };
   }
 
   /** Returns whether a failed attempt has recorded the step, and its retry has had effects without calling that step. */

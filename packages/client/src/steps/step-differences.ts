@@ -111,23 +111,24 @@ export class StepDifferences {
     const deadlineMs = order.deadlineOf(calls, recorder.failures);
     if (performance.now() < deadlineMs) return deadlineMs;
     const blocked = calls.find(({ state }) => state === 'blocked');
-    if (blocked !== undefined || host.options.isStrict || calls.length === 0) {
-      for (const call of calls) call.state = 'stopped';
-      const call = blocked ?? calls.at(-1);
-      const error = describeMismatch(order, call === undefined ? 'returned' : `called ${call.key}`);
-      this.#run.interrupt({ kind: 'threw', error });
-      return undefined;
-    }
+    if (blocked !== undefined || host.options.isStrict || calls.length === 0)
+      return this.#refuse(order, calls, blocked ?? calls.at(-1));
     const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
     const own = open.filter((call) => call.order === order);
     const unplaced = own.filter(({ place }) => place === 'unknown');
     const next = order.findWayOut(held, own);
-    for (const call of next === undefined ? unplaced : []) {
+    if (next !== undefined) return next;
+    // A call that follows ordinary work may be the next step of a branch that has lost a race, so it is the last resort.
+    const prompt = unplaced.filter(({ isPrompt }) => isPrompt);
+    const hasRival = own.some(({ place, isOld }) => isOld && place === 'ordered');
+    if (prompt.length === 0 && unplaced.length > 0 && hasRival && host.hasFreeRetry())
+      return this.#refuse(order, calls, unplaced[0]);
+    for (const call of prompt.length > 0 ? prompt : unplaced) {
       // Only a recorded step can be marked.
       if (call.state === 'running') recordStart(call);
       this.#markAdded(journal, call);
     }
-    return next;
+    return undefined;
   }
 
   /** Records the run's sequence before a pause, unless a rollback or a retry may still need the earlier one. */
@@ -160,6 +161,14 @@ export class StepDifferences {
     // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
     if (doubt?.wasActedOn === true && !hasPassed && host.hasFreeRetry()) return true;
     return missing !== undefined && (doubt !== undefined || host.options.isStrict);
+  }
+
+  /** Fails the attempt of a handler that has made `call`, or has returned, instead of making the missing calls. */
+  #refuse(order: ReplayOrder, stalled: readonly StepCall[], call: StepCall | undefined): undefined {
+    for (const each of stalled) each.state = 'stopped';
+    const next = call === undefined ? 'returned' : `called ${call.key}`;
+    const error = describeMismatch(order, next, this.#run.host.options.isStrict);
+    this.#run.interrupt({ kind: 'threw', error });
   }
 
   /** Lets a call's result precede those of the missing calls. On a cluster without ranks, an optional step does so too. */
@@ -209,10 +218,15 @@ export class StepDifferences {
 }
 
 /** Returns the error for a run that is behind, and whose handler has done `next`. */
-function describeMismatch({ doubt, missing }: ReplayOrder, next: string): RrmqError {
+function describeMismatch(
+  { doubt, missing }: ReplayOrder,
+  next: string,
+  isStrict = false,
+): RrmqError {
+  const reason = isStrict ? 'and strictSteps is set' : 'so it may be on another branch';
   const problem =
     doubt === undefined
-      ? `The handler ${next} instead of the recorded ${missing && stepKey(missing)}, and strictSteps is set.`
+      ? `The handler ${next} instead of the recorded ${missing && stepKey(missing)}, ${reason}.`
       : `The handler got ${doubt.by.key} without having called ${doubt.overtaken.key}, which finished first in an earlier run. It then ${next}, so it may be on another branch.`;
   const advice =
     'If the handler was only slow, a retry waits longer. If its code has changed, roll the change back and redrive the job, or redrive the job with fromStep.';

@@ -40,7 +40,7 @@ export interface WaitForSignalOptions<Payload = unknown> {
   readonly schema?: StandardSchema<unknown, Payload> | undefined;
 }
 
-/** How a step is retried before the handler sees its error. */
+/** How a step is retried before the handler sees its error. Each failed attempt goes to `onError`. */
 export interface StepPolicy {
   /** Number of failed attempts after which the error is final (1 to 1,000), or `null` for no limit. Default: 3. */
   readonly maxFailures?: number | null | undefined;
@@ -49,7 +49,7 @@ export interface StepPolicy {
     | {
         /** Delay after the first failure, in milliseconds. Default: 1,000. */
         readonly initialMs?: number | undefined;
-        /** Longest delay, in milliseconds. Default: 60,000, or `initialMs` if that is longer. */
+        /** Longest delay, in milliseconds. Default: 60,000, or one year if `initialMs` is at least 60,000. */
         readonly maxMs?: number | undefined;
         /** Largest fraction by which a delay is randomly shortened (0 to 1). Default: 0. */
         readonly jitter?: number | undefined;
@@ -67,7 +67,10 @@ export interface StepContext {
   readonly attempt: number;
   /** Works like `job.emit`, but belongs to this attempt even in a callback of a limiter or a shared connection. */
   readonly emit: (value: unknown) => void;
-  /** Identifies this step of this job for another service. It changes only when a redrive with `fromStep` forgets the step. */
+  /**
+   * Identifies this step of this job for another service. It changes only when a redrive with `fromStep` forgets the step.
+   * The key is ASCII text of about 25 characters, plus the URL-encoded step name.
+   */
   readonly idempotencyKey: string;
 }
 

@@ -121,8 +121,6 @@ export class Oracle {
   excusedUntilMs = 0;
   /** Whether an error has escaped, so that a later attempt may take another branch. */
   hasRetried = false;
-  /** Whether the engine has taken the first call of a slow branch for an added step, which is a documented limit. */
-  hasMistakenStep = false;
   readonly #world: Surroundings;
   readonly #facts = new Map<string, string>();
   readonly #thrown: Run[] = [];
@@ -298,8 +296,7 @@ export class Oracle {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
       if (fact === value) continue;
-      if (this.#world.mayGuess(run) && (this.hasMistakenStep || !this.#hasIgnoredWinner(run)))
-        return this.#forget([name]);
+      if (this.#world.mayGuess(run) && !this.#hasIgnoredWinner(run)) return this.#forget([name]);
       const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
       this.#world.report('takes another branch', text);
     }

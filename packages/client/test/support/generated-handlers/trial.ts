@@ -250,7 +250,6 @@ export class Trial {
 
   /** Checks that only a deploy or slow work causes a warning about changed steps. */
   onWarning(text: string): void {
-    this.oracle.hasMistakenStep ||= text.includes(' is new') && !text.includes('"changed');
     // A handler can return before the loser of a race has repeated its last call.
     const hasLoser =
       isConcurrent(this.program.body) && this.oracle.runs.at(-1)?.outcome !== undefined;

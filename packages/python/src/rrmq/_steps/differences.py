@@ -23,7 +23,7 @@ def _describe(key: Key) -> str:
     return f'{"signal" if key[0] else "step"} "{key[1]}"'
 
 
-def describe_mismatch(order: ReplayOrder[Call], call: Call | str) -> RrmqError:
+def describe_mismatch(order: ReplayOrder[Call], call: Call | str, *, is_strict: bool = False) -> RrmqError:
     """Returns the error for a run that is behind, and whose handler has made `call` or has ended."""
     action = call if isinstance(call, str) else f"called {_describe(call.key)}"
     if order.doubt:
@@ -32,7 +32,8 @@ def describe_mismatch(order: ReplayOrder[Call], call: Call | str) -> RrmqError:
         text += f" run. It then {action}, so it may be on another branch."
     else:
         missing = order.missing and _describe(order.missing.key)
-        text = f"The handler {action} instead of the recorded {missing}, and strict_steps is set."
+        reason = "and strict_steps is set" if is_strict else "so it may be on another branch"
+        text = f"The handler {action} instead of the recorded {missing}, {reason}."
     text += " If the handler was only slow, a retry waits longer. If its code has changed, roll the change"
     return RrmqError(f"{text} back and redrive the job, or redrive the job with fromStep.", "step-conflict")
 

@@ -174,16 +174,28 @@ class Ledger:
         blocked = [each for each in stalled if each.state is CallState.BLOCKED]
         unplaced = [each for each in self._unplaced if each.scope is scope and each.place == "unknown"]
         if blocked or self._is_strict or has_returned or order.is_rerun_blocked:
-            for call in stalled:
-                self.stop(call)
-            raise describe_mismatch(order, "returned" if has_returned else (blocked or stalled)[0])
-        for call in () if order.find_way_out(scope.calls, unplaced) else unplaced:
+            raise self._refuse(scope, "returned" if has_returned else (blocked or stalled)[0])
+        if order.find_way_out(scope.calls, unplaced):
+            return
+        # A call that follows ordinary work may continue the loser of a race, so it is the last resort.
+        prompt = [each for each in unplaced if not each.follows_work]
+        pending = (each for each in scope.calls if each.state is not CallState.CLOSED)
+        has_rival = any(each.is_old and each.place == "ordered" for each in pending)
+        if unplaced and not prompt and has_rival and order.has_free_retry:
+            raise self._refuse(scope, unplaced[0])
+        for call in prompt or unplaced:
             del self._unplaced[call]
             self._differences.mark_added(self.journal, call)
             if call.state in (CallState.STARTABLE, CallState.RUNNING):
                 self._record_start(call)
             elif call.state is CallState.QUEUED:
                 self._follow(call, self.journal.steps[call.key])
+
+    def _refuse(self, scope: Scope, call: Call | str) -> RrmqError:
+        """Stops the stalled calls, and returns the error that fails the attempt."""
+        for each in self.list_stalled(scope):
+            self.stop(each)
+        return describe_mismatch(scope.order, call, is_strict=self._is_strict)
 
     def take(self, turn: Turn[Call]) -> Finished | None:
         """Passes a result to the handler, or lets a function run again."""

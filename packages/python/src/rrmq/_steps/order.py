@@ -68,10 +68,10 @@ class Doubt(NamedTuple):
 
     overtaken: Step
     by: Step
-    # Whether the earlier run made a call between the two results, as it would after a race, or a
+    # Whether the earlier run made a call after the first result while a rival was pending, or a
     # later one that was skipped.
     was_acted_on: bool
-    # Whether such a call is missing too, so that the code has not simply gone on without the overtaken step.
+    # Whether a call between the two results is missing too, so that the code has not simply gone on.
     lacks_reaction: bool
 
 
@@ -132,12 +132,15 @@ class ReplayOrder(Generic[C]):
         return bool(self._moved or self.skipped or (self._unplaced and not self.missing))
 
     @property
+    def has_free_retry(self) -> bool:
+        return self._delivery.attempt == 1 and not self._delivery.is_last_attempt
+
+    @property
     def is_guarded(self) -> bool:
         """Whether calls must have no effect, because the run could be on another branch."""
-        has_free_retry = self._delivery.attempt == 1 and not self._delivery.is_last_attempt
         if self.doubt and self.doubt.was_acted_on:
             # A retry shows whether the code was only slow, or whether a deploy has removed the step.
-            if has_free_retry and not self._has_passed:
+            if self.has_free_retry and not self._has_passed:
                 return True
             # The code may still call the winner of the race after a pending added step.
             is_awaited = self.doubt.overtaken.key not in self._called
@@ -276,13 +279,13 @@ class ReplayOrder(Generic[C]):
         if first is None or first.call.place == "unknown" or (first.is_rerun and unplaced):
             return False
         missing_rank = self._find_missing_rank()
-        has_passed = any(
-            "after" in (step := self._steps[each.key]).fields and step.after >= missing_rank
-            for each in calls
-            if each.is_old and each.place == "ordered" and not each.follows_work
-        )
+        old = [(each, self._steps[each.key]) for each in calls if each.is_old and each.place == "ordered"]
+        early = [each for each, step in old if "after" in step.fields and step.after >= missing_rank]
+        has_passed = any(not each.follows_work for each in early)
+        # An early call that follows ordinary work outweighs only the new calls that do so too.
+        is_removal = bool(early) if all(each.follows_work for each in unplaced) else has_passed
         doubt = self._find_doubt(first.step, self._list_missing())
-        if unplaced and (not has_passed or (doubt and doubt.lacks_reaction)):
+        if unplaced and (not is_removal or (doubt and doubt.lacks_reaction)):
             return False
         # After a skip, such a call can also be the code that follows both branches of a race.
         self._has_passed |= has_passed and not (self.skipped or self.doubt)
@@ -338,9 +341,11 @@ class ReplayOrder(Generic[C]):
         if not overtaken:
             return None
         first, within = min(overtaken, key=lambda step: step.rank), by.fields.get("within")
-        calls = (each for each in self._steps.values() if each.fields.get("within") == within)
+        calls = [each for each in self._steps.values() if each.fields.get("within") == within]
+        last_rank = max(each.rank for each in (by, *calls) if each.after < first.rank)
+        was_acted_on = any(first.rank <= each.after < last_rank for each in calls)
         reactions = [each.key for each in calls if first.rank <= each.after < by.rank]
-        return Doubt(first, by, bool(reactions), any(key not in self._called for key in reactions))
+        return Doubt(first, by, was_acted_on, any(key not in self._called for key in reactions))
 
     def _is_early(self, rank: float) -> bool:
         missing = self.missing
