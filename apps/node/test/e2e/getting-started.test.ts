@@ -71,7 +71,12 @@ describe('the Express guide', () => {
       child.kill(signal);
       return (await exited)[0];
     };
-    return { stop, [Symbol.asyncDispose]: async () => void (await stop('SIGKILL')) };
+    return {
+      stop,
+      async [Symbol.asyncDispose](): Promise<void> {
+        await stop('SIGKILL');
+      },
+    };
   }
 
   it('accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
