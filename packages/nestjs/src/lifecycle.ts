@@ -1,3 +1,4 @@
+import * as nest from '@nestjs/common';
 import type { DiscoveryService } from '@nestjs/core';
 import { type Middleware, type RrmqClient, connect } from '@rrmq/client';
 import { Subject } from 'rxjs';
@@ -9,6 +10,14 @@ import { findMethods } from './processors.ts';
 
 /** Leaves time to release jobs within the default grace period of Kubernetes, which is 30 seconds. */
 const SHUTDOWN_TIMEOUT_MS = 25_000;
+
+/** Nest does not export its version, but `IntrinsicException` is new in version 11. */
+function warnAboutOldNest(): void {
+  if (Object.hasOwn(nest, 'IntrinsicException')) return;
+  new nest.Logger('RrmqModule').warn(
+    'RRMQ does not support NestJS 10 or earlier. These versions run the shutdown hooks in another order, so your providers can be destroyed while jobs are still running. Upgrade to NestJS 11 or later.',
+  );
+}
 
 /** Starts and stops the client, the consumers and the relay. `module.ts` ties each method to a lifecycle hook. */
 export class RrmqLifecycle {
@@ -43,6 +52,7 @@ export class RrmqLifecycle {
     if (!Number.isInteger(shutdownTimeoutMs) || shutdownTimeoutMs < 0)
       throw new RangeError('shutdownTimeoutMs must be a whole number of milliseconds.');
     checkMiddleware('RrmqModule', middleware);
+    warnAboutOldNest();
     this.#options = { ensureTopics, consume, relay, shutdownTimeoutMs };
     this.#middleware = middleware;
     this.#discovery = discovery;
