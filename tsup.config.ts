@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { defineConfig, type Options } from 'tsup';
+import { licenseNotices } from './tsup.licenses.ts';
 
 type PluginBuild = Parameters<NonNullable<Options['esbuildPlugins']>[number]['setup']>[0];
 
@@ -13,6 +14,7 @@ const common = {
   dts: false, // `tsc` writes the declarations (the `types` task), because tsup is slower and needs an older TypeScript.
   clean: true,
   silent: true,
+  esbuildPlugins: [licenseNotices],
 } satisfies Options;
 
 const entries = [
@@ -90,6 +92,7 @@ const compiledProgram: Options = {
   esbuildPlugins: [
     { name: 'lean dependencies', setup: makeLean },
     { name: 'late modules of Node.js', setup: loadLate },
+    licenseNotices,
   ],
   onSuccess: () => cp('node_modules/@rrmq/dashboard/dist', 'dist/ui', { recursive: true }),
 };
@@ -114,18 +117,21 @@ const page: Options = {
  * once.
  */
 function makeLean(build: PluginBuild): void {
+  const replace = (filter: RegExp, contents: string): void => {
+    // The namespace keeps the replaced library out of the license notices.
+    build.onResolve({ filter }, ({ path }) => ({ path, namespace: 'replaced' }));
+    build.onLoad({ filter, namespace: 'replaced' }, () => ({ contents }));
+  };
   // Express is used only for routing. It loads much faster without its body and query parsers, file serving and MIME
   // type database.
-  const unused = /[\\/](?:body-parser|mime-db|qs[\\/]lib|send|serve-static)[\\/]index\.js$/;
-  build.onLoad({ filter: unused }, () => ({ contents: 'module.exports = {};' }));
+  replace(/^(?:body-parser|mime-db|qs|send|serve-static)$/, 'module.exports = {};');
   // The real module captures a stack trace to find its caller, which is slow.
-  build.onLoad({ filter: /[\\/]depd[\\/]index\.js$/ }, () => ({
-    contents: `module.exports = () => Object.assign(() => {}, { function: (call) => call, property: () => {} });`,
-  }));
+  replace(
+    /^depd$/,
+    'module.exports = () => Object.assign(() => {}, { function: (call) => call, property: () => {} });',
+  );
   // LMDB would use this module to encode values, but the store passes only raw bytes.
-  build.onLoad({ filter: /[\\/]msgpackr[\\/]node-index\.js$/ }, () => ({
-    contents: 'export const Encoder = undefined;',
-  }));
+  replace(/^msgpackr$/, 'export const Encoder = undefined;');
   // LMDB's native binary stays in the installed package, so resolve it from there.
   build.onLoad({ filter: /[\\/]lmdb[\\/][\w-]+\.js$/ }, async ({ path }) => {
     const text = await readFile(path, 'utf8');

@@ -12,9 +12,10 @@ RUN pnpm install --frozen-lockfile \
   && pnpm --filter=./apps/cli --config.inject-workspace-packages=true deploy --prod --ignore-scripts /opt/rrmq \
   && cp deploy/health-check.cjs LICENSE /opt/rrmq/
 
-# Copy only the node binary (no npm, yarn or headers) and libatomic, which Debian's slim image lacks.
+# Copy only the node binary (no npm, yarn or headers), its license notices and libatomic, which Debian's slim image lacks.
 FROM debian:trixie-slim
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
+COPY --from=build /usr/local/LICENSE /usr/local/share/doc/node/LICENSE
 COPY --from=build /usr/lib/*-linux-gnu/libatomic.so.1 /usr/lib/
 COPY --from=build /opt/rrmq /opt/rrmq
 RUN ln -s /opt/rrmq/bin/rrmq.js /usr/local/bin/rrmq \

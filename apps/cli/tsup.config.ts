@@ -1,10 +1,15 @@
 import { type Options, defineConfig } from 'tsup';
 import shared from '../../tsup.config.ts';
+import { licenseNotices } from '../../tsup.licenses.ts';
 import { computedFiles, lateFiles, leanGot } from '../../tsup.plugins.ts';
 
 export default defineConfig({
   ...(shared as Options),
   entry: ['src/main.ts'],
   removeNodeProtocol: false, // `lateFiles` matches on the `node:` prefix.
-  esbuildPlugins: [computedFiles, lateFiles({ plugins: [leanGot] })],
+  esbuildPlugins: [
+    computedFiles,
+    lateFiles({ plugins: [leanGot, licenseNotices] }),
+    licenseNotices,
+  ],
 });

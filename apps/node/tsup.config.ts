@@ -1,5 +1,6 @@
 import { type Options, defineConfig } from 'tsup';
 import shared from '../../tsup.config.ts';
+import { licenseNotices } from '../../tsup.licenses.ts';
 
 const server: Options = {
   ...(shared as Options),
@@ -19,6 +20,7 @@ const embedded: Options = {
   target: 'node20',
   removeNodeProtocol: false,
   silent: true,
+  esbuildPlugins: [licenseNotices],
   esbuildOptions(options, { format }) {
     if (format !== 'cjs') return;
     options.define = { 'import.meta.url': '__fileUrl' };

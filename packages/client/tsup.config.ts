@@ -2,10 +2,12 @@
  * Builds the SDK three times: as an ES module and as CommonJS for Node.js, and as one ES module for browsers and edge
  * runtimes. See docs/decisions/0033-sdk.md.
  */
-import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { createRequire } from 'node:module';
+import { resolve } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
+import { licenseNotices } from '../../tsup.licenses.ts';
 import { type Plugin, computedFiles, lateFiles, leanGot } from '../../tsup.plugins.ts';
 
 /** Uses `x.web.ts` wherever the source imports an `x.ts` that has such a counterpart. */
@@ -37,39 +39,9 @@ const realTimers: Plugin = {
   },
 };
 
-/** The folders of the packages that the builds for Node.js contain. */
-const bundledFolders = new Set<string>();
-
-const listPackages: Plugin = {
-  name: 'list packages',
-  setup(build) {
-    build.initialOptions.metafile = true;
-    build.onEnd(({ metafile }) => {
-      for (const input of Object.keys(metafile?.inputs ?? {})) {
-        const [folder] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? [];
-        if (folder !== undefined) bundledFolders.add(folder);
-      }
-    });
-  },
-};
-
-/** Writes the licenses of the bundled packages next to the bundles. */
-async function writeLicenses(): Promise<void> {
-  const texts = [...bundledFolders].toSorted().map((folder) => {
-    const found = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
-    const { name, version, license } = JSON.parse(
-      readFileSync(join(folder, 'package.json'), 'utf8'),
-    ) as Record<string, string>;
-    const text = found === undefined ? '' : readFileSync(join(folder, found), 'utf8');
-    return `${name} ${version} (${license})\n\n${text}`;
-  });
-  await writeFile('dist/third-party-licenses.txt', texts.join('\n---\n\n'));
-}
-
 /** Writes the types for `require`. They refer to the ES module's types, and redeclare each exported value. */
 async function writeCommonJsTypes(): Promise<void> {
-  const exported = readFileSync('src/index.ts', 'utf8').replaceAll(/\/\*.*?\*\//gs, '');
-  const names = [...exported.matchAll(/(?<=[{,]\s*)\w+(?=\s*[,}])/g)].map(([name]) => name);
+  const names = Object.keys(createRequire(import.meta.url)(resolve('dist/index.cjs')) as object);
   const from = "from './index.js' with { 'resolution-mode': 'import' };";
   const lines = names.flatMap((name) => [
     `export declare const ${name}: typeof sdk.${name};`,
@@ -97,13 +69,13 @@ const node = {
   noExternal: [/^(?!node:)/],
   esbuildPlugins: [
     computedFiles,
-    lateFiles({ plugins: [leanGot, realTimers, listPackages], shared: [TIMERS] }),
-    listPackages,
+    lateFiles({ plugins: [leanGot, realTimers, licenseNotices], shared: [TIMERS] }),
+    licenseNotices,
   ],
 } satisfies Options;
 
 export default defineConfig([
-  { ...node, format: ['esm'], sourcemap: true, onSuccess: writeLicenses },
+  { ...node, format: ['esm'], sourcemap: true },
   // Jest cannot `require` an ES module.
   { ...node, format: ['cjs'], onSuccess: writeCommonJsTypes },
   {
@@ -117,6 +89,6 @@ export default defineConfig([
     // publint overlooks a minified `export` and would mistake the file for CommonJS.
     banner: { js: 'export {};' },
     sourcemap: true,
-    esbuildPlugins: [webFiles, computedFiles],
+    esbuildPlugins: [webFiles, computedFiles, licenseNotices],
   },
 ]);

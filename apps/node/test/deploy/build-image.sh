@@ -32,6 +32,7 @@ if ! buildah inspect --type image "$node" >/dev/null 2>&1; then
   files=$(buildah mount "$container")
   mkdir -p "$files/usr/local/lib/node_modules"
   cp "$folder/npm/node_modules/$binary/bin/node" "$files/usr/local/bin/"
+  cp "$folder/npm/node_modules/$binary/LICENSE" "$files/usr/local/"
   cp -r "$folder/npm/node_modules/npm" "$files/usr/local/lib/node_modules/"
   ln -s ../lib/node_modules/npm/bin/npm-cli.js "$files/usr/local/bin/npm"
   # Give the build this machine's npm registry and CA settings.

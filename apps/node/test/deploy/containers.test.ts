@@ -48,6 +48,16 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
     );
     expect(Object.keys(readImage().Volumes)).toEqual(['/data']);
     expect(await shell('rrmq --version && rrmq-node --version')).toMatch(/^\S+\n\S+\n$/);
+    for (const folder of [
+      'dist',
+      'node_modules/rrmq-node/dist',
+      'node_modules/rrmq-node/dist/ui',
+    ]) {
+      expect(await shell(`cat /opt/rrmq/${folder}/third-party-licenses.txt`)).toContain(
+        'Copyright',
+      );
+    }
+    expect(await shell('cat /usr/local/share/doc/node/LICENSE')).toContain('Node.js contributors');
     const tag = 'node --heap-growing-percent=300 -p "v8.cachedDataVersionTag()"';
     expect(await shell(`ls /opt/rrmq/node_modules/rrmq-node/dist/*.$(${tag}).compiled`)).not.toBe(
       '',

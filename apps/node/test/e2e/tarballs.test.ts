@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -74,22 +74,42 @@ async function useAll(project: InstalledProject, name: string): Promise<void> {
   await useSdk(project, name, node.url);
 }
 
-/** The compiler takes a right call and refuses a wrong one, so the types are there and not `any`. */
-async function useTypes(project: InstalledProject, name: string): Promise<void> {
-  writeFileSync(
-    project.folder.file('typed.ts'),
-    `import { connect } from '${name}';
-     await connect('').topics.create('letters', { leaseMs: 1000 });
-     // @ts-expect-error
-     await connect('').topics.create('letters', { leaseMs: 'long' });`,
-  );
+/** Runs the compiler without `skipLibCheck`, so that it also reports errors in the packages' declarations. */
+async function compile(project: InstalledProject, ...args: readonly string[]): Promise<void> {
   const modules = join(repository, 'node_modules');
-  const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'esnext'];
-  const ofNode = ['--typeRoots', join(modules, '@types'), '--types', 'node'];
-  expect(await project.run(join(modules, '.bin/tsc'), ...flags, ...ofNode, 'typed.ts')).toBe('');
+  const flags = '--strict --module nodenext --target es2023 --types node --typeRoots'.split(' ');
+  const errors = await project
+    .run(join(modules, '.bin/tsc'), ...flags, join(modules, '@types'), ...args)
+    .catch((error: Error & { stdout: string }) => error.message + error.stdout);
+  expect(errors).toBe('');
 }
 
-const TEST_NESTJS = { 11: '11.2.14', 12: '12.6.3' };
+/**
+ * Checks that the compiler accepts a right call and refuses a wrong one, in an ES module and in CommonJS. It also checks
+ * the declarations of the other entry points.
+ */
+async function useTypes(
+  project: InstalledProject,
+  name: string,
+  ...others: readonly string[]
+): Promise<void> {
+  const files = ['typed.mts', 'typed.cts'];
+  for (const file of files) {
+    writeFileSync(
+      project.folder.file(file),
+      `import { type Cascading, RrmqError, connect } from '${name}';
+       ${others.map((other, index) => `import * as other${index} from '${other}';`).join('')}
+       export const getCode = (error: unknown) => error instanceof RrmqError && error.code;
+       export type Both = [Cascading, RrmqError];
+       void connect('').topics.create('letters', { leaseMs: 1000 });
+       // @ts-expect-error
+       void connect('').topics.create('letters', { leaseMs: 'long' });`,
+    );
+  }
+  await compile(project, '--noEmit', ...files);
+}
+
+const TEST_NESTJS = { 10: '10.4.22', 11: '11.2.14', 12: '12.6.3' };
 
 /** Returns the packages that the NestJS and outbox guides need. */
 const listPeers = (major: keyof typeof TEST_NESTJS): string[] => [
@@ -119,15 +139,7 @@ async function useGuides(
     writeFileSync(project.folder.file(file), code);
     return file;
   });
-  const modules = join(repository, 'node_modules');
-  const flags =
-    '--strict --skipLibCheck --module nodenext --target es2023 --experimentalDecorators --emitDecoratorMetadata --types node --typeRoots';
-  await project.run(
-    join(modules, '.bin/tsc'),
-    ...flags.split(' '),
-    join(modules, '@types'),
-    ...files,
-  );
+  await compile(project, '--experimentalDecorators', '--emitDecoratorMetadata', ...files);
   expect(await project.run(process.execPath, 'app.test.js')).toContain(
     'Sending a welcome email to ada@example.com',
   );
@@ -147,6 +159,39 @@ async function useGuides(
   expect(printed).toBe('{ orderId: 42 }\n');
   const stuck = await postgres.pool.query(readSnippets('outbox.md', 'sql', prefix).join(''));
   expect(stuck.rows).toEqual([]);
+}
+
+/** Starts and stops an application with the module, and returns the warnings that it logs. */
+const startNest = (project: InstalledProject, name: string): Promise<string> =>
+  project.evaluate(`
+    import { NestFactory } from '@nestjs/core';
+    import { RrmqModule } from '${name}';
+    const root = RrmqModule.forRoot({ urls: 'http://127.0.0.1:7001' });
+    await (await NestFactory.createApplicationContext(root, { logger: ['warn'] })).close();`);
+
+/** Returns the names of the libraries that a package's notices cover, and checks that each has a license text. */
+function listNotices(folder: string): string[] {
+  const file = join(folder, 'third-party-licenses.txt');
+  const notices = existsSync(file) ? readFileSync(file, 'utf8').split(/\n---\n\n(?=\S+ \d)/) : [];
+  for (const notice of notices) expect(notice).toMatch(/copyright/i);
+  return notices.map((notice) => notice.slice(0, notice.indexOf(' ')));
+}
+
+/** Returns the libraries whose source paths the bundler has left in a folder's scripts and source maps. */
+function findBundled(folder: string): string[] {
+  const paths = /node_modules\/\.pnpm\/[^/]+\/node_modules\/((?:@[^/]+\/)?[^/]+)/g;
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((file) => /\.(?:c?js|map)$/.test(file) && !file.startsWith('node_modules'))
+    // The server's bundle continues long strings on the next line.
+    .map((file) => readFileSync(join(folder, file), 'utf8').replaceAll('\\\n', ''))
+    .flatMap((text) => [...text.matchAll(paths)]);
+  return [...new Set(names.map(([, name = '']) => name))];
+}
+
+/** Unpacks a tarball, and returns its `dist` folder. */
+function unpack(name: string, folder: TempFolder): string {
+  execFileSync('tar', ['-xzf', packed(name), '-C', folder.path]);
+  return folder.file('package/dist');
 }
 
 const WITH_INTEGRATIONS = [
@@ -172,10 +217,40 @@ describe('the packed files', () => {
     expect(text).not.toMatch(/catalog:|workspace:/);
   });
 
+  it.each(ALL.filter((name) => name !== 'rrmq'))(
+    '%s has the license of each library in its bundles',
+    (name) => {
+      using folder = new TempFolder();
+      const dist = unpack(name, folder);
+      expect(listNotices(dist)).toEqual(expect.arrayContaining(findBundled(dist)));
+    },
+  );
+
+  it('rrmq has the licenses of what its parts bundle, and not of what they leave out', () => {
+    using folder = new TempFolder();
+    const parts = join(unpack('rrmq', folder), 'node_modules');
+    const expected = {
+      'rrmq-node': ['croner', 'express', 'helmet', 'lmdb', 'pino'],
+      '@rrmq/cli': ['commander', 'got', 'picocolors', 'yaml'],
+      '@rrmq/client': ['eventsource-parser', 'got', 'zod'],
+    };
+    for (const [name, libraries] of Object.entries(expected)) {
+      const dist = join(parts, name, 'dist');
+      const [notices, bundled] = [listNotices(dist), findBundled(dist)];
+      expect(bundled).not.toEqual([]);
+      expect(notices).toEqual(expect.arrayContaining([...libraries, ...bundled]));
+      for (const unused of ['body-parser', 'depd', 'msgpackr'])
+        expect(notices).not.toContain(unused);
+    }
+    const dashboard = listNotices(join(parts, 'rrmq-node/dist/ui'));
+    expect(dashboard).toEqual(['eventsource-parser', 'preact', 'uplot']);
+  });
+
   it('rrmq alone gives both commands, the dashboard and the SDK', async () => {
     using project = new InstalledProject();
     await project.install(packed('rrmq'));
     await useAll(project, 'rrmq');
+    await useTypes(project, 'rrmq', 'rrmq/embedded', 'rrmq/outbox');
     // Jest loads the CommonJS files, because it cannot require an ES module.
     const flags = ['--no-experimental-require-module', '--print'];
     const printed = await project.run(process.execPath, ...flags, "typeof require('rrmq').connect");
@@ -191,6 +266,14 @@ describe('the packed files', () => {
     using project = new InstalledProject();
     await project.install(...WITH_INTEGRATIONS, ...listPeers(12));
     await useGuides(project, 'module');
+    await useTypes(project, '@rrmq/client', '@rrmq/nestjs', '@rrmq/outbox');
+    expect(await startNest(project, '@rrmq/nestjs')).toBe('');
+  });
+
+  it('rrmq/nestjs warns at startup with NestJS 10', async () => {
+    using project = new InstalledProject();
+    await project.install(packed('rrmq'), ...listPeers(10));
+    expect(await startNest(project, 'rrmq/nestjs')).toContain('does not support NestJS 10');
   });
 });
 
@@ -299,11 +382,12 @@ function describeOtherWays(): void {
     expect(project.ownPackages).toEqual([`node_modules/${name}`]);
   });
 
-  it('all ten install together, and each library loads', async () => {
+  it('all ten install together, and each library loads and has valid types', async () => {
     using project = new InstalledProject();
     await project.install(...ALL.map(packed));
     expect(project.ownPackages).toHaveLength(ALL.length);
     await project.evaluate(LIBRARIES.map((name) => `import '${name}';`).join(''));
+    await useTypes(project, '@rrmq/client', 'rrmq-node/embedded', ...LIBRARIES);
     await useCommands(project, project.folder.file('node_modules/.bin'));
   });
 }
