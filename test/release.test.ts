@@ -1,4 +1,5 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   cpSync,
   existsSync,
@@ -10,8 +11,11 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { type IncomingMessage, createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 
@@ -104,7 +108,7 @@ describe('a release', () => {
       version: '90.0.0',
       bugs: 'https://example.com/shop/rrmq/issues',
       repository: { url: 'git+https://example.com/shop/rrmq.git', directory: 'packages/queue' },
-      publishConfig: { access: 'public', provenance: true },
+      publishConfig: { access: 'public' },
       peerDependencies: { '@rrmq/raft': '90.0.0' },
     });
     expect(packedManifest('rrmq')).not.toHaveProperty('private');
@@ -126,7 +130,10 @@ describe('a release', () => {
   });
 
   it('is committed and tagged once, and its tag is packed again to the same bytes', () => {
-    expect(release('90.0.0').status).toBe(0);
+    expect(release('90.0.0')).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining('npm login'),
+    });
     for (const file of MANIFESTS)
       expect(JSON.parse(read(file))).toHaveProperty('version', '90.0.0');
     expect(read(PYPROJECT)).toContain('\nversion = "90.0.0"\n');
@@ -152,7 +159,10 @@ describe('a release', () => {
 
     writeFileSync(join(copy, 'CHANGELOG.md'), CHANGELOG);
     git('commit', '--quiet', '--all', '--message', 'Add a feature');
-    expect(release('90.1.0').status).toBe(0);
+    expect(release('90.1.0')).toMatchObject({
+      status: 0,
+      stdout: expect.not.stringContaining('npm login'),
+    });
     expect(read('start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.1.0`.\n');
   });
 
@@ -172,5 +182,112 @@ describe('a release', () => {
     writeFileSync(join(copy, 'notes.txt'), '');
     expect(release(...args)).toMatchObject({ status: 1, stderr: expect.stringContaining(reason) });
     expect(read('CHANGELOG.md')).toBe(CHANGELOG);
+  });
+});
+
+/** A registry on loopback that has npm's rules for logins, one-time passwords, similar names and scanning. */
+class Registry {
+  readonly packages = new Map<string, unknown>();
+  /** The names whose uploads are refused. */
+  readonly similar = new Set<string>();
+  /** The packages that are accepted but not yet visible. */
+  readonly scanning = new Set<string>();
+  /** The valid one-time passwords. Each allows one upload. */
+  readonly passwords = new Set<string>();
+  isDown = false;
+  readonly server = createServer((request, response) => {
+    void this.#respond(request).then(([status, body]) =>
+      response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body)),
+    );
+  });
+
+  async #respond(request: IncomingMessage): Promise<[status: number, body: unknown]> {
+    const name = decodeURIComponent(request.url?.slice(1) ?? '');
+    if (this.isDown) return [503, { error: 'Service Unavailable' }];
+    if (request.method === 'GET') {
+      const isVisible = this.packages.has(name) && !this.scanning.has(name);
+      return isVisible ? [200, this.packages.get(name)] : [404, { error: 'Not found' }];
+    }
+    const upload = await json(request);
+    if (request.headers.authorization !== 'Bearer session') return [404, { error: 'Not found' }];
+    if (!this.passwords.delete(String(request.headers['npm-otp']))) {
+      return [401, { error: 'You must provide a one-time pass.' }];
+    }
+    if (this.similar.has(name))
+      return [403, { error: 'Package name too similar to existing packages' }];
+    if (this.packages.has(name))
+      return [409, { error: 'Cannot publish over previously staged version' }];
+    this.packages.set(name, upload);
+    return [200, {}];
+  }
+}
+
+describe('publishing from a login', () => {
+  let npm: Registry;
+
+  /** Runs the script with a fresh one-time password, and with none of this machine's npm settings. */
+  function publish(token = 'session'): Promise<{ isOk: boolean; output: string }> {
+    const address = `//127.0.0.1:${(npm.server.address() as AddressInfo).port}/`;
+    const settings = [`${address}:_authToken=${token}`, 'fetch-retries=0', 'update-notifier=false'];
+    const home = join(copy, 'out');
+    mkdirSync(home, { recursive: true });
+    writeFileSync(join(home, '.npmrc'), settings.join('\n'));
+    npm.passwords.add('123456');
+    const args = ['scripts/release/publish.mjs', `--registry=http:${address}`, '--otp=123456'];
+    const options = { cwd: copy, env: { PATH: process.env['PATH'], HOME: home } };
+    return new Promise((resolve) => {
+      execFile(process.execPath, args, options, (error, stdout, stderr) =>
+        resolve({ isOk: error === null, output: stdout + stderr }),
+      );
+    });
+  }
+
+  const failure = (text: string) => ({ isOk: false, output: expect.stringContaining(text) });
+
+  beforeEach(async () => {
+    npm = new Registry();
+    await once(npm.server.listen(0, '127.0.0.1'), 'listening');
+    // Each package costs two runs of npm, so only `rrmq` and the SDK stay public.
+    for (const file of FOLDERS.map((folder) => `${folder}/package.json`)) {
+      if (file.startsWith('packages/client/')) continue;
+      writeFileSync(join(copy, file), read(file).replace('"public"', '"restricted"'));
+    }
+    git('commit', '--quiet', '--all', '--message', 'Publish fewer packages');
+  });
+
+  afterEach(() => void npm.server.close());
+
+  it('publishes nothing unless the registry accepts the name rrmq', async () => {
+    expect(await publish()).toEqual(failure('This commit is not a release'));
+    release('90.0.0');
+    npm.isDown = true;
+    expect(await publish()).toEqual(failure('Could not look up rrmq'));
+    npm.isDown = false;
+    expect(await publish('expired')).toEqual(failure('Check that "npm login" has succeeded'));
+    npm.similar.add('rrmq');
+    expect(await publish()).toEqual(failure('npm refused the name rrmq. Do not push the tag'));
+    expect(npm.packages.size).toBe(0);
+
+    const versions = { '90.0.0': { name: 'rrmq', version: '90.0.0' } };
+    npm.packages.set('rrmq', { name: 'rrmq', versions, 'dist-tags': { latest: '90.0.0' } });
+    expect(await publish()).toEqual(failure('does not come from this repository'));
+    expect(npm.packages.size).toBe(1);
+  });
+
+  it('continues after an interruption', async () => {
+    release('90.0.0');
+    expect(await publish()).toEqual(failure('npm needs a new one-time password'));
+    expect([...npm.packages.keys()]).toEqual(['rrmq']);
+    npm.scanning.add('rrmq');
+    expect(await publish()).toEqual(failure('Wait 15 minutes'));
+    npm.scanning.clear();
+    expect(await publish()).toEqual({
+      isOk: true,
+      output: 'rrmq@90.0.0 is already published.\n+ @rrmq/client@90.0.0\n',
+    });
+    expect(npm.packages.get('@rrmq/client')).toMatchObject({
+      access: 'public',
+      'dist-tags': { latest: '90.0.0' },
+    });
   });
 });

@@ -50,7 +50,10 @@ jobs:
       - uses: actions/upload-pages-artifact@v5
         with:
           path: site/dist
+          # By default the artifact expires after a day, and a later rerun of a failed job could not deploy it.
+          retention-days: 30
 
+  # This job uses trusted publishing, which cannot create a package. A maintainer publishes the first version of each.
   npm:
     needs: [ci, build]
     runs-on: ubuntu-24.04
@@ -72,11 +75,10 @@ jobs:
           name: packages
           path: out/release
       - run: node scripts/release/publish.mjs
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
 
+  # Nothing else is published until npm has accepted every name.
   pypi:
-    needs: [ci, build]
+    needs: npm
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release
@@ -92,7 +94,7 @@ jobs:
           skip-existing: true
 
   image:
-    needs: [ci, build]
+    needs: pypi
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     environment: release
@@ -129,7 +131,7 @@ jobs:
 
   # The site tells readers to install the packages, so it goes last. A prerelease leaves the site unchanged.
   site:
-    needs: [npm, pypi]
+    needs: image
     if: ${{ !contains(github.ref_name, '-') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 15

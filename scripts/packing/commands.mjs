@@ -1,11 +1,28 @@
 import { spawnSync } from 'node:child_process';
 import { readPackage, root } from './workspace.mjs';
 
-/** @import { SpawnSyncOptions } from 'node:child_process' */
+/** @import { SpawnSyncOptions, SpawnSyncReturns } from 'node:child_process' */
 
 /** npm, npx and pnpm are .cmd files on Windows, which only a shell starts. */
 const needsShell = (/** @type {string} */ command) =>
   process.platform === 'win32' && ['npm', 'npx', 'pnpm'].includes(command);
+
+/**
+ * Runs a command in the repository root, and returns its result even if it fails.
+ * @param {string} command
+ * @param {readonly string[]} args
+ * @param {SpawnSyncOptions} [options]
+ * @returns {SpawnSyncReturns<string | Buffer>}
+ */
+export function attempt(command, args, options = {}) {
+  const shell = needsShell(command);
+  return spawnSync(command, shell ? args.map((arg) => `"${arg}"`) : args, {
+    cwd: root,
+    stdio: ['ignore', 'pipe', 'inherit'],
+    shell,
+    ...options,
+  });
+}
 
 /**
  * Runs a command in the repository root and throws if it fails. Returns its output, unless `stdio` redirects it.
@@ -14,18 +31,8 @@ const needsShell = (/** @type {string} */ command) =>
  * @param {SpawnSyncOptions} [options]
  * @returns {string}
  */
-export function run(command, args, options = {}) {
-  const shell = needsShell(command);
-  const { status, error, stdout } = spawnSync(
-    command,
-    shell ? args.map((arg) => `"${arg}"`) : args,
-    {
-      cwd: root,
-      stdio: ['ignore', 'pipe', 'inherit'],
-      shell,
-      ...options,
-    },
-  );
+export function run(command, args, options) {
+  const { status, error, stdout } = attempt(command, args, options);
   if (status !== 0) {
     throw new Error(`The command "${command} ${args.join(' ')}" failed.`, { cause: error });
   }

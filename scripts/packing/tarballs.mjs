@@ -119,7 +119,7 @@ function manifestOf(each, release) {
     homepage: `${release.repository}#readme`,
     bugs: `${release.repository}/issues`,
     repository: { type: 'git', url: `git+${release.repository}.git`, directory },
-    publishConfig: { access: 'public', provenance: true },
+    publishConfig: { access: 'public' },
   };
 }
 

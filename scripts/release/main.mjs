@@ -95,8 +95,14 @@ exitOnError(() => {
   );
   if (isDry || changes.size === 0) return;
 
+  const isFirst = git('tag', '--list', 'v*') === '';
   writeChanges(changes);
   git('commit', '--all', '--message', `Release ${version}`);
   git('tag', '--annotate', `v${version}`, '--message', `Release ${version}`);
-  console.log(`Committed and tagged. To publish, run: git push origin HEAD v${version}`);
+  console.log('Committed and tagged.');
+  if (isFirst) {
+    console.log('The workflow cannot create npm packages, so run these commands before you push:');
+    console.log('  npm login\n  node scripts/release/publish.mjs');
+  }
+  console.log(`To start the release workflow, run: git push origin HEAD v${version}`);
 });

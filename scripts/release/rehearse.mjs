@@ -1,6 +1,6 @@
 /**
  * Rehearses a release of the last commit, without changing this repository or publishing anything outside this machine.
- * It releases a scratch clone to a registry on loopback, builds the wheel, and then follows the tutorial with the
+ * It releases a scratch clone to a registry on loopback, builds the wheel, and then follows the quick start with the
  * published packages. Ports 4873 and 7001 to 7003 must be free. Usage: `pnpm release:rehearse <version>`.
  */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { exitOnError, fetchNode, installDependencies, pnpm, run } from '../packi
 import { listPublicPackages } from '../packing/tarballs.mjs';
 import { root } from '../packing/workspace.mjs';
 import { withServer } from './processes.mjs';
-import { followTutorial } from './tutorial.mjs';
+import { followQuickStart } from './quick-start.mjs';
 
 /** The last version that runs on Node.js 20. It is not in the workspace, so that `npm start` does not install it. */
 const VERDACCIO = 'verdaccio@6.8.0';
@@ -122,7 +122,7 @@ async function useRelease(scratch, version, nodeVersion) {
     npm_config_cache: join(scratch, 'cache'),
     npm_config_audit: 'false',
   };
-  await followTutorial(join(scratch, 'clone'), folder, env, (cwd) => {
+  await followQuickStart(join(scratch, 'clone'), folder, env, (cwd) => {
     const versions = ['rrmq', 'rrmq-node'].map((name) =>
       run(`node_modules/.bin/${name}`, ['--version'], { cwd, env }),
     );
@@ -139,7 +139,7 @@ async function useRelease(scratch, version, nodeVersion) {
     run('node', ['--input-type=module', '--eval', imports.join('')], { cwd, env });
     run(join(scratch, 'python/bin/python'), ['-c', FIRST_PYTHON_JOB], { cwd, stdio: 'inherit' });
   });
-  console.log(`The tutorial ran on Node.js ${node.found}, and every package loads.`);
+  console.log(`The quick start ran on Node.js ${node.found}, and every package loads.`);
 }
 
 exitOnError(async () => {
@@ -159,13 +159,15 @@ exitOnError(async () => {
   });
 
   await withRegistry(join(scratch, 'registry'), async () => {
-    // npm needs a token, although this registry accepts anyone.
+    // npm needs a login, although this registry accepts anyone.
+    const login = join(scratch, 'npmrc');
+    writeFileSync(login, `${REGISTRY.replace('http:', '')}:_authToken=rehearsal\n`);
     const options = {
       cwd: clone,
-      env: { ...userEnv, NPM_TOKEN: 'rehearsal' },
+      env: { ...userEnv, npm_config_userconfig: login },
       stdio: /** @type {const} */ ('inherit'),
     };
-    // The second run shows that a failed workflow can be repeated.
+    // The second run is the workflow's, which finds that the maintainer has published everything.
     for (let round = 0; round < 2; round++) {
       run(process.execPath, ['scripts/release/publish.mjs', '--registry', REGISTRY], options);
     }
