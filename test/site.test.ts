@@ -134,17 +134,16 @@ describe('the build', () => {
 
   it('shows every example without scrolling at a width of 1280 pixels', async () => {
     await using page = await open('index.html');
-    // The layout needs no scripts, and the pages load much faster without them.
-    await page.route('**/*.js', (route) => route.abort());
+    await page.addStyleTag({ content: '.vp-code-group .blocks > * { display: block !important }' });
     const manual = listPages().filter((path) => !path.startsWith('api/'));
     const examples: { path: string; start: string; scrolls: boolean }[] = [];
     for (const path of [...manual, 'api/@rrmq/client/interfaces/Topic.html']) {
-      await page.goto(SITE + path);
-      await page.addStyleTag({
-        content: '.vp-code-group .blocks > * { display: block !important }',
-      });
+      const html = readFileSync(join(DIST, path), 'utf8').replaceAll(/<img[^>]*>/g, '');
+      if (!html.includes('<pre')) continue;
+      // All pages share their styles, and replacing the body is much faster than loading each page.
       const found = await page.evaluate<{ start: string; scrolls: boolean }[]>(
-        `Array.from(document.querySelectorAll('pre:not(.diagram)'), (block) => ({
+        `document.body = new DOMParser().parseFromString(${JSON.stringify(html)}, 'text/html').body;
+        Array.from(document.querySelectorAll('pre:not(.diagram)'), (block) => ({
           start: block.textContent.slice(0, 60),
           scrolls: block.scrollWidth > block.clientWidth,
         }))`,
