@@ -264,22 +264,20 @@ export class ReplayOrder {
     const [first] = this.#sortResults(held);
     if (first === undefined || first.call.place === 'unknown') return undefined;
     const { call, step } = first;
-    const unplaced = open.filter(({ place }) => place === 'unknown');
+    const hasUnplaced = open.some(({ place }) => place === 'unknown');
     const missingRank = this.#findMissingRank();
-    const early = open.filter(({ key, place, isOld }) => {
-      const own = place === 'ordered' && isOld ? this.#steps.get(key) : undefined;
+    const early = open.filter(({ key, place, isOld, isPrompt }) => {
+      const own = place === 'ordered' && isOld && isPrompt ? this.#steps.get(key) : undefined;
       return own?.after !== undefined && afterOf(own) >= missingRank;
     });
-    const hasPassed = early.some(({ isPrompt }) => isPrompt);
-    // An early call that follows ordinary work outweighs only the new calls that do so too.
-    const isRemoval = unplaced.some(({ isPrompt }) => isPrompt) ? hasPassed : early.length > 0;
     if (
-      unplaced.length > 0 &&
-      (!isRemoval || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
+      hasUnplaced &&
+      (early.length === 0 || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
     )
       return undefined;
-    // After a skip, such a call can also be the code that follows both branches of a race.
-    this.hasPassed ||= hasPassed && this.#skipped.size === 0 && this.doubt === undefined;
+    // A first call may have followed ordinary work, and one after a skip may be the code that follows both branches of a race.
+    if (this.#skipped.size === 0 && this.doubt === undefined)
+      this.hasPassed ||= early.some(({ after }) => after > 0);
     this.position = Math.max(afterOf(step), this.position);
     for (const each of this.#listMissing()) {
       if (afterOf(each) > this.position) continue;

@@ -302,10 +302,12 @@ export class Trial {
   /** Returns whether a deploy's steps ran beside a new call, which looks added, or instant work, which looks removed. */
   #hasLookalike(run: Run): boolean {
     const { scenario, situations } = this.#host;
-    const isNew = ([name]: Run['seen'][number]): boolean =>
-      !name.startsWith('changed') &&
-      this.oracle.activities.get(name)?.calls.find((call) => call.atMs < call.run.endedMs)?.run ===
-        run;
+    // The engine refuses such a call on a first attempt, so the call is still new on the retry.
+    const isNew = ([name]: Run['seen'][number]): boolean => {
+      const { calls = [] } = this.oracle.activities.get(name) ?? {};
+      const caller = calls.find((call) => call.atMs < call.run.endedMs)?.run;
+      return !name.startsWith('changed') && (caller === run || caller?.wasRefused === true);
+    };
     return (
       !scenario.strictSteps &&
       situations.has('a deploy') &&

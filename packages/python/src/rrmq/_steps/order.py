@@ -279,16 +279,18 @@ class ReplayOrder(Generic[C]):
         if first is None or first.call.place == "unknown" or (first.is_rerun and unplaced):
             return False
         missing_rank = self._find_missing_rank()
-        old = [(each, self._steps[each.key]) for each in calls if each.is_old and each.place == "ordered"]
-        early = [each for each, step in old if "after" in step.fields and step.after >= missing_rank]
-        has_passed = any(not each.follows_work for each in early)
-        # An early call that follows ordinary work outweighs only the new calls that do so too.
-        is_removal = bool(early) if all(each.follows_work for each in unplaced) else has_passed
+        early = [
+            each
+            for each in calls
+            if each.is_old and each.place == "ordered" and not each.follows_work
+            if "after" in (step := self._steps[each.key]).fields and step.after >= missing_rank
+        ]
         doubt = self._find_doubt(first.step, self._list_missing())
-        if unplaced and (not is_removal or (doubt and doubt.lacks_reaction)):
+        if unplaced and (not early or (doubt and doubt.lacks_reaction)):
             return False
-        # After a skip, such a call can also be the code that follows both branches of a race.
-        self._has_passed |= has_passed and not (self.skipped or self.doubt)
+        # A first call may have followed ordinary work, and one after a skip may follow either branch.
+        if not (self.skipped or self.doubt):
+            self._has_passed |= any(each.after > 0 for each in early)
         if first.is_rerun:
             self._patience /= 2
         else:
