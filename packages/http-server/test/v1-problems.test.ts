@@ -3,7 +3,7 @@ import { v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import { type PeerGauges, logIndex, nodeId, term } from '@rrmq/raft';
 import { JobCalls, SLEEP } from './support/job-calls.ts';
-import { startNode } from './support/node-under-test.ts';
+import { startNode, until } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
 
 const STEP_MS = 5000;
@@ -510,4 +510,14 @@ describe('the runs of a schedule', () => {
     expect(await lastRun(t, writer)).toEqual({ job: { state: 'dead' }, failing: true });
     expect(JSON.stringify(await listProblems(t, writer))).not.toContain('ECONN');
   });
+});
+
+it('redirects a request for the problems if leadership moves while it is served', async () => {
+  await using node = await startNode();
+  node.group.behaviour = 'hang';
+  const answer = node.call('GET', '/v1/problems');
+  await until(() => node.group.held === 1);
+  node.group.follow();
+  node.group.release();
+  expect(JSON.parse((await answer).text)).toMatchObject({ code: 'not-leader' });
 });

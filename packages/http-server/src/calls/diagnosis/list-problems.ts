@@ -1,6 +1,6 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { Call } from '../../request/call.ts';
-import { leadershipMoved } from '../../request/leader-errors.ts';
+import { notLeader } from '../../request/leader-errors.ts';
 import { timeText } from '../../json/message-text.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
@@ -20,7 +20,7 @@ export async function listProblems(
   const all = await source.list();
   const { grant, node } = call;
   // The empty list of a former leader would look healthy.
-  if (node.group.status().role !== 'leader') return leadershipMoved(node);
+  if (node.group.status().role !== 'leader') return notLeader(call);
   const visible = all.filter(({ fields: { topic } }) =>
     selected === undefined
       ? topic === undefined || grant.may('any-token', topic)

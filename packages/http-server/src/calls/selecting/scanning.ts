@@ -3,7 +3,7 @@ import type { QueueView, TopicView } from '@rrmq/queue';
 import { NotInLog } from '@rrmq/raft';
 import { forbidden } from '../../access/guard.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
-import { leadershipMoved } from '../../request/leader-errors.ts';
+import { notLeader } from '../../request/leader-errors.ts';
 import { unknownTopic } from '../../request/queue-errors.ts';
 import type { ErrorReply, Reply } from '../../replies/reply.ts';
 import { type ReadInput, serveRead } from '../../request/reads.ts';
@@ -46,7 +46,7 @@ export function scanAsLeader(call: Call, scan: Scan<MaybeReply>): MaybeReply {
     return value;
   } catch (error) {
     if (!(error instanceof NotInLog)) throw error;
-    return leadershipMoved(call.node);
+    return notLeader(call);
   }
 }
 
