@@ -251,7 +251,9 @@ const BUGS: readonly Mutant[] = [
   },
   {
     name: 'names-shared-by-topics',
-    what: "the handler of another topic gets the steps of the job's first topic",
+    what: "the handler of a dead-letter topic gets the steps of the job's first topic",
+    // The simulated durable jobs have no dead-letter topic, and keep their steps after any other move.
+    needsRecordedLogs: true,
     patches: [
       {
         file: 'queue/src/state/jobs/flows.ts',
