@@ -16,10 +16,9 @@ const MARKUP = '<img src=x onerror=alert(1)>';
 
 it('the dashboard is under 200 KB compressed', () => {
   const folder = new URL('../../dist/ui/', import.meta.url);
-  const sizes = readdirSync(folder).map(
-    (name) => gzipSync(readFileSync(new URL(name, folder))).length,
-  );
-  expect(sizes).toHaveLength(3);
+  const names = readdirSync(folder).toSorted();
+  expect(names).toEqual(['index.html', 'main.css', 'main.js', 'third-party-licenses.txt']);
+  const sizes = names.map((name) => gzipSync(readFileSync(new URL(name, folder))).length);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(200_000);
 });
 
