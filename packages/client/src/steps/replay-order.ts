@@ -301,10 +301,12 @@ export class ReplayOrder {
   }
 
   /** Notes that the handler has repeated a call. Returns whether it had been skipped, and seems to have moved in the code. */
-  unskip({ key, isPrompt }: OrderedCall): boolean {
-    const isWinner = this.doubt?.wasActedOn === true && this.doubt.overtaken.key === key;
-    this.wasSlow ||= isWinner && !isPrompt;
-    return this.#skipped.delete(key) && !this.wasSlow;
+  unskip({ key, isPrompt }: OrderedCall, hasFreeRetry: boolean): boolean {
+    const wasSkipped = this.#skipped.delete(key);
+    // A race whose losers are awaited looks like `Promise.all`, so it is worth only a spare attempt.
+    if (this.doubt?.overtaken.key === key && !isPrompt)
+      this.wasSlow ||= this.doubt.wasActedOn || (wasSkipped && hasFreeRetry);
+    return wasSkipped && !this.wasSlow;
   }
 
   /** Returns and forgets the skipped steps that the handler has not called. */

@@ -59,7 +59,8 @@ export class StepDifferences {
     this.noteChanges(call);
     if (call.place !== 'ordered') return;
     for (const each of this.#detour.splice(0)) this.#report(journal, each, 'added');
-    if (call.order.unskip(call)) this.#report(journal, call, 'moved');
+    if (call.order.unskip(call, this.#run.host.hasFreeRetry()))
+      this.#report(journal, call, 'moved');
   }
 
   /** Notes that a call or its result may have changed the sequence of its scope. */

@@ -300,9 +300,11 @@ class ReplayOrder(Generic[C]):
 
     def unskip(self, call: C) -> bool:
         """Notes a repeated call. Returns whether it had been skipped, and seems to have moved in the code."""
-        is_winner = bool(self.doubt and self.doubt.was_acted_on and self.doubt.overtaken.key == call.key)
-        self._was_slow |= is_winner and call.follows_work
-        return self.skipped.pop(call.key, None) is not None and not self._was_slow
+        was_skipped = self.skipped.pop(call.key, None) is not None
+        # A race whose losers are awaited looks like `gather`, so it is worth only a spare attempt.
+        if self.doubt and self.doubt.overtaken.key == call.key and call.follows_work:
+            self._was_slow |= self.doubt.was_acted_on or (was_skipped and self.has_free_retry)
+        return was_skipped and not self._was_slow
 
     def take_skipped(self) -> list[Step]:
         """Returns and forgets the skipped steps that the code has not called."""
