@@ -1,6 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
 import { CALL, JobCalls, type Json } from './support/job-calls.ts';
+import { commits, overtake } from './support/overtaking.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
 
 const REDRIVE = { action: 'redrive', state: 'dead' };
@@ -227,6 +228,16 @@ describe('an operation on all topics', () => {
     expect(changed).toBe(1);
     expect(await bulk(t, { ...body, cursor })).toMatchObject([{ changed: 1 }, { changed: 1 }]);
     expect(await search(t, { state: 'dead' })).toEqual(['1-3', '2-2']);
+  });
+
+  it('continues with the other topics if one is deleted during its step', async () => {
+    await using t = await JobCalls.start();
+    for (const topic of ['orders', 'mails']) await addDead(t, topic);
+    overtake(t.node.group, commits({ kind: 'delete-topic', topic: 'orders' }), 0, ['propose']);
+    expect(await bulk(t, REDRIVE)).toEqual([
+      { topic: 'orders', matched: 1, changed: 0 },
+      { topic: 'mails', matched: 1, changed: 1 },
+    ]);
   });
 
   it('skips the topics for which the token lacks a scope', async () => {

@@ -2,16 +2,16 @@
 import type { BulkBody, BulkStep, V1ReplyOf } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
-import type { ChangeMessage, QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
+import type { ChangeMessage, QueueRefusal, QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
 import { checkRepublish, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
-import { queueError, unknownTopic } from '../../request/queue-errors.ts';
+import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import { findStoredRequest } from '../../request/request-hash.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { afterCascades, allowedCountMs } from '../cascades/cascade-counts.ts';
-import { commit, confirm, retrySoon } from '../../request/proposals.ts';
+import { confirm, propose, retrySoon, withIdempotencyKey } from '../../request/proposals.ts';
 import {
   findFirstResponse,
   findRepeated,
@@ -22,12 +22,11 @@ import { checkProposal } from '../topics/dry-runs.ts';
 import { type BulkCursor, cursorAtTopic, formatCursor, parseCursor } from './bulk-cursor.ts';
 import { type BulkPlan, planCommand } from './bulk-plan.ts';
 import { type BulkRequest, mayChange, toFilterFields } from './bulk-scope.ts';
-import { commitRemoval } from '../changing/cancel.ts';
 import { readsContent } from '../selecting/filters.ts';
 import { checkIds } from './id-lists.ts';
-import { commitReplay } from '../changing/replay.ts';
+import { replayReply } from '../changing/replay.ts';
 import { checkRerun, checkRerunSupport } from './reruns.ts';
-import { commitRunNow } from '../changing/run-now.ts';
+import { runOthersNow } from '../changing/run-now.ts';
 import {
   type Scan,
   findTopic,
@@ -38,6 +37,15 @@ import {
 
 /** A dry run ends its step after this many commands, which bounds its memory and its response. */
 const PLANS_MAX = 1000;
+
+/** The errors of a topic that has changed since the step selected its messages. An operation on all topics skips them. */
+const TOPIC_REFUSALS: readonly QueueRefusal[] = [
+  'unknown-topic',
+  'unknown-target',
+  'paused',
+  'topic-full',
+  'message-too-large',
+];
 
 const topicDeleted = (topic: string): ErrorReply =>
   new ErrorReply(
@@ -242,13 +250,19 @@ function execute(call: Call, request: BulkRequest, step: Step): MaybeReply {
   )
     return respond(findRepeated(call, 'published')?.count ?? 0);
   const command = toCommand(request.body, plan);
-  if (command.kind === 'change-message')
-    return commitRunNow(call, command, plan.sequences.slice(1), respond);
-  if (command.kind === 'replay')
-    return commitReplay(call, command, (copies) => respond(copies?.count ?? 0));
-  if (command.kind === 'redrive')
-    return commit(call, command, 'redriven', ({ moved }) => respond(moved));
-  return commitRemoval(call, command, respond);
+  return propose(call, withIdempotencyKey(call, command), (result) => {
+    if (!result.ok && request.coversAllTopics && TOPIC_REFUSALS.includes(result.code))
+      return respond(0);
+    if (command.kind === 'change-message')
+      return runOthersNow(call, { first: command, result }, plan.sequences.slice(1), respond);
+    if (command.kind === 'replay')
+      return replayReply(call, command, result, (copies) => respond(copies?.count ?? 0));
+    if (!result.ok)
+      return commandError(result, { ...command, idempotencyKey: call.idempotencyKey });
+    if (result.kind === 'redriven') return respond(result.moved);
+    if (result.kind === 'purged') return respond(result.purged);
+    throw new TypeError(`Unexpected result "${result.kind}" for command "${command.kind}".`);
+  });
 }
 
 /** Describes an earlier attempt that changed other messages but got no response. The next step starts at the same position. */

@@ -1,6 +1,5 @@
 import type { Cascading } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import type { Remove } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { quote, topicPath } from '../../replies/error-text.ts';
@@ -8,7 +7,7 @@ import { queueError, unknownMessage, unknownTopic } from '../../request/queue-er
 import { ErrorReply, jsonReply } from '../../replies/reply.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { replyWith, selectListed, withCascade } from '../cascades/cascade-counts.ts';
-import { commit, confirm } from '../../request/proposals.ts';
+import { confirm } from '../../request/proposals.ts';
 import { type JobLocation, changeJob, currentIdOf, lookUpJob } from '../selecting/job-lookup.ts';
 
 export const cancelMessage: Handlers['cancelMessage'] = (call, input) => {
@@ -74,15 +73,4 @@ function notCancelled({ node }: Call, { topic, sequence }: JobLocation, id: stri
     'unknown-message',
     `Message ${quote(id)} has already completed, so it cannot be cancelled. To delete it from the history, use POST ${topicPath(topic)}/bulk with the body ${JSON.stringify({ action: 'delete', state: 'completed', ids: [id] })}.`,
   );
-}
-
-/**
- * Proposes a `remove` command if every member supports that command. `then` receives the number of affected messages.
- */
-export function commitRemoval(
-  call: Call,
-  command: Remove,
-  then: (count: number) => MaybeReply,
-): MaybeReply {
-  return commit(call, command, 'purged', ({ purged }) => then(purged));
 }

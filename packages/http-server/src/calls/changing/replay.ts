@@ -5,7 +5,6 @@ import { quote } from '../../replies/error-text.ts';
 import { queueError, unknownMessage } from '../../request/queue-errors.ts';
 import { ErrorReply, jsonReply } from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
-import { propose, withIdempotencyKey } from '../../request/proposals.ts';
 import { changeJob, lookUpJob } from '../selecting/job-lookup.ts';
 
 export const replayMessage: Handlers['replayMessage'] = (call, { topic, body }) => {
@@ -42,12 +41,7 @@ export const replayMessage: Handlers['replayMessage'] = (call, { topic, body }) 
 /** Receives the copies, or `undefined` if none of the messages is completed. */
 type Replayed = (copies: Published | undefined) => MaybeReply;
 
-export const commitReplay = (call: Call, command: Replay, then: Replayed): undefined =>
-  propose(call, withIdempotencyKey(call, command), (result) =>
-    replayReply(call, command, result, then),
-  );
-
-function replayReply(
+export function replayReply(
   call: Call,
   { topic, to = topic }: Pick<Replay, 'topic' | 'to'>,
   result: QueueResult,
