@@ -28,6 +28,7 @@ const SLOW = [
 
   // Exhaustive sweeps
   'packages/http-server/test/{error-details,identity-table,reason-grouping,unused-input,v1-errors}',
+  'packages/http-server/test/overtaken-requests',
   'packages/queue/test/{crafted-backups,every-row,planted-damage,recorded-logs}',
 
   // Large data and slow connections

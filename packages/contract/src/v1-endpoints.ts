@@ -137,7 +137,7 @@ export const v1Endpoints = {
     parameters: ['timeoutMs'],
     body: undefined,
     replies: { 200: resumedSchema },
-    errors: [],
+    errors: ['restoring'],
     examples: [{ answer: { topics: 0, schedules: 0, skipped: [] } }],
   },
   getOpenApi: {
@@ -209,6 +209,8 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     ...when(isRead, 'index-not-reached'),
     // The leader's response to a forwarded request can be lost.
     ...when(answeredBy === 'leader' && method !== 'GET', 'not-committed-in-time'),
+    ...when(access === 'manage' && method !== 'GET', 'restoring'),
+    ...when(parameters?.includes('idempotencyKey') === true, 'key-reused'),
     ...when(body !== undefined, 'unsupported-media-type'),
     // An endpoint without a body rejects any body other than `{}`.
     ...when(body !== 'backup', 'invalid-body', 'body-too-large'),

@@ -166,6 +166,15 @@ const allTopicsStepSchema = object({
 
 export type BulkStep = z.infer<typeof bulkStepSchema>;
 
+/** A node asks the leader whether its state is current, and passes the request on if the leader changes meanwhile. */
+const exportErrors = [
+  'not-leader',
+  'leader-unreachable',
+  'overloaded',
+  'shutting-down',
+  'not-committed-in-time',
+] as const;
+
 /** Endpoints that operate on all messages matching a search. */
 export const bulkEndpoints = {
   exportMessages: {
@@ -180,7 +189,7 @@ export const bulkEndpoints = {
     parameters: ['state', ...FILTER_PARAMETERS, 'timeoutMs'],
     body: undefined,
     replies: { 200: 'lines' },
-    errors: ['unknown-topic', 'overloaded', 'shutting-down', 'not-committed-in-time'],
+    errors: ['unknown-topic', ...exportErrors],
   },
   changeMessages: {
     method: 'POST',
@@ -224,7 +233,7 @@ export const bulkEndpoints = {
     parameters: ['state', ...FILTER_PARAMETERS, 'timeoutMs'],
     body: undefined,
     replies: { 200: 'lines' },
-    errors: ['overloaded', 'shutting-down', 'not-committed-in-time'],
+    errors: exportErrors,
   },
   changeAllTopics: {
     method: 'POST',
@@ -233,7 +242,7 @@ export const bulkEndpoints = {
     summary:
       'Runs one step of a bulk operation on every topic for which your token has the required scopes.',
     notes:
-      'This works like the [bulk endpoint of a topic](#delete-reject-or-redrive-messages-in-bulk). A step changes one topic, and a step of a dry run counts as many messages as it can in half a second. A cursor stays valid after a leader change.\n\nA redrive selects only the jobs that failed before its first step, so a job that fails again is not retried twice. It skips the jobs that failed because of a dependency or a child, because they continue when that job completes. If a dead child is not selected, its selected parent is redriven together with that child. Messages that a paused or full topic does not accept are skipped too.',
+      'This works like the [bulk endpoint of a topic](#delete-reject-or-redrive-messages-in-bulk). A step changes one topic, and a step of a dry run counts as many messages as it can in half a second. A cursor stays valid after a leader change.\n\nA redrive selects only the jobs that failed before its first step, so a job that fails again is not retried twice. It skips the jobs that failed because of a dependency or a child, because they continue when that job completes. If a dead child is not selected, its selected parent is redriven together with that child. Messages that a paused or full topic does not accept are skipped too, and so is a topic that is deleted during the operation.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

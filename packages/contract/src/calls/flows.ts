@@ -224,7 +224,6 @@ export const flowEndpoints = {
       'paused',
       'member-outdated',
       'message-too-large',
-      'key-reused',
       'topic-full',
       'restoring',
       'disk-full',

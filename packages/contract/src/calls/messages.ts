@@ -420,8 +420,6 @@ export const messageEndpoints = {
       'message-too-large',
       'topic-full',
       'member-outdated',
-      'key-reused',
-      'restoring',
       'disk-full',
     ],
     examples: [
@@ -440,7 +438,7 @@ export const messageEndpoints = {
     parameters: ['dryRun', 'freeDedupId', 'idempotencyKey', 'timeoutMs'],
     body: undefined,
     replies: { 200: object({ id: [anyString, 'ID of the deleted message.'], ...cascadeFields }) },
-    errors: ['unknown-topic', 'unknown-message', 'member-outdated', 'key-reused', 'restoring'],
+    errors: ['unknown-topic', 'unknown-message', 'member-outdated'],
     examples: [{ params: { id: '1-4' }, answer: { id: '1-4' } }],
   },
   redrive: {
@@ -461,8 +459,6 @@ export const messageEndpoints = {
       'unknown-step',
       'member-outdated',
       'in-progress',
-      'key-reused',
-      'restoring',
       'not-committed-in-time',
       'disk-full',
     ],

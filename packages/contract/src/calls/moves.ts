@@ -60,15 +60,7 @@ export const moveEndpoints = {
     parameters: ['idempotencyKey', 'timeoutMs'],
     body: startMoveBodySchema,
     replies: { 201: moveSchema },
-    errors: [
-      'unknown-topic',
-      'unknown-target',
-      'in-progress',
-      'member-outdated',
-      'key-reused',
-      'restoring',
-      'disk-full',
-    ],
+    errors: ['unknown-topic', 'unknown-target', 'in-progress', 'member-outdated', 'disk-full'],
     examples: [{ params, body: { to: 'mails', ratePerSecond: 1 }, status: 201, answer: example }],
   },
   listMoves: {

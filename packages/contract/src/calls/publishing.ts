@@ -239,7 +239,6 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
       'producer-fenced',
       'message-too-large',
       'too-many-copies',
-      'key-reused',
       'partly-published',
       'producer-step-reused',
       'topic-full',

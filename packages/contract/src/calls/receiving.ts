@@ -176,7 +176,6 @@ If the leader changes while the request is waiting, the request fails with \`lea
       'unknown-topic',
       'paused',
       'member-outdated',
-      'key-reused',
       'leadership-moved',
       'restoring',
       'not-committed-in-time',

@@ -344,7 +344,6 @@ export const scheduleEndpoints = {
       'paused',
       'topic-full',
       'message-too-large',
-      'key-reused',
       'disk-full',
     ],
     examples: [{ params, answer: { id: '1-8' } }],

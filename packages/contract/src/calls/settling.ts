@@ -257,7 +257,7 @@ const settling = {
   answeredBy: 'leader',
   parameters: ['worker', 'idempotencyKey', 'timeoutMs'],
   replies: { 200: settledSchema },
-  errors: ['unknown-topic', 'key-reused', 'restoring', 'not-committed-in-time'],
+  errors: ['unknown-topic', 'restoring', 'not-committed-in-time'],
 } as const;
 
 const ackErrors = [...settling.errors, 'member-outdated', 'disk-full'] as const;

@@ -447,7 +447,6 @@ export const stepEndpoints = {
       'step-conflict',
       'too-many-steps',
       'member-outdated',
-      'key-reused',
       'restoring',
       'disk-full',
     ],

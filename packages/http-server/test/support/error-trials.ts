@@ -11,6 +11,7 @@ import {
 import { jobTrials } from './job-trials.ts';
 import { moveTrials } from './move-trials.ts';
 import { type NodeUnderTest, until } from './node-under-test.ts';
+import { beginRestore, overtake } from './overtaking.ts';
 import { type Behaviour, BackupRefused } from './test-group.ts';
 import type { Trial } from './trial.ts';
 import {
@@ -265,6 +266,11 @@ const batchPolls: Trials = {
   'not-committed-in-time': onFollower(common['not-committed-in-time']),
 };
 
+const exports: Trials = {
+  ...unjudged,
+  'leader-unreachable': batchPolls['leader-unreachable'] ?? {},
+};
+
 const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listTopics: reads,
   getTopic: reads,
@@ -275,7 +281,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   searchCluster: { ...reads, ...observed },
   countMessages: { ...reads, ...observed },
   listRootCauses: { ...reads, ...observed },
-  exportAllTopics: unjudged,
+  exportAllTopics: exports,
   changeAllTopics: {
     'member-outdated': { body: { action: 'delete', state: 'dead' }, prepare: outdated },
   },
@@ -347,7 +353,6 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'member-outdated': { prepare: outdated, body: { concurrency: 2 } },
     'topic-exists': { headers: { 'If-None-Match': '*' } },
     'disk-full': { withoutTopic: true, prepare: behaves('disk-full') },
-    restoring: { withoutTopic: true, prepare: restoring },
   },
   purgeTopic: {
     'in-progress': {
@@ -472,7 +477,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       },
     },
   },
-  exportMessages: unjudged,
+  exportMessages: exports,
   cancelMessage: {
     'unknown-message': { params: { id: '1-99' } },
   },
@@ -523,6 +528,16 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       },
     },
   },
+  resumeRestored: {
+    restoring: {
+      withoutTopic: true,
+      prepare(node) {
+        restoring(node);
+        const topic = { paused: { byRestore: true } };
+        Object.assign(node.group.machine, { topics: () => ['orders'], topic: () => topic });
+      },
+    },
+  },
   restoreBackup: {
     'member-outdated': {
       prepare: outdated,
@@ -544,6 +559,9 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
 
 /** Returns the way to make an endpoint fail with `code`, or `undefined` if none is defined. */
 export function trialOf(name: V1EndpointName, code: ProblemCode): Trial | undefined {
+  const isManaging = v1Endpoints[name].access === 'manage';
+  if (code === 'restoring' && isManaging)
+    return { prepare: ({ group }) => overtake(group, beginRestore, 0, ['propose']) };
   const own =
     jobTrials[name]?.[code] ?? moveTrials[name]?.[code] ?? special[name]?.[code] ?? common[code];
   return own ?? (code === 'overloaded' ? overloaded(name) : undefined);
