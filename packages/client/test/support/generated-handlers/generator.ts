@@ -31,6 +31,8 @@ const DEPTH_MAX = 3;
 export interface Features {
   /** What a deploy does to the program's steps. */
   readonly change: Change | undefined;
+  /** Whether those steps include sleeps, which can suspend a run that is behind. */
+  readonly changesWaits: boolean;
   readonly sharedLimiter: Step['sharedLimiter'];
   /** Whether errors often escape from the handler. */
   readonly failsOften: boolean;
@@ -126,15 +128,12 @@ class Generator {
   }
 
   #change(change: Change, place: Place): Statement {
-    const step = (): Step => ({
-      kind: 'step',
-      name: this.#name('changed'),
-      maxFailures: undefined,
-      failures: 0,
-      pace: this.#random.pick(['slow', 'quick'] as const),
-      sharedLimiter: undefined,
-      body: [],
-    });
+    const step = (): Durable => {
+      const [name, pace] = [this.#name('changed'), this.#random.pick(['slow', 'quick'] as const)];
+      if (this.#features.changesWaits && pace === 'slow') return { kind: 'sleep', name };
+      const options = { maxFailures: undefined, failures: 0, sharedLimiter: undefined };
+      return { kind: 'step', name, pace, ...options, body: [] };
+    };
     const [a, b] = [step(), step()];
     const versions = {
       adds: { before: [], after: [a] },

@@ -85,8 +85,8 @@ export type Statement =
   /** The steps that run here before and after a deploy, whose results are ignored, and the call that must follow. */
   | {
       readonly kind: 'change';
-      readonly before: readonly Step[];
-      readonly after: readonly Step[];
+      readonly before: readonly Durable[];
+      readonly after: readonly Durable[];
       readonly next: Durable | undefined;
     }
   | { readonly kind: 'limited'; readonly body: Block }

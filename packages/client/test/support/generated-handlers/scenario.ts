@@ -77,6 +77,7 @@ export function generateScenario(seed: number): Scenario {
   const features = {
     change: rarely(0.2, ['adds', 'adds', 'removes', 'renames', 'reorders'] as const),
     sharedLimiter: rarely(0.15, ['around', 'inside'] as const),
+    changesWaits: seed % 4 === 0,
     failsOften: redrive !== undefined,
   };
   const { change, sharedLimiter } = features;
