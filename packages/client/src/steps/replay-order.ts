@@ -38,6 +38,8 @@ interface Doubt {
   readonly wasActedOn: boolean;
   /** Whether a call between the two results is missing too, so that the handler has not simply gone on without the overtaken step. */
   readonly lacksReaction: boolean;
+  /** Whether `by` is still held, and the run is trying out whether the handler calls the other step after an added one. */
+  readonly isTrial?: true;
 }
 
 /** A new place for a recorded step. */
@@ -259,6 +261,7 @@ export class ReplayOrder {
   findWayOut<Call extends OrderedCall>(
     held: readonly Call[],
     open: readonly OrderedCall[],
+    hasFreeRetry: boolean,
   ): Call | undefined {
     this.#stalledSinceMs = undefined;
     const [first] = this.#sortResults(held);
@@ -275,6 +278,7 @@ export class ReplayOrder {
       (early.length === 0 || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
     )
       return undefined;
+    if (hasFreeRetry && this.#startTrial(step, early, open)) return undefined;
     // A first call may have followed ordinary work, and one after a skip may be the code that follows both branches of a race.
     if (this.#skipped.size === 0 && this.doubt === undefined)
       this.hasPassed ||= early.some(({ after }) => after > 0);
@@ -303,6 +307,8 @@ export class ReplayOrder {
   /** Notes that the handler has repeated a call. Returns whether it had been skipped, and seems to have moved in the code. */
   unskip({ key, isPrompt }: OrderedCall, hasFreeRetry: boolean): boolean {
     const wasSkipped = this.#skipped.delete(key);
+    if (this.doubt?.isTrial && this.doubt.overtaken.key === key && !wasSkipped)
+      this.doubt = undefined;
     // A race whose losers are awaited looks like `Promise.all`, so it is worth only a spare attempt.
     if (this.doubt?.overtaken.key === key && !isPrompt)
       this.wasSlow ||= this.doubt.wasActedOn || (wasSkipped && hasFreeRetry);
@@ -320,6 +326,25 @@ export class ReplayOrder {
   finish(): void {
     for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
     this.#expected = [];
+  }
+
+  /**
+   * An `early` call suggests a removed step. If another call that followed the same result is missing, either that one has
+   * been removed too, or the early call has skipped its ordinary work and a new call is an added step. The run then tries
+   * the second explanation, and has no effect until the missing call confirms it. Otherwise, a retry takes the first one.
+   */
+  #startTrial(
+    by: RecordedStep,
+    early: readonly OrderedCall[],
+    open: readonly OrderedCall[],
+  ): boolean {
+    const { missing: overtaken } = this;
+    const mayBeAdded = open.some(({ place, isPrompt }) => place === 'unknown' && isPrompt);
+    if (this.doubt !== undefined || overtaken === undefined || !mayBeAdded) return false;
+    const latest = Math.max(...early.flatMap(({ key }) => this.#steps.get(key) ?? []).map(afterOf));
+    if (!this.#listMissing().some((each) => afterOf(each) === latest)) return false;
+    this.doubt = { overtaken, by, wasActedOn: true, lacksReaction: true, isTrial: true };
+    return true;
   }
 
   /** Returns the rank of the next result whose call is missing, or `Infinity` if there is none. */

@@ -117,7 +117,7 @@ export class StepDifferences {
     const held = calls.filter(({ key }) => journal.steps.get(key)?.order !== undefined);
     const own = open.filter((call) => call.order === order);
     const unplaced = own.filter(({ place }) => place === 'unknown');
-    const next = order.findWayOut(held, own);
+    const next = order.findWayOut(held, own, host.hasFreeRetry());
     if (next !== undefined) return next;
     // A call that follows ordinary work may be the next step of a branch that has lost a race, so it is the last resort.
     const prompt = unplaced.filter(({ isPrompt }) => isPrompt);

@@ -73,6 +73,8 @@ class Doubt(NamedTuple):
     was_acted_on: bool
     # Whether a call between the two results is missing too, so that the code has not simply gone on.
     lacks_reaction: bool
+    # Whether `by` is still held, while the run tries whether the other call follows an added step.
+    is_trial: bool = False
 
 
 class ReplayOrder(Generic[C]):
@@ -288,6 +290,8 @@ class ReplayOrder(Generic[C]):
         doubt = self._find_doubt(first.step, self._list_missing())
         if unplaced and (not early or (doubt and doubt.lacks_reaction)):
             return False
+        if self._start_trial(first.step, early, unplaced):
+            return False
         # A first call may have followed ordinary work, and one after a skip may follow either branch.
         if not (self.skipped or self.doubt):
             self._has_passed |= any(each.after > 0 for each in early)
@@ -301,6 +305,8 @@ class ReplayOrder(Generic[C]):
     def unskip(self, call: C) -> bool:
         """Notes a repeated call. Returns whether it had been skipped, and seems to have moved in the code."""
         was_skipped = self.skipped.pop(call.key, None) is not None
+        if self.doubt and self.doubt.is_trial and self.doubt.overtaken.key == call.key and not was_skipped:
+            self.doubt = None
         # A race whose losers are awaited looks like `gather`, so it is worth only a spare attempt.
         if self.doubt and self.doubt.overtaken.key == call.key and call.follows_work:
             self._was_slow |= self.doubt.was_acted_on or (was_skipped and self.has_free_retry)
@@ -338,6 +344,21 @@ class ReplayOrder(Generic[C]):
         """Returns the rank of the next result whose call is missing, or infinity if there is none."""
         ranks = (each.rank for each in self._list_missing())
         return min((rank for rank in ranks if rank > self.position), default=math.inf)
+
+    def _start_trial(self, by: Step, early: Sequence[C], unplaced: Sequence[C]) -> bool:
+        """Assumes an added step if a call is missing that followed the same result as an `early` one.
+
+        A deploy may instead have removed both steps, so the run has no effect until the missing call
+        confirms the assumption. Otherwise, a retry assumes the removal.
+        """
+        may_be_added = any(not each.follows_work for each in unplaced)
+        if self.doubt or not (self.missing and may_be_added and self.has_free_retry):
+            return False
+        latest = max(self._steps[each.key].after for each in early)
+        if all(each.after != latest for each in self._list_missing()):
+            return False
+        self.doubt = Doubt(self.missing, by, was_acted_on=True, lacks_reaction=True, is_trial=True)
+        return True
 
     def _find_doubt(self, by: Step, others: Iterable[Step]) -> Doubt | None:
         """Returns the doubt that receiving `by` raises while the calls of `others` are missing."""
