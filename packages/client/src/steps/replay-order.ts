@@ -97,6 +97,8 @@ export class ReplayOrder {
   #expected: RecordedStep[] = [];
   /** The calls whose recorded place is wrong, with the rank at which each has received its result, if it has. */
   readonly #moved = new Map<OrderedCall, number | undefined>();
+  /** The calls that were made earlier than recorded, which is harmless until a result gets a new rank. */
+  readonly #early: OrderedCall[] = [];
   /** The calls whose place is not `ordered`, until they have their results. */
   readonly #unplaced = new Set<OrderedCall>();
   /** When the last result that was received in its recorded place finished, on the cluster's clock. */
@@ -174,6 +176,7 @@ export class ReplayOrder {
       this.#unplaced.add(call);
     }
     if (step.optional === true || afterOf(step) < call.after) this.#moved.set(call, undefined);
+    else if (afterOf(step) > call.after) this.#early.push(call);
   }
 
   /** Returns whether a call's result must be held back. */
@@ -195,6 +198,7 @@ export class ReplayOrder {
     const isInPlace = rank > this.position && !this.#isEarly(rank);
     this.position = isInPlace ? rank : this.position + 1;
     if (isInPlace) this.#finishedAt = step.finishedAt;
+    else for (const each of this.#early.splice(0)) this.#moved.set(each, this.#moved.get(each));
     if (this.#unplaced.delete(call) || !isInPlace || this.#moved.has(call))
       this.#moved.set(call, this.position);
   }

@@ -18,7 +18,7 @@ const FIRST_HANDLERS = 840;
 /** These seeds have shown a changed winner of a race, a repeated step or lost output. Their 208 handlers count toward the total. */
 const KNOWN = [
   20_869, 100_463, 101_009, 200_619, 300_060, 302_989, 500_830, 602_969, 608_107, 610_421, 613_113,
-  616_145, 618_678, 619_393, 701_259, 701_994, 1_000_026, 1_102_168, 1_104_643,
+  616_145, 618_678, 619_393, 701_259, 701_994, 1_000_026, 1_102_168, 1_104_643, 1_106_275,
 ]
   .map((seed) => `--also=${seed}`)
   .join(' ');

@@ -102,6 +102,8 @@ class ReplayOrder(Generic[C]):
         self._was_slow = False
         # The calls whose recorded place is wrong, with the rank at which each has received its result.
         self._moved: dict[C, int | None] = {}
+        # The calls that came earlier than recorded, which is harmless until a result gets a new rank.
+        self._early: list[C] = []
         # The calls whose place is not "ordered", until they have their results.
         self._unplaced: dict[C, None] = {}
         self._delivery = delivery
@@ -174,6 +176,8 @@ class ReplayOrder(Generic[C]):
             call.place, self._unplaced[call] = "unknown", None
         if "optional" in step.fields or step.after < call.after:
             self._moved[call] = None
+        elif step.after > call.after:
+            self._early.append(call)
 
     def add(self, turn: Turn[C]) -> None:
         self._turns[turn.call] = turn
@@ -220,6 +224,8 @@ class ReplayOrder(Generic[C]):
             self.position, self._in_sequence = int(step.rank), step
         else:
             self.position += 1
+            while self._early:
+                self._moved.setdefault(self._early.pop(), None)
         if not is_in_place or call in self._moved or call in self._unplaced:
             self._moved[call] = self.position
             self._unplaced.pop(call, None)
