@@ -282,9 +282,18 @@ export class ReplayOrder {
       (early.length === 0 || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
     )
       return undefined;
-    if (hasFreeRetry && this.#startTrial(step, early, open)) return undefined;
+    // An early call suggests a removed step. If another call that followed the same result is missing, the early one may
+    // only have skipped its ordinary work. A first attempt then tries out whether a new call is an added step.
+    const latest = Math.max(...early.flatMap(({ key }) => this.#steps.get(key) ?? []).map(afterOf));
+    const isUnclear = this.#listMissing().some((each) => afterOf(each) === latest);
+    const mayBeAdded = open.some(({ place, isPrompt }) => place === 'unknown' && isPrompt);
+    const { missing: overtaken } = this;
+    if (isUnclear && mayBeAdded && hasFreeRetry && overtaken && this.doubt === undefined) {
+      this.doubt = { overtaken, by: step, wasActedOn: true, lacksReaction: true, isTrial: true };
+      return undefined;
+    }
     // A first call may have followed ordinary work, and one after a skip may be the code that follows both branches of a race.
-    if (this.#skipped.size === 0 && this.doubt === undefined)
+    if (this.#skipped.size === 0 && this.doubt === undefined && !isUnclear)
       this.hasPassed ||= early.some(({ after }) => after > 0);
     this.position = Math.max(afterOf(step), this.position);
     for (const each of this.#listMissing()) {
@@ -330,25 +339,6 @@ export class ReplayOrder {
   finish(): void {
     for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
     this.#expected = [];
-  }
-
-  /**
-   * An `early` call suggests a removed step. If another call that followed the same result is missing, either that one has
-   * been removed too, or the early call has skipped its ordinary work and a new call is an added step. The run then tries
-   * the second explanation, and has no effect until the missing call confirms it. Otherwise, a retry takes the first one.
-   */
-  #startTrial(
-    by: RecordedStep,
-    early: readonly OrderedCall[],
-    open: readonly OrderedCall[],
-  ): boolean {
-    const { missing: overtaken } = this;
-    const mayBeAdded = open.some(({ place, isPrompt }) => place === 'unknown' && isPrompt);
-    if (this.doubt !== undefined || overtaken === undefined || !mayBeAdded) return false;
-    const latest = Math.max(...early.flatMap(({ key }) => this.#steps.get(key) ?? []).map(afterOf));
-    if (!this.#listMissing().some((each) => afterOf(each) === latest)) return false;
-    this.doubt = { overtaken, by, wasActedOn: true, lacksReaction: true, isTrial: true };
-    return true;
   }
 
   /** Returns the rank of the next result whose call is missing, or `Infinity` if there is none. */

@@ -296,10 +296,17 @@ class ReplayOrder(Generic[C]):
         doubt = self._find_doubt(first.step, self._list_missing())
         if unplaced and (not early or (doubt and doubt.lacks_reaction)):
             return False
-        if self._start_trial(first.step, early, unplaced):
+        # An early call suggests a removed step. If another call that followed the same result is missing,
+        # the early one may only have skipped its ordinary work. A first attempt then tries out whether a
+        # new call is an added step.
+        latest = max((self._steps[each.key].after for each in early), default=None)
+        is_unclear = any(each.after == latest for each in self._list_missing())
+        may_be_added = any(not each.follows_work for each in unplaced)
+        if is_unclear and may_be_added and self.has_free_retry and self.missing and not self.doubt:
+            self.doubt = Doubt(self.missing, first.step, True, lacks_reaction=True, is_trial=True)
             return False
         # A first call may have followed ordinary work, and one after a skip may follow either branch.
-        if not (self.skipped or self.doubt):
+        if not (self.skipped or self.doubt or is_unclear):
             self._has_passed |= any(each.after > 0 for each in early)
         if first.is_rerun:
             self._patience /= 2
@@ -350,21 +357,6 @@ class ReplayOrder(Generic[C]):
         """Returns the rank of the next result whose call is missing, or infinity if there is none."""
         ranks = (each.rank for each in self._list_missing())
         return min((rank for rank in ranks if rank > self.position), default=math.inf)
-
-    def _start_trial(self, by: Step, early: Sequence[C], unplaced: Sequence[C]) -> bool:
-        """Assumes an added step if a call is missing that followed the same result as an `early` one.
-
-        A deploy may instead have removed both steps, so the run has no effect until the missing call
-        confirms the assumption. Otherwise, a retry assumes the removal.
-        """
-        may_be_added = any(not each.follows_work for each in unplaced)
-        if self.doubt or not (self.missing and may_be_added and self.has_free_retry):
-            return False
-        latest = max(self._steps[each.key].after for each in early)
-        if all(each.after != latest for each in self._list_missing()):
-            return False
-        self.doubt = Doubt(self.missing, by, was_acted_on=True, lacks_reaction=True, is_trial=True)
-        return True
 
     def _find_doubt(self, by: Step, others: Iterable[Step]) -> Doubt | None:
         """Returns the doubt that receiving `by` raises while the calls of `others` are missing."""
