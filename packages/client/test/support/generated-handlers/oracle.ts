@@ -296,14 +296,20 @@ export class Oracle {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
       if (fact === value) continue;
-      if (this.#world.mayGuess(run) && !this.#hasIgnoredWinner(run)) return this.#forget([name]);
+      // Progress resets the failure count, so a run without failures can repeat the choice of a retry.
+      const isFromRetry = this.runs.some(
+        ({ failures, seen }) =>
+          failures > 0 && seen.some((each) => each[0] === name && each[1] === value),
+      );
+      if (this.#world.mayGuess(run) && (isFromRetry || !this.#hasIgnoredWinner(run)))
+        return this.#forget([name]);
       const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
       this.#world.report('takes another branch', text);
     }
   }
 
   /**
-   * Returns whether a first attempt has received the loser of a race before its winner, although an earlier run had both
+   * Returns whether a run has received the loser of a race before its winner, although an earlier run had both
    * pending, and then recorded its reaction to the winner. No deploy or delay excuses that.
    */
   #hasIgnoredWinner(run: Run): boolean {
@@ -324,10 +330,11 @@ export class Oracle {
       const isRace = winner.within === loser.within && calledIn(earlier, loser) <= won;
       return isRace && indexIn(run, loser) < indexIn(run, winner) && activities.some(isReaction);
     };
-    const earlierRuns = run.failures > 0 ? [] : this.runs.slice(0, run.number - 1);
-    return earlierRuns.some((earlier) =>
-      activities.some((winner) => activities.some((loser) => isIgnored(earlier, winner, loser))),
-    );
+    return this.runs
+      .slice(0, run.number - 1)
+      .some((earlier) =>
+        activities.some((winner) => activities.some((loser) => isIgnored(earlier, winner, loser))),
+      );
   }
 
   /**
