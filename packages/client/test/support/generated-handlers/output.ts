@@ -47,7 +47,10 @@ export function findDifference(
         listTexts(emissions).toSorted().join() === texts.toSorted().join() &&
         findDisorder(emissions, texts) === undefined,
     );
-    if (isReceived && latest.length > 0 && !matches)
+    // A failure that nothing has followed runs again, and the handler can return in the meantime.
+    const isCutOff = latest.some(({ run, endedMs }) => run === last && endedMs > last.endedMs);
+    const hasResult = isReceived && !isCutOff;
+    if (hasResult && latest.length > 0 && !matches)
       return `No call of ${name} has emitted ${JSON.stringify(texts)}.`;
   }
   const texts = shownIn(undefined);
