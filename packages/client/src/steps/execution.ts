@@ -95,6 +95,11 @@ export class Execution {
   #signals: SignalQueues | undefined;
   /** The result that the latest turn passed to the handler. It is set only while the resulting promise callbacks run. */
   #freshResult: RecordedStep | undefined;
+  /**
+   * Whether the handler has made no call since it received a failure that an earlier run has caught. That run stored the
+   * output of its `catch` block before it recorded the catch.
+   */
+  #repeatsCatch = false;
   /** The time at which the handler last made a call or received a result while the run had a lease. */
   #activityMs = 0;
   /** Sends the latest progress report, if `holdProgress` has postponed it. */
@@ -183,6 +188,7 @@ export class Execution {
       return error === undefined ? new Promise(() => undefined) : refuse(error);
     }
     this.#host.output?.noteCall();
+    this.#repeatsCatch = false;
     const promise = this.#calls.add(name, create, this.#freshResult);
     if (!this.isAway) this.#activityMs = performance.now();
     if (state.kind === 'idle') [state.sinceMs, state.isEvicted] = [this.#activityMs, false];
@@ -269,9 +275,7 @@ export class Execution {
       this.#calls.noteOutput(owner);
       return { step: owner.name };
     }
-    // An earlier run that caught this failure stored the output of its `catch` block before it recorded the catch.
-    const repeatsCatch = this.#freshResult?.phase === 'caught';
-    return { isReplaying: this.#mayRepeatOutput || repeatsCatch };
+    return { isReplaying: this.#mayRepeatOutput || this.#repeatsCatch };
   }
 
   /** Changes the state. Output and settlements need a lease, so they wait for as long as the run is away. */
@@ -387,6 +391,7 @@ export class Execution {
     if (ready === undefined) return true;
     this.#calls.deliver(journal, ready);
     [this.#freshResult, this.#activityMs] = [journal.steps.get(ready.key), performance.now()];
+    this.#repeatsCatch = this.#freshResult?.phase === 'caught';
     this.wake();
     return true;
   }
