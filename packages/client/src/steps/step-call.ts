@@ -71,6 +71,8 @@ export interface StepCall extends StepName, OrderedCall {
   state: CallState;
   /** Whether the start of the step function is recorded, or such an update has been queued. */
   isAnnounced: boolean;
+  /** Whether the call followed a failure that has escaped, so that the next attempt may not make it. */
+  isOptional: boolean;
   /** The scope of the step function's latest attempt. */
   inner: Scope | undefined;
   /** The outcome of the step function's latest attempt in this run. */

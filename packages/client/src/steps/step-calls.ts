@@ -203,6 +203,7 @@ export class StepCalls {
         isOld: false,
         place: 'ordered',
         isAnnounced: false,
+        isOptional: false,
         inner: undefined,
         outcome: undefined,
         retryMs: undefined,
@@ -497,7 +498,11 @@ export class StepCalls {
     if (call.state !== 'running') return;
     if (this.#state === 'ended') this.#settleLate(call);
     else if ('kind' in next) this.#stop(call, next);
-    else this.#record(call, next);
+    else {
+      this.#record(call, next);
+      // The cluster has ignored the earlier mark if it did not know the step yet.
+      if (call.isOptional) this.#run.recorder.mark(call, { isOptional: true });
+    }
     this.#run.onChange();
   }
 

@@ -91,7 +91,10 @@ export class StepFailures {
     for (const failure of [...repeated, ...undecided]) this.#mark(failure, false);
     // If these steps succeed in the next attempt, it will not repeat the calls that followed their failures.
     const branch = Math.min(...repeated.map(({ callsBefore }) => callsBefore));
-    for (const call of scope.calls.slice(branch)) this.#recorder.mark(call, { isOptional: true });
+    for (const call of scope.calls.slice(branch)) {
+      call.isOptional = true;
+      this.#recorder.mark(call, { isOptional: true });
+    }
     // `Promise.all` reports only its first failure, but a redrive must also repeat the other children that failed.
     const first = causes.find(({ remedy }) => remedy === 'redrive-child');
     const siblings = new Set(scope.calls.slice(0, first?.callsBefore ?? 0));

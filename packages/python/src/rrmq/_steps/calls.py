@@ -111,6 +111,8 @@ class Call:
     # Whether an update that records the start of the function has been queued.
     is_announced: bool = False
     is_cleanup: bool = False
+    # Whether the call followed a failure that has escaped, so that the next attempt may not make it.
+    is_optional: bool = False
     # Whether the child has the key and the topic of its job.
     shares_key: bool = False
     # The scope and the outcome of the function's latest attempt in this run.

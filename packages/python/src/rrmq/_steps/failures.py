@@ -99,6 +99,7 @@ class Failures:
         if escaped and not journal.is_legacy:
             # The next attempt may not take the branch that these failures caused.
             for call in scope.calls[min(each.calls_made for each in escaped) :]:
+                call.is_optional = True
                 self._outbox.add_note(call.name, call.kind)
         # `gather` reports only its first failure, but the job has died of the other children too.
         if first := next((each for each in escaped if each.call.kind == "call"), None):

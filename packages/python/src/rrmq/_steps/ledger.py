@@ -250,6 +250,9 @@ class Ledger:
             retry = {} if self.journal.is_legacy else self._plan_retry(call, outcome.raised)
             encoded = self._encode(call, runMs=outcome.run_ms, error=outcome.error, **retry)
         self._record(Update(call, "outcome", encoded))
+        # The cluster has ignored the earlier note if it did not know the step yet.
+        if call.is_optional:
+            self.outbox.add_note(call.name, call.kind)
 
     def note_output(self, call: Call) -> bool:
         """Gives an emitting function its place if it has rivals, and returns whether that needs a request."""
