@@ -220,7 +220,7 @@ export class Execution {
     if (this.#ending !== undefined) return;
     if (this.#mayRepeatOutput) this.#host.output?.endEarly();
     if (ending.kind === 'returned') return this.#decide(ending);
-    const mismatch = this.#calls.differences.findMismatch();
+    const mismatch = this.#calls.differences.findMismatch(this.#calls.root, 'threw');
     if (mismatch !== undefined) return this.#decide({ kind: 'threw', error: mismatch });
     this.#failures.release(this.#calls.root, ending.error);
     return this.#decide({ kind: 'threw', error: this.#failures.toJobError(ending.error) });

@@ -496,8 +496,10 @@ export class StepCalls {
     const next = await this.#attempts.run(call, operation, this.#journal as StepJournal);
     this.#running.delete(call);
     if (call.state !== 'running') return;
+    const error = call.inner && this.differences.findMismatch(call.inner, `ended ${call.key}`);
     if (this.#state === 'ended') this.#settleLate(call);
     else if ('kind' in next) this.#stop(call, next);
+    else if (error !== undefined) this.#stop(call, { kind: 'threw', error });
     else {
       this.#record(call, next);
       // The cluster has ignored the earlier mark if it did not know the step yet.

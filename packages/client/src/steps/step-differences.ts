@@ -149,10 +149,9 @@ export class StepDifferences {
     return true;
   }
 
-  /** Returns the error that replaces the handler's own, if the handler may have thrown only because it is on another branch. */
-  findMismatch(): RrmqError | undefined {
-    const root = this.#root;
-    return root.doubt && this.#isGuarded(root) ? describeMismatch(root, 'threw') : undefined;
+  /** Returns the error that replaces the outcome of the handler or of a step function, if that code may be on another branch. */
+  findMismatch({ order }: Scope, outcome: string): RrmqError | undefined {
+    return order?.doubt && this.#isGuarded(order) ? describeMismatch(order, outcome) : undefined;
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */

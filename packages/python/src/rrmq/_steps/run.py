@@ -130,8 +130,12 @@ class Run:
         self._turns.schedule()
 
     def finish(self, call: Call, outcome: Outcome) -> None:
+        order = call.inner.order if call.inner and call.state is CallState.RUNNING else None
         if self.state is RunState.ENDED:
             call.reply(Unwind())
+        elif order and order.doubt and order.is_guarded:
+            # The function may have this outcome only because it is on another branch.
+            self.abort(call, describe_mismatch(order, f'ended step "{call.name}"'))
         else:
             self._ledger.finish(call, outcome)
             self._turns.schedule()
