@@ -327,6 +327,8 @@ export class Oracle {
         indexIn(earlier, each) < Infinity &&
         won < calledIn(earlier, each) &&
         calledIn(earlier, each) <= lost;
+      // A run records its sequence only before an effect.
+      if (won >= earlier.committed) return false;
       const isRace = winner.within === loser.within && calledIn(earlier, loser) <= won;
       return isRace && indexIn(run, loser) < indexIn(run, winner) && activities.some(isReaction);
     };
