@@ -238,8 +238,11 @@ class Playthrough implements TrialHost {
     trial.job = { topic: to, id };
     const redrive = (): Promise<unknown> =>
       this.#operator.jobs.redrive({ topic, ids: [id], ...(isMoved && { to }) });
-    // A full disk can refuse the redrive.
-    await redrive().catch(() => this.main.sleep(FAULT_MS.long).then(redrive));
+    // Each fault can be a full disk that refuses the redrive.
+    let result = redrive();
+    for (let left = this.scenario.faults.length; left > 0; left--)
+      result = result.catch(() => this.main.sleep(FAULT_MS.long).then(redrive));
+    await result;
   }
 
   /** Stops the remaining workers gracefully, and checks that nothing holds them up. */
