@@ -227,7 +227,10 @@ export class Trial {
     const { scenario, situations } = this.#host;
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
     this.oracle.confirmErrors();
-    if (this.oracle.runs.at(-1)?.outcome?.startsWith('threw') === true) return;
+    // A worker that was frozen can start its stale delivery after the run that decides the job.
+    const lastStartMs = this.oracle.runs.at(-2)?.replacedMs ?? 0;
+    const ended = this.oracle.runs.filter(({ endedMs }) => endedMs >= lastStartMs);
+    if (ended.some(({ outcome }) => outcome?.startsWith('threw'))) return;
     // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
     if (scenario.sharedLimiter === 'around' && this.oracle.runs.at(-1)?.wasRefused === true) return;
     // A run that has given up on a competing step may not continue while a later removed step is missing too.
