@@ -546,7 +546,7 @@ export class Execution {
     const hasReturned = ending.kind === 'returned';
     if (journal === undefined)
       return hasReturned && !calls.isEmpty ? this.#openJournal() : this.#finish(ending);
-    const isBehind = hasReturned && !calls.differences.mayComplete(journal);
+    const isBehind = hasReturned && !calls.differences.mayComplete(journal, calls.root);
     calls.match(journal, !hasReturned);
     if (this.#ending !== ending) return undefined;
     const survey = calls.survey(journal, !hasReturned);

@@ -157,6 +157,16 @@ export class ReplayOrder {
     return [...this.#unplaced].some(({ place }) => place === 'added');
   }
 
+  /** Whether the handler has simply gone on without the overtaken step, as if a deploy had removed it from a `Promise.all`. */
+  get hasDroppedParallelStep(): boolean {
+    const { doubt } = this;
+    return (
+      doubt?.lacksReaction === false &&
+      !this.#called.has(doubt.overtaken.key) &&
+      !this.mayCallWinner
+    );
+  }
+
   /** Whether `takeMoves` or `takeSkipped` may have anything to record. */
   get hasChanges(): boolean {
     return this.#moved.size + this.#skipped.size > 0 || (this.#unplaced.size > 0 && !this.missing);
@@ -192,8 +202,11 @@ export class ReplayOrder {
   receive(call: OrderedCall, step: RecordedStep): void {
     this.#stalledSinceMs = undefined;
     if (call.place === 'added') this.#differences++;
-    else if (this.#skipped.size > 0 && this.doubt?.wasActedOn !== true)
-      this.doubt = this.#findDoubt(step, [...this.#skipped.values()]) ?? this.doubt;
+    else if (this.#skipped.size > 0 && this.doubt?.lacksReaction !== true) {
+      const doubt = this.#findDoubt(step, [...this.#skipped.values()]);
+      if (this.doubt?.wasActedOn !== true) this.doubt = doubt ?? this.doubt;
+      else if (doubt?.lacksReaction === true) this.doubt = { ...this.doubt, lacksReaction: true };
+    }
     const rank = rankOf(step);
     const isInPlace = rank > this.position && !this.#isEarly(rank);
     this.position = isInPlace ? rank : this.position + 1;
@@ -335,7 +348,7 @@ export class ReplayOrder {
     return steps;
   }
 
-  /** Stops expecting calls, because the handler has returned. If one is overdue, they all count as skipped. */
+  /** Stops expecting calls, because the code has returned. If one is overdue, they all count as skipped. */
   finish(): void {
     for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
     this.#expected = [];

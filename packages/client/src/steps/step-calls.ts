@@ -493,7 +493,8 @@ export class StepCalls {
   async #perform(call: StepCall, operation: RunOperation): Promise<void> {
     if (call.inner !== undefined) this.#replace(call.inner);
     this.#running.add(call);
-    const next = await this.#attempts.run(call, operation, this.#journal as StepJournal);
+    const journal = this.#journal as StepJournal;
+    const next = await this.#attempts.run(call, operation, journal);
     this.#running.delete(call);
     if (call.state !== 'running') return;
     const error = call.inner && this.differences.findMismatch(call.inner, `ended ${call.key}`);
@@ -501,6 +502,8 @@ export class StepCalls {
     else if ('kind' in next) this.#stop(call, next);
     else if (error !== undefined) this.#stop(call, { kind: 'threw', error });
     else {
+      if (call.inner?.order?.doubt && call.outcome?.kind === 'succeeded')
+        this.differences.finish(journal, call.inner.order);
       this.#record(call, next);
       // The cluster has ignored the earlier mark if it did not know the step yet.
       if (call.isOptional) this.#run.recorder.mark(call, { isOptional: true });

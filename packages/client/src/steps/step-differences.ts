@@ -139,19 +139,28 @@ export class StepDifferences {
   }
 
   /** Returns whether a handler that has returned may complete its job, and then records the steps that it left out. */
-  mayComplete(journal: StepJournal): boolean {
-    const root = this.#root;
+  mayComplete(journal: StepJournal, root: Scope): boolean {
     // Calls that are not overdue may be missing only because the losers of races no longer get their results.
-    if (this.#isGuarded(root) && (root.doubt !== undefined || root.isOverdue)) return false;
-    root.finish();
-    this.#markRemoved(journal, root);
+    if (this.#run.host.options.isStrict && this.#root.isOverdue) return false;
+    if (this.findMismatch(root, 'returned') !== undefined) return false;
+    this.finish(journal, this.#root);
     this.#save(journal);
     return true;
   }
 
+  /** Records the steps that the handler or a step function had left out when it returned. */
+  finish(journal: StepJournal, order: ReplayOrder): void {
+    order.finish();
+    this.#markRemoved(journal, order);
+  }
+
   /** Returns the error that replaces the outcome of the handler or of a step function, if that code may be on another branch. */
-  findMismatch({ order }: Scope, outcome: string): RrmqError | undefined {
-    return order?.doubt && this.#isGuarded(order) ? describeMismatch(order, outcome) : undefined;
+  findMismatch({ order, calls }: Scope, outcome: string): RrmqError | undefined {
+    if (order?.doubt === undefined || !this.#isGuarded(order)) return undefined;
+    // A deploy that only removes steps must let the job finish. An outcome starts no step, so it is worth only a spare attempt.
+    const startsStep = calls.some(({ state }) => state === 'called' || state === 'blocked');
+    const mayEnd = order.hasDroppedParallelStep && !startsStep && !this.#run.host.hasFreeRetry();
+    return mayEnd ? undefined : describeMismatch(order, outcome);
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */

@@ -114,6 +114,28 @@ const DELIVERY_MS = 2500;
 
 const isFailure = (value: string | undefined): boolean => value?.startsWith('threw') === true;
 
+/** Returns the position at which a run has seen a result, or `Infinity`. */
+const indexIn = ({ seen }: Run, { name }: Activity): number =>
+  (seen.findIndex(([each]) => each === name) + 1 || Infinity) - 1;
+
+/** Returns the number of things that a run had seen when it made a call, or `Infinity`. */
+const calledIn = (run: Run, { calls }: Activity): number =>
+  calls.find((call) => call.run === run)?.seen ?? Infinity;
+
+/** Returns the `calls` that a run made after it had received the winner, and while the loser was still pending. */
+function listReactions(
+  run: Run,
+  [winner, loser]: readonly [Activity, Activity],
+  calls: readonly Activity[],
+): Activity[] {
+  const [won, lost] = [indexIn(run, winner), indexIn(run, loser)];
+  if (winner.within !== loser.within || calledIn(run, loser) > won) return [];
+  return calls.filter((each) => {
+    const called = calledIn(run, each);
+    return each.within === winner.within && won < called && called < Infinity && called <= lost;
+  });
+}
+
 export class Oracle {
   readonly runs: Run[] = [];
   readonly activities = new Map<string, Activity>();
@@ -277,6 +299,14 @@ export class Oracle {
     return run;
   }
 
+  /** Returns whether any run has reacted to a call's result while another call was still pending. */
+  hasWonRace(name: string): boolean {
+    const [winner, all] = [this.#find(name), [...this.activities.values()]];
+    return this.runs.some((run) =>
+      all.some((loser) => listReactions(run, [winner, loser], all).length > 0),
+    );
+  }
+
   #find(name: string): Activity {
     const activity = this.activities.get(name);
     if (activity === undefined) throw new Error(`No run has called ${name}.`);
@@ -316,22 +346,13 @@ export class Oracle {
     const activities = [...this.activities.values()].filter(
       ({ name }) => !name.startsWith('changed'),
     );
-    const indexIn = ({ seen }: Run, { name }: Activity): number =>
-      (seen.findIndex(([each]) => each === name) + 1 || Infinity) - 1;
-    const calledIn = (other: Run, { calls }: Activity): number =>
-      calls.find((call) => call.run === other)?.seen ?? Infinity;
-    const isIgnored = (earlier: Run, winner: Activity, loser: Activity): boolean => {
-      const [won, lost] = [indexIn(earlier, winner), indexIn(earlier, loser)];
-      const isReaction = (each: Activity): boolean =>
-        each.within === winner.within &&
-        indexIn(earlier, each) < Infinity &&
-        won < calledIn(earlier, each) &&
-        calledIn(earlier, each) <= lost;
+    const isIgnored = (earlier: Run, winner: Activity, loser: Activity): boolean =>
       // A run records its sequence only before an effect.
-      if (won >= earlier.committed) return false;
-      const isRace = winner.within === loser.within && calledIn(earlier, loser) <= won;
-      return isRace && indexIn(run, loser) < indexIn(run, winner) && activities.some(isReaction);
-    };
+      indexIn(earlier, winner) < earlier.committed &&
+      indexIn(run, loser) < indexIn(run, winner) &&
+      listReactions(earlier, [winner, loser], activities).some(
+        (each) => indexIn(earlier, each) < Infinity,
+      );
     return this.runs
       .slice(0, run.number - 1)
       .some((earlier) =>

@@ -233,10 +233,14 @@ export class Trial {
     if (ended.some(({ outcome }) => outcome?.startsWith('threw'))) return;
     // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
     if (scenario.sharedLimiter === 'around' && this.oracle.runs.at(-1)?.wasRefused === true) return;
-    // A run that has given up on a competing step may not continue while a later removed step is missing too.
+    // A run that has given up on a competing step may start no step while a later removed step is missing too. It may end,
+    // unless the removed step looks like the winner of a race.
     const removed = [...this.oracle.activities.keys()].filter((name) => name.startsWith('changed'));
     const isDoubtful =
-      scenario.change === 'removes' && removed.length > 1 && isConcurrent(this.program.body);
+      scenario.change === 'removes' &&
+      removed.length > 1 &&
+      isConcurrent(this.program.body) &&
+      (death.includes('It then called') || removed.some((name) => this.oracle.hasWonRace(name)));
     if (!(isChanged || isDoubtful || scenario.strictSteps) || !situations.has('a deploy'))
       this.report(
         'ends wrongly',

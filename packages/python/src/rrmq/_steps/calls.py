@@ -40,6 +40,16 @@ class Scope:
         """Whether this is an attempt that is still running."""
         return self.owner is not None and self.owner.inner is self and self.owner.state is CallState.RUNNING
 
+    @property
+    def may_end(self) -> bool:
+        """Whether the code's outcome may count. It may not if the code could be on another branch."""
+        if not (self.order.doubt and self.order.is_guarded):
+            return True
+        # A deploy that only removes steps must let the job finish. An outcome starts no step, so it is
+        # worth only a spare attempt.
+        starts_step = any(each.state in (CallState.NEW, CallState.BLOCKED) for each in self.calls)
+        return self.order.has_dropped_parallel_step and not (starts_step or self.order.has_free_retry)
+
 
 @dataclass(frozen=True)
 class Start:

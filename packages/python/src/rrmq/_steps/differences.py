@@ -82,7 +82,7 @@ class Differences:
         for scope in [each for each in self._unsaved if not each.order.is_guarded]:
             del self._unsaved[scope]
             if not scope.order.missing:
-                self.mark_removed(journal, scope.order)
+                self._mark_removed(journal, scope.order)
             moves = scope.order.take_moves()
             is_live = scope.owner is None or scope.is_in_function
             for move in moves if journal.keeps_differences and is_live else ():
@@ -105,7 +105,12 @@ class Differences:
         if len(self._detour) == 1:
             self._report(journal, call.key, call.kind, "added")
 
-    def mark_removed(self, journal: Journal, order: ReplayOrder[Call]) -> None:
+    def finish(self, journal: Journal, order: ReplayOrder[Call]) -> None:
+        """Records the steps that the handler or a step function had left out when it returned."""
+        order.finish()
+        self._mark_removed(journal, order)
+
+    def _mark_removed(self, journal: Journal, order: ReplayOrder[Call]) -> None:
         """Records the skipped steps that the handler has never called, so that later runs do not wait."""
         for step in order.take_skipped():
             self._mark_optional(journal, step.name, step.kind)

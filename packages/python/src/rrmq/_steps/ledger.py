@@ -244,6 +244,8 @@ class Ledger:
         call.outcome = outcome
         if outcome.raised is None:
             self.failures.mark_caught(call.inner)
+            if call.inner.order.doubt:
+                self._differences.finish(self.journal, call.inner.order)
             encoded = with_field(self._encode(call, runMs=outcome.run_ms), b"result", outcome.result)
         else:
             self.failures.release(call.inner, outcome.raised, self.journal)
@@ -281,10 +283,12 @@ class Ledger:
 
     def may_complete(self) -> bool:
         """Returns whether a handler that has returned may complete, and then records what it left out."""
-        if may_complete := self.root.order.finish():
-            self._differences.mark_removed(self.journal, self.root.order)
-            self._differences.save(self.journal)
-        return may_complete
+        # Calls that are not due may be missing only because the losers of races no longer get their results.
+        if not self.root.may_end or (self._is_strict and self.root.order.is_overdue):
+            return False
+        self._differences.finish(self.journal, self.root.order)
+        self._differences.save(self.journal)
+        return True
 
     def is_progress(self, batch: Batch) -> bool:
         """Returns whether a request takes the job further, so that its failure count starts again."""

@@ -140,18 +140,32 @@ class ReplayOrder(Generic[C]):
         return self._delivery.attempt == 1 and not self._delivery.is_last_attempt
 
     @property
+    def is_overdue(self) -> bool:
+        """Whether a call is missing although the code has all the results that preceded it."""
+        return self._is_early(self.position + 1)
+
+    @property
+    def _may_call_winner(self) -> bool:
+        """Whether the code may still call the winner of a race after a pending added step."""
+        if not (self.doubt and self.doubt.was_acted_on) or self.doubt.overtaken.key in self._called:
+            return False
+        return any(each.place == "added" for each in self._unplaced)
+
+    @property
+    def has_dropped_parallel_step(self) -> bool:
+        """Whether the code has simply gone on, as if a deploy had removed a step from a `gather`."""
+        if not self.doubt or self.doubt.lacks_reaction:
+            return False
+        return self.doubt.overtaken.key not in self._called and not self._may_call_winner
+
+    @property
     def is_guarded(self) -> bool:
         """Whether calls must have no effect, because the run could be on another branch."""
-        if self.doubt and self.doubt.was_acted_on:
-            # A retry shows whether the code was only slow, or whether a deploy has removed the step.
-            if self.has_free_retry and not self._has_passed:
-                return True
-            # The code may still call the winner of the race after a pending added step.
-            is_awaited = self.doubt.overtaken.key not in self._called
-            if is_awaited and any(each.place == "added" for each in self._unplaced):
-                return True
+        # A retry shows whether the code was only slow, or whether a deploy has removed the step.
+        if self.doubt and self.doubt.was_acted_on and self.has_free_retry and not self._has_passed:
+            return True
         is_careful = self._is_strict or self.doubt is not None
-        return self._was_slow or (is_careful and self.missing is not None)
+        return self._was_slow or self._may_call_winner or (is_careful and self.missing is not None)
 
     @property
     def is_rerun_blocked(self) -> bool:
@@ -217,8 +231,12 @@ class ReplayOrder(Generic[C]):
         call, step, self._stalled_since = turn.call, turn.step, None
         if call.place == "added":
             self._patience /= 2
-        elif self.skipped and not (self.doubt and self.doubt.was_acted_on):
-            self.doubt = self._find_doubt(step, self.skipped.values()) or self.doubt
+        elif self.skipped and not (self.doubt and self.doubt.lacks_reaction):
+            doubt = self._find_doubt(step, self.skipped.values())
+            if not (self.doubt and self.doubt.was_acted_on):
+                self.doubt = doubt or self.doubt
+            elif doubt and doubt.lacks_reaction:
+                self.doubt = self.doubt._replace(lacks_reaction=True)
         is_in_place = self.position < step.rank < math.inf and not self._is_early(step.rank)
         if is_in_place:
             self.position, self._in_sequence = int(step.rank), step
@@ -330,15 +348,10 @@ class ReplayOrder(Generic[C]):
         skipped, self.skipped = self.skipped, {}
         return [step for step in skipped.values() if step.key not in self._called]
 
-    def finish(self) -> bool:
-        """Returns whether code that has returned may complete, and then stops expecting its calls."""
-        # Calls that are not due may be missing only because the losers of races no longer get their results.
-        is_overdue = self._is_early(self.position + 1)
-        if self.is_guarded and (self.doubt or is_overdue):
-            return False
-        self.skipped.update((step.key, step) for step in (self._list_missing() if is_overdue else ()))
+    def finish(self) -> None:
+        """Stops expecting calls, because the code has returned. If one is overdue, all count as skipped."""
+        self.skipped.update((step.key, step) for step in (self._list_missing() if self.is_overdue else ()))
         self._expected = []
-        return True
 
     def _skip_for(self, turn: Turn[C]) -> None:
         """Gives up on the calls that were made no later than that of `turn`."""

@@ -130,12 +130,11 @@ class Run:
         self._turns.schedule()
 
     def finish(self, call: Call, outcome: Outcome) -> None:
-        order = call.inner.order if call.inner and call.state is CallState.RUNNING else None
         if self.state is RunState.ENDED:
             call.reply(Unwind())
-        elif order and order.doubt and order.is_guarded:
+        elif call.inner and call.state is CallState.RUNNING and not call.inner.may_end:
             # The function may have this outcome only because it is on another branch.
-            self.abort(call, describe_mismatch(order, f'ended step "{call.name}"'))
+            self.abort(call, describe_mismatch(call.inner.order, f'ended step "{call.name}"'))
         else:
             self._ledger.finish(call, outcome)
             self._turns.schedule()
@@ -500,7 +499,7 @@ class Run:
             self._link.stop_watching()
             if isinstance(self._own_error, Snooze):
                 self._ledger.record_sequence()
-            elif self._handler_error and self.root.order.doubt and self.root.order.is_guarded:
+            elif self._handler_error and not self.root.may_end:
                 # The handler may have raised only because it is on another branch.
                 self._own_error = self._own_error or describe_mismatch(self.root.order, "raised")
             elif self._handler_error and not self._own_error:
