@@ -60,6 +60,8 @@ export class Run {
   readonly seen: (readonly [name: string, value: string])[] = [];
   /** How many of those are facts. */
   committed = 0;
+  /** The calls whose results the run has received. A limiter can make its next call before the handler sees a result. */
+  readonly received: Activity[] = [];
   readonly pending = new Set<Activity>();
   /** The handler's own values, each with the number of things that the run had seen by then. */
   readonly emissions: (Emission & { readonly seen: number })[] = [];
@@ -69,6 +71,8 @@ export class Run {
   outcome: string | undefined;
   /** The job's failure count when the run started. */
   failures = 0;
+  /** Whether the run has the code of a deploy. */
+  isDeployed = false;
   /** Whether the engine has ended the run, because it may have been on another branch. */
   wasRefused = false;
   /** Whether ordinary work has taken no time at all, as if it had hit a cache. */
@@ -93,7 +97,12 @@ export interface Execution {
 /** Everything that is known about one durable call, across all runs. */
 interface Activity extends Call {
   readonly kind: 'plain' | 'policy' | 'child' | 'wait';
-  readonly calls: { readonly run: Run; readonly atMs: number; readonly seen: number }[];
+  readonly calls: {
+    readonly run: Run;
+    readonly atMs: number;
+    readonly seen: number;
+    readonly received: number;
+  }[];
   executions: Execution[];
   /** The results that the call may have, with the earliest time of each. */
   readonly results: Map<string, number>;
@@ -114,13 +123,13 @@ const DELIVERY_MS = 2500;
 
 const isFailure = (value: string | undefined): boolean => value?.startsWith('threw') === true;
 
-/** Returns the position at which a run has seen a result, or `Infinity`. */
-const indexIn = ({ seen }: Run, { name }: Activity): number =>
-  (seen.findIndex(([each]) => each === name) + 1 || Infinity) - 1;
+/** Returns the position at which a run has received a result, or `Infinity`. */
+const indexIn = ({ received }: Run, activity: Activity): number =>
+  (received.indexOf(activity) + 1 || Infinity) - 1;
 
-/** Returns the number of things that a run had seen when it made a call, or `Infinity`. */
+/** Returns the number of results that a run had received when it made a call, or `Infinity`. */
 const calledIn = (run: Run, { calls }: Activity): number =>
-  calls.find((call) => call.run === run)?.seen ?? Infinity;
+  calls.find((call) => call.run === run)?.received ?? Infinity;
 
 /** Returns the `calls` that a run made after it had received the winner, and while the loser was still pending. */
 function listReactions(
@@ -175,7 +184,7 @@ export class Oracle {
       isHandled: false,
     };
     this.activities.set(call.name, activity);
-    activity.calls.push({ run, atMs, seen: run.seen.length });
+    activity.calls.push({ run, atMs, seen: run.seen.length, received: run.received.length });
     run.pending.add(activity);
   }
 
@@ -196,6 +205,7 @@ export class Oracle {
     const [activity, nowMs] = [this.#find(name), performance.now()];
     const earliestMs = activity.results.get(value) ?? Infinity;
     run.pending.delete(activity);
+    run.received.push(activity);
     this.#noteReaction(run, activity);
     if (earliestMs > nowMs)
       this.#world.report('gets a wrong result', `Nothing has given ${name} the result "${value}".`);
@@ -224,7 +234,8 @@ export class Oracle {
     const { executions } = activity;
     if (run.signal.aborted)
       this.#world.report('starts a step after its end', `Run ${run.number} started ${name}.`);
-    this.commit(run);
+    // A function that outlives its handler can still start nested steps, which do not depend on the handler's outcome.
+    if (run.outcome === undefined || activity.within === undefined) this.commit(run);
     this.#noteReaction(run, activity);
     const earlier = executions.findLast((each) => each.attempt >= attempt);
     if (earlier !== undefined && !this.#mayRepeat(activity, earlier, attempt))
@@ -339,25 +350,27 @@ export class Oracle {
   }
 
   /**
-   * Returns whether a run has received the loser of a race before its winner, although an earlier run had both
-   * pending, and then recorded its reaction to the winner. No deploy or delay excuses that.
+   * Returns whether a run has received the loser of a race before its winner, although the recorded sequence has both
+   * pending, and then a reaction to the winner. No deploy or delay excuses that.
    */
   #hasIgnoredWinner(run: Run): boolean {
     const activities = [...this.activities.values()].filter(
       ({ name }) => !name.startsWith('changed'),
     );
-    const isIgnored = (earlier: Run, winner: Activity, loser: Activity): boolean =>
-      // A run records its sequence only before an effect.
-      indexIn(earlier, winner) < earlier.committed &&
-      indexIn(run, loser) < indexIn(run, winner) &&
-      listReactions(earlier, [winner, loser], activities).some(
-        (each) => indexIn(earlier, each) < Infinity,
-      );
-    return this.runs
-      .slice(0, run.number - 1)
-      .some((earlier) =>
-        activities.some((winner) => activities.some((loser) => isIgnored(earlier, winner, loser))),
-      );
+    return activities.some((winner) => {
+      // A run records its sequence only before an effect, and replaces that of the runs before it.
+      const earlier = this.runs
+        .slice(0, run.number - 1)
+        .findLast(({ seen, committed }) =>
+          seen.slice(0, committed).some(([name]) => name === winner.name),
+        );
+      const isIgnored = (recorded: Run, loser: Activity): boolean =>
+        indexIn(run, loser) < indexIn(run, winner) &&
+        listReactions(recorded, [winner, loser], activities).some(
+          (each) => indexIn(recorded, each) < Infinity,
+        );
+      return earlier !== undefined && activities.some((loser) => isIgnored(earlier, loser));
+    });
   }
 
   /**

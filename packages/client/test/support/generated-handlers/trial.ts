@@ -113,6 +113,8 @@ export class Trial {
   /** Until when ordinary work runs. */
   #workingUntilMs = 0;
   #throws = 0;
+  /** The message with which the engine has last refused a run. */
+  #refusal = '';
   /** The number of the first run in which a step had to wait for the limiter around it. */
   #firstQueuedRun = Infinity;
 
@@ -165,7 +167,7 @@ export class Trial {
     if (this.violation !== undefined) throw new Reject('The job has broken a rule.');
     if (worker.process.hasExited) return never();
     const run = this.oracle.start(worker, delivery.signal);
-    run.failures = delivery.failures;
+    [run.failures, run.isDeployed] = [delivery.failures, worker.isDeployed];
     this.#checkFailures(delivery);
     const release = (): void => void this.#holders.delete(run);
     if (this.program.holdsResource) {
@@ -240,11 +242,12 @@ export class Trial {
       scenario.change === 'removes' &&
       removed.length > 1 &&
       isConcurrent(this.program.body) &&
-      (death.includes('It then called') || removed.some((name) => this.oracle.hasWonRace(name)));
+      (this.#refusal.includes('It then called') ||
+        removed.some((name) => this.oracle.hasWonRace(name)));
     if (!(isChanged || isDoubtful || scenario.strictSteps) || !situations.has('a deploy'))
       this.report(
         'ends wrongly',
-        `The job is a dead letter, but its last run did not throw. ${death}`,
+        `The job is a dead letter, but its last run did not throw. ${death} ${this.#refusal}`,
       );
   }
 
@@ -252,7 +255,7 @@ export class Trial {
   onError(error: unknown, { signal }: Delivery<number>): void {
     const run = this.oracle.runs.find((each) => each.signal === signal);
     if (run !== undefined && error instanceof RrmqError && error.code === 'step-conflict')
-      run.wasRefused = true;
+      [run.wasRefused, this.#refusal] = [true, error.message];
   }
 
   /** Checks that only a deploy or slow work causes a warning about changed steps. */
@@ -309,11 +312,18 @@ export class Trial {
   /** Returns whether a deploy's steps ran beside a new call, which looks added, or instant work, which looks removed. */
   #hasLookalike(run: Run): boolean {
     const { scenario, situations } = this.#host;
-    // The engine refuses such a call on a first attempt, so the call is still new on the retry.
+    // A call is still new if the run that made it was refused, or handed its job back, before it had an effect.
+    const isVoid = (each: Run): boolean =>
+      each === run || each.wasRefused || (each.isDeployed && each.committed === 0);
     const isNew = ([name]: Run['seen'][number]): boolean => {
-      const { calls = [] } = this.oracle.activities.get(name) ?? {};
+      const { calls = [], executions = [] } = this.oracle.activities.get(name) ?? {};
       const caller = calls.find((call) => call.atMs < call.run.endedMs)?.run;
-      return !name.startsWith('changed') && (caller === run || caller?.wasRefused === true);
+      // A function that no earlier run has finished may not be recorded.
+      const isUnrecorded =
+        executions.length > 0 && executions.every((each) => isVoid(each.run) || !each.outcome);
+      return (
+        !name.startsWith('changed') && ((caller !== undefined && isVoid(caller)) || isUnrecorded)
+      );
     };
     return (
       !scenario.strictSteps &&
