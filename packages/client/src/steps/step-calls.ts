@@ -316,9 +316,8 @@ export class StepCalls {
       const text = `The child of ${call.key} completed, but its result cannot be recorded. ${step.reason ?? ''}`;
       return this.#stop(call, { kind: 'threw', error: new Reject(text) });
     }
-    // The run gave up on a result because it was waiting for this added step. The next run can keep the order.
-    if (call.place === 'added' && call.order.doubt && (step.order ?? 0) > this.#oldOrder)
-      return this.#stop(call, { kind: 'handed-back', delayMs: 0 });
+    const restart = (step.order ?? 0) > this.#oldOrder && this.differences.findRestart(call, step);
+    if (restart) return this.#stop(call, restart);
     // A signal, a sleep or a backoff fails only because its job has ended without this run.
     const mayFail = call.kind === 'call' || (call.outcome !== undefined && !hasPolicy(call));
     if (step.phase === 'failed' && !mayFail) return this.#stop(call, { kind: 'lost' });

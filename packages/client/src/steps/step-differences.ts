@@ -163,6 +163,16 @@ export class StepDifferences {
     return mayEnd ? undefined : describeMismatch(order, outcome);
   }
 
+  /**
+   * Returns how to end a run that has given up on a result while it waited for this call's added step. The next run has the
+   * step's result at once, and keeps the order. A failed function runs again instead, so that case must count as a failure.
+   */
+  findRestart({ place, order, key }: StepCall, step: RecordedStep): Interruption | undefined {
+    if (place !== 'added' || order.doubt === undefined || order.doubt.isTrial) return undefined;
+    if (step.kind !== 'run' || step.phase !== 'failed') return { kind: 'handed-back', delayMs: 0 };
+    return { kind: 'threw', error: describeMismatch(order, `got the failure of the added ${key}`) };
+  }
+
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
   #isGuarded({ doubt, missing, hasPassed, wasSlow, mayCallWinner }: ReplayOrder): boolean {
     const { host } = this.#run;

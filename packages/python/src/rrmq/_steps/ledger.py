@@ -209,9 +209,13 @@ class Ledger:
             # A signal, a sleep or a backoff fails only because its job has ended.
             self.stop(call)
             raise RrmqError("The job has ended without this run.", "lease-lost")
-        if call.place == "added" and order.doubt and step.order > self._old_order and not turn.is_rerun:
+        has_given_up = order.doubt and not order.doubt.is_trial
+        if call.place == "added" and has_given_up and step.order > self._old_order and not turn.is_rerun:
             # The run gave up on a result while it waited for this step. The next run can keep the order.
             self.stop(call)
+            if call.kind == "run" and step.phase == "failed":
+                # The function runs again in the next run, so this must count as a failure.
+                raise describe_mismatch(order, f'got the failure of the added step "{call.name}"')
             raise Snooze(0)
         self._move(call, CallState.STARTABLE if turn.is_rerun else CallState.CLOSED)
         if turn.is_rerun:
