@@ -243,10 +243,12 @@ function describeMismatch(
   isStrict = false,
 ): RrmqError {
   const reason = isStrict ? 'and strictSteps is set' : 'so it may be on another branch';
+  const isOther = missing !== undefined && missing.key !== doubt?.overtaken.key;
+  const omitted = isOther ? ` while the recorded ${stepKey(missing)} was missing` : '';
   const problem =
     doubt === undefined
       ? `The handler ${next} instead of the recorded ${missing && stepKey(missing)}, ${reason}.`
-      : `The handler got ${doubt.by.key} without having called ${doubt.overtaken.key}, which finished first in an earlier run. It then ${next}, so it may be on another branch.`;
+      : `The handler got ${doubt.by.key} without having called ${doubt.overtaken.key}, which finished first in an earlier run. It then ${next}${omitted}, so it may be on another branch.`;
   const advice =
     'If the handler was only slow, a retry waits longer. If its code has changed, roll the change back and redrive the job, or redrive the job with fromStep.';
   return invalidCall('step-conflict', `${problem} ${advice}`);

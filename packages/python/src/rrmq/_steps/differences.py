@@ -28,6 +28,8 @@ def describe_mismatch(order: ReplayOrder[Call], call: Call | str, *, is_strict: 
     action = call if isinstance(call, str) else f"called {_describe(call.key)}"
     if order.doubt:
         overtaken, by = _describe(order.doubt.overtaken.key), _describe(order.doubt.by.key)
+        if order.missing and order.missing.key != order.doubt.overtaken.key:
+            action += f" while the recorded {_describe(order.missing.key)} was missing"
         text = f"The handler got {by} without having called {overtaken}, which finished first in an earlier"
         text += f" run. It then {action}, so it may be on another branch."
     else:
