@@ -87,8 +87,6 @@ export class ReplayOrder {
   /** The steps of the missing calls that were skipped, until they are called or recorded as removed. */
   readonly #skipped = new Map<string, RecordedStep>();
   doubt: Doubt | undefined;
-  /** Whether a call was made at once although a missing result used to precede it, which only changed code does. */
-  hasPassed = false;
   /** Whether the overtaken call has been made after all, following work outside a step. */
   wasSlow = false;
   readonly #called: ReadonlyMap<string, unknown>;
@@ -105,6 +103,8 @@ export class ReplayOrder {
   #finishedAt: string | undefined;
   /** The rank of the last result that an earlier run acted on, or 0 if no run has recorded its own sequence. */
   #actedRank = 0;
+  /** The rank of the result that preceded the last recorded call. */
+  #lastCallRank = 0;
   #differences = 0;
   /** The start of the current timeout. Receiving a result or repeating the first missing call cancels it. */
   #stalledSinceMs: number | undefined;
@@ -125,9 +125,9 @@ export class ReplayOrder {
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
       .filter(isExpected)
       .toSorted((a, b) => afterOf(b) - afterOf(a));
+    this.#lastCallRank = Math.max(0, ...this.#expected.map(afterOf));
     // Without ranks, a step also stays optional after a run has received its result.
-    if (this.#expected.some(({ rank }) => rank !== undefined))
-      this.#actedRank = Math.max(...this.#expected.map(afterOf));
+    if (this.#expected.some(({ rank }) => rank !== undefined)) this.#actedRank = this.#lastCallRank;
   }
 
   /** Returns the rank at which a result is due. A leftover follows all the results that the retry has acted on. */
@@ -284,42 +284,22 @@ export class ReplayOrder {
     const [first] = this.#sortResults(held);
     if (first === undefined || first.call.place === 'unknown') return undefined;
     const { call, step } = first;
-    const hasUnplaced = open.some(({ place }) => place === 'unknown');
-    const missingRank = this.#findMissingRank();
-    const early = open.filter(({ key, place, isOld, isPrompt }) => {
-      const own = place === 'ordered' && isOld && isPrompt ? this.#steps.get(key) : undefined;
-      return own?.after !== undefined && afterOf(own) >= missingRank;
-    });
-    if (
-      hasUnplaced &&
-      (early.length === 0 || this.#findDoubt(step, this.#expected)?.lacksReaction === true)
-    )
-      return undefined;
-    // An early call suggests a removed step. If another call that followed the same result is missing, the early one may
-    // only have skipped its ordinary work. A first attempt then tries out whether a new call is an added step.
-    const latest = Math.max(...early.flatMap(({ key }) => this.#steps.get(key) ?? []).map(afterOf));
-    const isUnclear = this.#listMissing().some((each) => afterOf(each) === latest);
-    const mayBeAdded = open.some(({ place, isPrompt }) => place === 'unknown' && isPrompt);
-    const { missing: overtaken } = this;
-    if (isUnclear && mayBeAdded && hasFreeRetry && overtaken && this.doubt === undefined) {
-      this.doubt = { overtaken, by: step, wasActedOn: true, lacksReaction: true, isTrial: true };
-      return undefined;
+    const unplaced = open.filter(({ place }) => place === 'unknown');
+    if (unplaced.length > 0) {
+      // Each new call is either an added step or the successor of a removed one.
+      const removed = this.#listRemoved(open);
+      const isPrompt = unplaced.some((each) => each.isPrompt);
+      // The earlier run would have recorded a prompt successor before any call that followed a later result.
+      const fitsRemoval = removed.some((each) => !isPrompt || rankOf(each) >= this.#lastCallRank);
+      if (!fitsRemoval || this.#findDoubt(step, this.#expected)?.lacksReaction) return undefined;
+      // One added step is as likely as several removed ones, so an attempt that the job can spare tries out the added step.
+      const { missing: overtaken } = this;
+      if (removed.length > 1 && isPrompt && hasFreeRetry && overtaken && !this.doubt) {
+        this.doubt = { overtaken, by: step, wasActedOn: true, lacksReaction: true, isTrial: true };
+        return undefined;
+      }
     }
-    // A first call may have followed ordinary work, and one after a skip may be the code that follows both branches of a race.
-    if (this.#skipped.size === 0 && this.doubt === undefined && !isUnclear)
-      this.hasPassed ||= early.some(({ after }) => after > 0);
-    this.position = Math.max(afterOf(step), this.position);
-    for (const each of this.#listMissing()) {
-      if (afterOf(each) > this.position) continue;
-      this.#skipped.set(each.key, each);
-      // A limiter can delay the reaction to a race until the loser has finished too.
-      if (this.doubt && afterOf(each) >= rankOf(this.doubt.overtaken))
-        this.doubt = { ...this.doubt, wasActedOn: true };
-    }
-    this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
-    // After an added step, `position` can trail the recorded ranks, so an overtaken call may not have been skipped.
-    this.doubt ??= this.#findDoubt(step, [...this.#skipped.values(), ...this.#expected]);
-    this.#differences++;
+    this.#skipFor(step);
     return call;
   }
 
@@ -352,6 +332,33 @@ export class ReplayOrder {
   finish(): void {
     for (const step of this.isOverdue ? this.#listMissing() : []) this.#skipped.set(step.key, step);
     this.#expected = [];
+  }
+
+  /** Returns the steps that seem to be removed, because an `open` call that used to follow them has come at once. */
+  #listRemoved(open: readonly OrderedCall[]): RecordedStep[] {
+    const ranks = open.flatMap(({ key, place, isOld, isPrompt }) => {
+      const step = place === 'ordered' && isOld && isPrompt ? this.#steps.get(key) : undefined;
+      return step?.after === undefined ? [] : afterOf(step);
+    });
+    const latest = Math.max(...ranks);
+    if (latest < this.#findMissingRank()) return [];
+    return this.#listMissing().filter((each) => afterOf(each) <= latest);
+  }
+
+  /** Gives up on the missing calls that the earlier run made no later than that of `step`. */
+  #skipFor(step: RecordedStep): void {
+    this.position = Math.max(afterOf(step), this.position);
+    for (const each of this.#listMissing()) {
+      if (afterOf(each) > this.position) continue;
+      this.#skipped.set(each.key, each);
+      // A limiter can delay the reaction to a race until the loser has finished too.
+      if (this.doubt && afterOf(each) >= rankOf(this.doubt.overtaken))
+        this.doubt = { ...this.doubt, wasActedOn: true };
+    }
+    this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
+    // After an added step, `position` can trail the recorded ranks, so an overtaken call may not have been skipped.
+    this.doubt ??= this.#findDoubt(step, [...this.#skipped.values(), ...this.#expected]);
+    this.#differences++;
   }
 
   /** Returns the rank of the next result whose call is missing, or `Infinity` if there is none. */

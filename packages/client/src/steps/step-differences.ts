@@ -174,11 +174,11 @@ export class StepDifferences {
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
-  #isGuarded({ doubt, missing, hasPassed, wasSlow, mayCallWinner }: ReplayOrder): boolean {
+  #isGuarded({ doubt, missing, wasSlow, mayCallWinner }: ReplayOrder): boolean {
     const { host } = this.#run;
     if (wasSlow || mayCallWinner) return true;
     // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
-    if (doubt?.wasActedOn === true && !hasPassed && host.hasFreeRetry()) return true;
+    if (doubt?.wasActedOn === true && host.hasFreeRetry()) return true;
     return missing !== undefined && (doubt !== undefined || host.options.isStrict);
   }
 

@@ -93,11 +93,11 @@ class ReplayOrder(Generic[C]):
         self.position = 0
         # The rank of the last result that an earlier run acted on, or 0 if none has recorded its sequence.
         self.acted_rank = 0.0
+        # The rank of the result that preceded the last recorded call.
+        self._last_call_rank = 0.0
         # The missing calls that were given up, until they are made or recorded as removed.
         self.skipped: dict[Key, Step] = {}
         self.doubt: Doubt | None = None
-        # Whether a call came at once although a missing result used to precede it, so the code has changed.
-        self._has_passed = False
         # Whether the overtaken call has been made after all, following work outside a step.
         self._was_slow = False
         # The calls whose recorded place is wrong, with the rank at which each has received its result.
@@ -162,7 +162,7 @@ class ReplayOrder(Generic[C]):
     def is_guarded(self) -> bool:
         """Whether calls must have no effect, because the run could be on another branch."""
         # A retry shows whether the code was only slow, or whether a deploy has removed the step.
-        if self.doubt and self.doubt.was_acted_on and self.has_free_retry and not self._has_passed:
+        if self.doubt and self.doubt.was_acted_on and self.has_free_retry:
             return True
         is_careful = self._is_strict or self.doubt is not None
         return self._was_slow or self._may_call_winner or (is_careful and self.missing is not None)
@@ -175,9 +175,10 @@ class ReplayOrder(Generic[C]):
     def expect(self, steps: Mapping[Key, Step], own: Iterable[Step]) -> None:
         self._steps = steps
         self._expected = sorted((each for each in own if each.is_expected), key=lambda each: -each.after)
+        self._last_call_rank = self._expected[0].after if self._expected else 0
         # Without ranks, a step also stays optional after a run has received its result.
         if any("rank" in each.fields for each in self._expected):
-            self.acted_rank = self._expected[0].after
+            self.acted_rank = self._last_call_rank
 
     def place(self, call: C) -> None:
         """Gives a new call its place."""
@@ -304,28 +305,18 @@ class ReplayOrder(Generic[C]):
         first = min(held, key=lambda turn: turn.rank, default=None)
         if first is None or first.call.place == "unknown" or (first.is_rerun and unplaced):
             return False
-        missing_rank = self._find_missing_rank()
-        early = [
-            each
-            for each in calls
-            if each.is_old and each.place == "ordered" and not each.follows_work
-            if "after" in (step := self._steps[each.key]).fields and step.after >= missing_rank
-        ]
-        doubt = self._find_doubt(first.step, self._list_missing())
-        if unplaced and (not early or (doubt and doubt.lacks_reaction)):
-            return False
-        # An early call suggests a removed step. If another call that followed the same result is missing,
-        # the early one may only have skipped its ordinary work. A first attempt then tries out whether a
-        # new call is an added step.
-        latest = max((self._steps[each.key].after for each in early), default=None)
-        is_unclear = any(each.after == latest for each in self._list_missing())
-        may_be_added = any(not each.follows_work for each in unplaced)
-        if is_unclear and may_be_added and self.has_free_retry and self.missing and not self.doubt:
-            self.doubt = Doubt(self.missing, first.step, True, lacks_reaction=True, is_trial=True)
-            return False
-        # A first call may have followed ordinary work, and one after a skip may follow either branch.
-        if not (self.skipped or self.doubt or is_unclear):
-            self._has_passed |= any(each.after > 0 for each in early)
+        if unplaced:
+            # Each new call is either an added step or the successor of a removed one.
+            removed, doubt = self._list_removed(calls), self._find_doubt(first.step, self._list_missing())
+            is_prompt = any(not each.follows_work for each in unplaced)
+            # The earlier run would have recorded a prompt successor before any call after a later result.
+            fits_removal = any(not is_prompt or each.rank >= self._last_call_rank for each in removed)
+            if not fits_removal or (doubt and doubt.lacks_reaction):
+                return False
+            # One added step is as likely as several removed ones, so a spare attempt tries out the added one.
+            if len(removed) > 1 and is_prompt and self.has_free_retry and self.missing and not self.doubt:
+                self.doubt = Doubt(self.missing, first.step, True, lacks_reaction=True, is_trial=True)
+                return False
         if first.is_rerun:
             self._patience /= 2
         else:
@@ -352,6 +343,15 @@ class ReplayOrder(Generic[C]):
         """Stops expecting calls, because the code has returned. If one is overdue, all count as skipped."""
         self.skipped.update((step.key, step) for step in (self._list_missing() if self.is_overdue else ()))
         self._expected = []
+
+    def _list_removed(self, calls: Sequence[C]) -> list[Step]:
+        """Returns the steps that seem to be removed, because a call that used to follow has come at once."""
+        prompt = (each for each in calls if each.is_old and each.place == "ordered" and not each.follows_work)
+        steps = (self._steps[each.key] for each in prompt)
+        latest = max((step.after for step in steps if "after" in step.fields), default=-math.inf)
+        if latest < self._find_missing_rank():
+            return []
+        return [each for each in self._list_missing() if each.after <= latest]
 
     def _skip_for(self, turn: Turn[C]) -> None:
         """Gives up on the calls that were made no later than that of `turn`."""
