@@ -222,6 +222,8 @@ export class Execution {
     if (ending.kind === 'returned') return this.#decide(ending);
     const mismatch = this.#calls.differences.findMismatch(this.#calls.root, 'threw');
     if (mismatch !== undefined) return this.#decide({ kind: 'threw', error: mismatch });
+    // A retry must not wait for a removed cleanup step, which `release` does not know.
+    if (this.#journal !== undefined) this.#calls.differences.recordSequence(this.#journal);
     this.#failures.release(this.#calls.root, ending.error);
     return this.#decide({ kind: 'threw', error: this.#failures.toJobError(ending.error) });
   }

@@ -348,8 +348,11 @@ export class ReplayOrder {
   /** Gives up on the missing calls that the earlier run made no later than that of `step`. */
   #skipFor(step: RecordedStep): void {
     this.position = Math.max(afterOf(step), this.position);
-    for (const each of this.#listMissing()) {
-      if (afterOf(each) > this.position) continue;
+    const missing = this.#listMissing();
+    // The result that preceded the only missing call may be gone, because a redrive has reopened its step.
+    const isOnly = missing.length === 1 && this.#skipped.size === 0;
+    for (const each of missing) {
+      if (afterOf(each) > this.position && !isOnly) continue;
       this.#skipped.set(each.key, each);
       // A limiter can delay the reaction to a race until the loser has finished too.
       if (this.doubt && afterOf(each) >= rankOf(this.doubt.overtaken))

@@ -132,7 +132,7 @@ export class StepDifferences {
     return undefined;
   }
 
-  /** Records the run's sequence before a pause, unless a rollback or a retry may still need the earlier one. */
+  /** Records the run's sequence before a pause or a failure, unless a rollback or a retry may still need the earlier one. */
   recordSequence(journal: StepJournal): void {
     const root = this.#root;
     if ((root.doubt ?? root.missing) === undefined) this.#save(journal);

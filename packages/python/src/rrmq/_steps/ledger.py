@@ -281,7 +281,7 @@ class Ledger:
         self._record(Update(call, "invalid", encode(fields)))
 
     def record_sequence(self) -> None:
-        """Records the run's sequence before a pause, unless a rollback or a retry may need the old one."""
+        """Records the run's sequence before a pause or a failure, unless the old one may still be needed."""
         if not (self.root.order.doubt or self.root.order.missing):
             self._differences.save(self.journal)
 

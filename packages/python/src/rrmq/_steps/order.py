@@ -356,7 +356,9 @@ class ReplayOrder(Generic[C]):
     def _skip_for(self, turn: Turn[C]) -> None:
         """Gives up on the calls that were made no later than that of `turn`."""
         self.position = int(max(turn.step.after, self.position))
-        due = self.list_due()
+        missing = self._list_missing()
+        # The result that preceded the only missing call may be gone, because a redrive has reopened its step.
+        due = missing if len(missing) == 1 and not self.skipped else self.list_due()
         self.skipped.update((each.key, each) for each in due)
         # A limiter can delay the reaction to a race until the loser has finished too.
         if self.doubt and any(each.after >= self.doubt.overtaken.rank for each in due):

@@ -503,6 +503,8 @@ class Run:
                 # The handler may have raised only because it is on another branch.
                 self._own_error = self._own_error or describe_mismatch(self.root.order, "raised")
             elif self._handler_error and not self._own_error:
+                # A retry must not wait for a removed cleanup step, which `release` does not know.
+                self._ledger.record_sequence()
                 failures = self._ledger.failures
                 failures.release(self.root, self._handler_error, self._ledger.journal)
                 self._handler_error = failures.to_job_error(self._handler_error)
