@@ -400,7 +400,8 @@ export class Execution {
 
   /** Waits for the calls that the handler has yet to repeat. After the timeout, this can return a call to deliver anyway. */
   #endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | undefined {
-    const next = this.#calls.endStall(journal, stalled);
+    // A full disk or an outage can delay the result of an added step, which the missing call may follow.
+    const next = this.#recorder.hasWork ? Infinity : this.#calls.endStall(journal, stalled);
     if (typeof next === 'object') return next;
     if (next === undefined) this.wake();
     else this.#wakeAt(next);

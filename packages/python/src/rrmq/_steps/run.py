@@ -348,8 +348,10 @@ class Run:
             self._wait_for_missing(scope)
 
     def _wait_for_missing(self, scope: Scope) -> None:
-        deadline = scope.order.find_deadline(monotonic(), partial(self._ledger.list_stalled, scope))
-        if self._turns.has_passed(deadline) and self._is_settled():
+        now = monotonic()
+        deadline = scope.order.find_deadline(now, partial(self._ledger.list_stalled, scope))
+        # A full disk or an outage can delay the result of an added step, which the missing call may follow.
+        if self._turns.has_passed(deadline) and self._is_settled() and not self._ledger.outbox.peek(now):
             self._ledger.end_stall(scope, has_returned=scope is self.root and self._closed is not None)
             self._turns.schedule()
 
