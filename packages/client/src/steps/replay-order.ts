@@ -361,6 +361,11 @@ export class ReplayOrder {
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
     // After an added step, `position` can trail the recorded ranks, so an overtaken call may not have been skipped.
     this.doubt ??= this.#findDoubt(step, [...this.#skipped.values(), ...this.#expected]);
+    // The loser of a race can also make its first call after the winner has finished, beside the winner's next call.
+    const skipped = this.#listMissing([...this.#skipped.values()]);
+    const overtaken = skipped.find((each) => rankOf(each) === afterOf(step));
+    if (overtaken !== undefined && skipped.some((each) => afterOf(each) === afterOf(step)))
+      this.doubt ??= { overtaken, by: step, wasActedOn: true, lacksReaction: true };
     this.#differences++;
   }
 
