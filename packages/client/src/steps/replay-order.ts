@@ -231,13 +231,15 @@ export class ReplayOrder {
     }
     for (const [call, result] of this.#moved) {
       const step = this.#steps.get(call.key);
-      if (step === undefined || isKept(step)) continue;
+      // An update that is still on its way may record the step with its old place.
+      if (step === undefined) continue;
+      this.#moved.delete(call);
+      if (isKept(step)) continue;
       const turn = this.turnOf(step);
       const planned = turn === rankOf(step) ? step.rank?.result : Math.ceil(turn);
       const rank = { call: call.after, result: result ?? planned };
       moves.set(call.key, { step, rank, isBehind: this.#unplaced.has(call) });
     }
-    this.#moved.clear();
     const passed: number[] = [];
     for (const { call, step } of this.#sortResults(pending)) {
       if (this.turnOf(step) > this.position + passed.length) break;

@@ -259,13 +259,14 @@ class ReplayOrder(Generic[C]):
                 call.place, self._moved[call] = "ordered", None
             self._unplaced.clear()
         moves: dict[Key, Move] = {}
-        for call, received in self._moved.items():
-            if (step := self._steps.get(call.key)) and step.phase != "kept":
+        # An update that is still on its way may record its step with the old place, so that move waits.
+        for call in [each for each in self._moved if each.key in self._steps]:
+            received, step = self._moved.pop(call), self._steps[call.key]
+            if step.phase != "kept":
                 result = received or step.fields.get("rank", {}).get("result")
                 if not received and (due := Turn(call, step, False, self.acted_rank).rank) != step.rank:
                     result = math.ceil(due)
                 moves[call.key] = Move(step, call.after, result, call in self._unplaced)
-        self._moved.clear()
         passed: list[float] = []
         for turn in sorted(self._turns.values(), key=lambda turn: turn.rank):
             if turn.rank <= self.position + len(passed):
