@@ -63,9 +63,15 @@ const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): bo
 
 const byRank = (a: RecordedStep, b: RecordedStep): number => rankOf(a) - rankOf(b);
 
-/** Returns whether `other` finished while `step` was pending, so that receiving `step` first could change a race. */
+/**
+ * Returns whether `other` finished while `step` was pending, so that receiving `step` first could change a race. A call that
+ * has moved forward because a deploy removed its predecessors has never competed with them, so its first place counts too.
+ */
 const overtakes = (step: RecordedStep, other: RecordedStep): boolean =>
-  step.order !== undefined && afterOf(step) < rankOf(other) && rankOf(other) < rankOf(step);
+  step.order !== undefined &&
+  afterOf(step) < rankOf(other) &&
+  rankOf(other) < rankOf(step) &&
+  (other.rank?.result !== undefined || (step.after ?? 0) < (other.order ?? Infinity));
 
 const isExpected = (step: RecordedStep): boolean =>
   step.optional !== true && !isKept(step) && afterOf(step) < Infinity;

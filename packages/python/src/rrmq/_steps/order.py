@@ -401,7 +401,9 @@ class ReplayOrder(Generic[C]):
 
 def _overtakes(step: Step, other: Step) -> bool:
     """Returns whether `other` finished while `step` was pending, so that their order could decide a race."""
-    return step.after < other.rank < step.rank < math.inf
+    # A call that has moved forward because a deploy removed its predecessors has never competed with them.
+    has_followed = "result" not in other.fields.get("rank", {}) and step.fields.get("after", 0) >= other.order
+    return step.after < other.rank < step.rank < math.inf and not has_followed
 
 
 def _may_be_held(turn: Turn[C]) -> bool:
