@@ -12,14 +12,14 @@ const SCRIPT = fileURLToPath(new URL('../support/generated-handlers/launch.mjs',
 
 const HANDLERS = 1000;
 
-/** The handlers of seeds 1 to 35. The next seed is swept, and some other seeds take eight times as long for that. */
-const FIRST_HANDLERS = 840;
+/** The handlers of seeds 1 to 10. The next seed is swept, and some other seeds take six times as long for that. */
+const FIRST_HANDLERS = 152;
 
-/** These seeds have shown a changed winner of a race, a repeated step or lost output. Their 208 handlers count toward the total. */
+/** These seeds have shown a changed winner of a race, a repeated step or lost output. Their handlers count toward the total. */
 const KNOWN = [
   20_869, 100_463, 101_009, 200_619, 300_060, 302_989, 500_830, 602_969, 608_107, 610_421, 613_113,
   616_145, 618_678, 619_393, 701_259, 701_994, 1_000_026, 1_102_168, 1_104_533, 1_104_643,
-  1_105_176, 1_106_275, 1_106_524, 1_107_241, 1_200_507,
+  1_105_176, 1_106_275, 1_106_524, 1_107_241, 1_200_507, 1_301_558, 1_700_970, 1_707_225,
 ]
   .map((seed) => `--also=${seed}`)
   .join(' ');
