@@ -307,7 +307,7 @@ export class ReplayOrder {
         return undefined;
       }
     }
-    this.#skipFor(step);
+    this.#skipFor(step, hasFreeRetry);
     return call;
   }
 
@@ -354,7 +354,7 @@ export class ReplayOrder {
   }
 
   /** Gives up on the missing calls that the earlier run made no later than that of `step`. */
-  #skipFor(step: RecordedStep): void {
+  #skipFor(step: RecordedStep, hasFreeRetry: boolean): void {
     this.position = Math.max(afterOf(step), this.position);
     const missing = this.#listMissing();
     // The result that preceded the only missing call may be gone, because a redrive has reopened its step.
@@ -369,10 +369,11 @@ export class ReplayOrder {
     this.#expected = this.#expected.filter(({ key }) => !this.#skipped.has(key));
     // After an added step, `position` can trail the recorded ranks, so an overtaken call may not have been skipped.
     this.doubt ??= this.#findDoubt(step, [...this.#skipped.values(), ...this.#expected]);
-    // The loser of a race can also make its first call after the winner has finished, beside the winner's next call.
+    // The loser of a race can also make its first call after the winner has finished, at the same point as the winner's
+    // next call. `Promise.all` often looks the same, so this is worth only a spare attempt.
     const skipped = this.#listMissing([...this.#skipped.values()]);
     const overtaken = skipped.find((each) => rankOf(each) === afterOf(step));
-    if (overtaken !== undefined && skipped.some((each) => afterOf(each) === afterOf(step)))
+    if (hasFreeRetry && overtaken && skipped.some((each) => afterOf(each) === afterOf(step)))
       this.doubt ??= { overtaken, by: step, wasActedOn: true, lacksReaction: true };
     this.#differences++;
   }

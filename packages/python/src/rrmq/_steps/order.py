@@ -367,9 +367,11 @@ class ReplayOrder(Generic[C]):
         self._expected = [each for each in self._expected if each.key not in self.skipped]
         # After an added step, `position` can trail the recorded ranks, so an overtaken call may not be due.
         self.doubt = self.doubt or self._find_doubt(turn.step, (*self.skipped.values(), *self._expected))
-        # The loser of a race can also make its first call after the winner has finished, beside the next one.
+        # The loser of a race can also make its first call after the winner has finished, at the same point
+        # as the winner's next call. `gather` often looks the same, so this is worth only a spare attempt.
         winner = next((each for each in self.skipped.values() if each.rank == turn.step.after), None)
-        if winner and any(each.after == turn.step.after for each in self.skipped.values()):
+        has_sibling = any(each.after == turn.step.after for each in self.skipped.values())
+        if winner and has_sibling and self.has_free_retry:
             self.doubt = self.doubt or Doubt(winner, turn.step, was_acted_on=True, lacks_reaction=True)
         self._patience /= 2
 
