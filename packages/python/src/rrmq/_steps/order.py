@@ -382,7 +382,8 @@ class ReplayOrder(Generic[C]):
 
     def _find_doubt(self, by: Step, others: Iterable[Step]) -> Doubt | None:
         """Returns the doubt that receiving `by` raises while the calls of `others` are missing."""
-        overtaken = [step for each in others if _overtakes(by, step := self._steps[each.key])]
+        missing = (self._steps[each.key] for each in others if each.key not in self._called)
+        overtaken = [step for step in missing if _overtakes(by, step)]
         if not overtaken:
             return None
         first, within = min(overtaken, key=lambda step: step.rank), by.fields.get("within")
