@@ -22,7 +22,7 @@ import { findRequest } from './commands/once.ts';
 import { describeTasks } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
 import { estimateUncountedBytes } from './lifecycle/earlier-data.ts';
-import { leaseEndsAt } from './lifecycle/lease.ts';
+import { findLostLeases, leaseEndsAt } from './lifecycle/lease.ts';
 import { obstaclesViewOf } from './lifecycle/obstacles.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
 import { toHistoryId } from './message/lease-token.ts';
@@ -400,6 +400,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   leaseEndsAt(topic: string, delivery: View.LeasedDelivery): number | undefined {
     return leaseEndsAt(this.#state(), topic, delivery);
+  }
+
+  findLostLeases(topic: string, report: View.LaneReport): Buffer[] {
+    return findLostLeases(this.#state(), topic, report);
   }
 
   countExpiredLeases(topic: string, sequence: number): number {

@@ -23,6 +23,7 @@ import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
 import {
   RAISE,
+  withLanes,
   withSkippedIds,
   withSmallBudget,
   withUpgrade,
@@ -194,6 +195,14 @@ describe('the machine', () => {
     await fc.assert(
       fc.asyncProperty(histories, events, async (steps, each) => compare(steps, each)),
       { numRuns: Math.ceil(RUNS / 2) },
+    );
+  });
+
+  it('matches the model for the leases of lost responses', async () => {
+    const histories = someLife(withLanes(fc.oneof(someSteps, someMovingSteps, someDurableSteps)));
+    await fc.assert(
+      fc.asyncProperty(histories, async ([steps, events]) => compare(steps, events)),
+      { numRuns: RUNS },
     );
   });
 

@@ -22,6 +22,7 @@ import {
   goldenVersion16Commands,
   goldenVersion18Commands,
   goldenVersion19Commands,
+  goldenVersion20Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -85,6 +86,7 @@ describe('the cluster version', () => {
     [16, goldenVersion16Commands],
     [18, goldenVersion18Commands],
     [19, goldenVersion19Commands],
+    [20, goldenVersion20Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

@@ -186,6 +186,9 @@ export const FEATURES = {
   answerReserves: 19,
   /** A redrive or a move that leaves a job's steps where they are does not change its output. */
   stableHomes: 19,
+
+  /** A lease records which request of a lane it was granted to, so that every leader can release a lost response. */
+  laneLeases: 20,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -15,6 +15,7 @@ import {
   type Settled,
   refused,
 } from '../results/result.ts';
+import type { LanePosition } from '../state/leases/lease-run.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
@@ -44,6 +45,8 @@ export interface Receive {
   readonly retryInBatch?: true;
   /** Marks the messages as prefetched. If their leases expire, the messages are requeued without a failure. */
   readonly prefetch?: true;
+  /** Recorded in the leases, so that a later leader can release them if the response does not arrive. */
+  readonly lane?: LanePosition;
   /** Settlements for at most `MESSAGES_PER_COMMAND_MAX` earlier deliveries. */
   readonly settle: readonly Settlement[];
   /** A 16-byte secret for signing lease tokens. It is ignored if an earlier command has already set the secret. */
@@ -60,7 +63,8 @@ export const RECEIVE: CommandDefinition<Receive, DecodedReceive> = {
   kind: 'receive',
   number: 10,
   effect: 'shrinks',
-  feature({ prefetch, settle, sameKey, retryInBatch, leaseMs }) {
+  feature({ prefetch, settle, sameKey, retryInBatch, leaseMs, lane }) {
+    if (lane !== undefined) return newerFeature(settlementsFeature(settle), 'laneLeases');
     let feature = settlementsFeature(settle);
     if (prefetch) feature = newerFeature(feature, 'prefetchFlag');
     if (sameKey) feature = newerFeature(feature, 'sameKeyReceives');
@@ -206,11 +210,21 @@ const continues = (last: MessageRun, next: MessageRun): boolean =>
   next.sequence === last.last + 1 && next.isLike(last);
 
 /** These numbers are stored on disk, so never reuse one. */
-const ReceiveFlag = { leaseMs: 1, secret: 2, prefetch: 4, sameKey: 8, retryInBatch: 16 } as const;
+const ReceiveFlag = {
+  leaseMs: 1,
+  secret: 2,
+  prefetch: 4,
+  sameKey: 8,
+  retryInBatch: 16,
+  lane: 32,
+} as const;
 
-/** Encodes `| field topic | u32 max | settlements (see settle.ts) | [flag 1: u32 lease ms] | [flag 2: secret] |`. The other flags have no fields. */
+/**
+ * Encodes `| field topic | u32 max | settlements (see settle.ts) | [flag 1: u32 lease ms] | [flag 2: secret] |`,
+ * followed by `| [flag 32: u64 lane | u64 request] |`. The other flags have no fields.
+ */
 function encodeReceive(command: Receive): Buffer {
-  const { topic, max, leaseMs, prefetch, sameKey, retryInBatch, settle, secret } = command;
+  const { topic, max, leaseMs, prefetch, sameKey, retryInBatch, lane, settle, secret } = command;
   assert(
     secret === undefined || secret.length === SECRET_BYTES,
     'a secret must be SECRET_BYTES long',
@@ -220,11 +234,13 @@ function encodeReceive(command: Receive): Buffer {
     (secret === undefined ? 0 : ReceiveFlag.secret) |
     (prefetch === undefined ? 0 : ReceiveFlag.prefetch) |
     (sameKey === undefined ? 0 : ReceiveFlag.sameKey) |
-    (retryInBatch === undefined ? 0 : ReceiveFlag.retryInBatch);
+    (retryInBatch === undefined ? 0 : ReceiveFlag.retryInBatch) |
+    (lane === undefined ? 0 : ReceiveFlag.lane);
   return encodeAs(RECEIVE.number, flags, (to) => {
     writeSettlements(to.field(topic).u32(max), settle);
     if (leaseMs !== undefined) to.u32(leaseMs);
     if (secret !== undefined) to.bytes(secret);
+    if (lane !== undefined) to.u64(lane.id).u64(lane.request);
   });
 }
 
@@ -232,7 +248,7 @@ type Draft = { -readonly [Field in keyof DecodedReceive]: DecodedReceive[Field] 
 
 function readReceive(reader: ByteReader, flags: number): DecodedReceive {
   const topic = TOPIC_NAME.read(reader);
-  if (flags >= 2 * ReceiveFlag.retryInBatch) reader.fail();
+  if (flags >= 2 * ReceiveFlag.lane) reader.fail();
   const max = reader.u32Within(0, MESSAGES_PER_COMMAND_MAX);
   const settle = readSettlements(reader);
   const command: Draft = { kind: 'receive', topic, max, settle };
@@ -244,5 +260,6 @@ function readReceive(reader: ByteReader, flags: number): DecodedReceive {
   if ((flags & ReceiveFlag.prefetch) !== 0) command.prefetch = true;
   if ((flags & ReceiveFlag.sameKey) !== 0) command.sameKey = true;
   if ((flags & ReceiveFlag.retryInBatch) !== 0) command.retryInBatch = true;
+  if ((flags & ReceiveFlag.lane) !== 0) command.lane = { id: reader.u64(), request: reader.u64() };
   return command;
 }

@@ -3,6 +3,7 @@
 export type { StepPhase } from '../views/job-view.ts';
 export type { OutputEvent, OutputPosition } from '../views/output-view.ts';
 export type { JobOutput, OutputItem } from '../commands/append-output.ts';
+export type { LaneReport } from '../views/queue-view.ts';
 export type { RelatedStep } from '../views/relations-view.ts';
 export { toLogTime, toWallTime } from '../views/clock-offsets.ts';
 export { isInState, isRetrying } from '../state/topics/peeking.ts';

@@ -1,6 +1,7 @@
 import { type Outcome, type RefusalReason, assert } from '@rrmq/raft';
 import type { Settlement } from '../commands/settlement.ts';
 import type { Delivery, LeasedNow, QueueRefusal, QueueResult, Settled } from '../results/result.ts';
+import type { LanePosition } from '../state/leases/lease-run.ts';
 
 /** A consumer's request for messages. */
 export interface ReceiveRequest {
@@ -18,6 +19,8 @@ export interface ReceiveRequest {
    * released without counting a failure.
    */
   readonly isAhead?: boolean;
+  /** See `Receive.lane`. It is ignored if the cluster version lacks the feature. */
+  readonly lane?: LanePosition | undefined;
   /** Settlements to apply immediately, even if the request then has to wait for messages. */
   readonly settle: readonly Settlement[];
   /**

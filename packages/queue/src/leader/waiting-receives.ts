@@ -214,7 +214,7 @@ export class WaitingReceives {
 
   #propose(waiter: Waiter, wanted: number): void {
     const { queue, newSecret } = this.#options;
-    const { topic, isAhead = false } = waiter.request;
+    const { topic, isAhead = false, lane } = waiter.request;
     const { leaseMs = isAhead ? queue.topic(topic)?.settings.leaseMs : undefined } = waiter.request;
     const settle = waiter.settled === undefined ? waiter.request.settle : [];
     const max = Math.min(wanted, MESSAGES_PER_COMMAND_MAX);
@@ -227,6 +227,7 @@ export class WaitingReceives {
       ...(waiter.request.sameKey === true && { sameKey: true }),
       ...(waiter.request.retryInBatch === true &&
         has(queue, 'batchRetries') && { retryInBatch: true }),
+      ...(lane !== undefined && has(queue, 'laneLeases') && { lane }),
       ...(queue.hasSecret ? {} : { secret: newSecret() }),
     };
     waiter.waitList.proposed(waiter, max);

@@ -1,8 +1,9 @@
 import { has } from '@rrmq/contract/features';
 import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
-import type { LeasedDelivery } from '../views/queue-view.ts';
+import type { LaneReport, LeasedDelivery } from '../views/queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
 import { DELIVERED_ONCE, type DeliveryHistory, delivered } from '../message/delivery-history.ts';
+import { TokenSigner } from '../message/lease-token.ts';
 import type { MessageMeta } from '../message/message.ts';
 import { findNext } from '../state/keys/key-holds.ts';
 import type { Grant, Lease, LeaseTerms } from '../state/leases/lease-run.ts';
@@ -142,7 +143,7 @@ function nextOfKey(
   return found;
 }
 
-function grantOf(state: QueueState, topic: Topic, { leaseMs, prefetch }: LeaseTerms): Grant {
+function grantOf(state: QueueState, topic: Topic, { leaseMs, prefetch, lane }: LeaseTerms): Grant {
   // A jump in log time only affects the leases that existed at the time, so reset `steppedMs` when no leases exist.
   if (state.allLeases.first === undefined) state.steppedMs = 0;
   const lengthMs = leaseMs ?? topic.settings.leaseMs;
@@ -153,6 +154,7 @@ function grantOf(state: QueueState, topic: Topic, { leaseMs, prefetch }: LeaseTe
     lengthMs,
     gapMsBefore: state.gapMs,
     prefetched: prefetch === true,
+    lane,
   };
 }
 
@@ -186,10 +188,19 @@ function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: ReadyMes
   spendKeyRate(state, topic, meta);
   topic.ready.serve(meta, true);
   unwatchExpiry(state, topic, meta);
-  const { slot, deadline, lengthMs, gapMsBefore, prefetched } = grant;
+  const { slot, deadline, lengthMs, gapMsBefore, prefetched, lane } = grant;
   const { sequence } = meta;
-  const granted = { slot, sequence, meta, history, deadline, lengthMs, gapMsBefore, prefetched };
-  topic.leases.set(granted);
+  topic.leases.set({
+    slot,
+    sequence,
+    meta,
+    history,
+    deadline,
+    lengthMs,
+    gapMsBefore,
+    prefetched,
+    lane,
+  });
   noteChange(state, topic, sequence);
   const leased = {
     messages: found,
@@ -213,6 +224,25 @@ export function leaseEndsAt(
   if (lease?.history.deliveries !== deliveries) return undefined;
   const end = leaseEnd(lease, state.gapMs) + state.steppedMs;
   return end > state.at ? end : undefined;
+}
+
+/** See `QueueView.findLostLeases`. */
+export function findLostLeases(
+  state: QueueState,
+  name: string,
+  { id, received, request }: LaneReport,
+): Buffer[] {
+  const [topic, { secret, gapMs }] = [state.topics.get(name), state];
+  if (topic === undefined || secret === undefined) return [];
+  const isLost = (grant: Grant): boolean =>
+    grant.lane?.id === id &&
+    grant.lane.request > received &&
+    grant.lane.request < request &&
+    leaseEnd(grant, gapMs) > leaseTime(state);
+  const signer = new TokenSigner(secret);
+  return Array.from(topic.leases.filter(isLost), ({ sequence, history }) =>
+    signer.sign({ topicNumber: topic.number, sequence, delivery: history.deliveries }),
+  );
 }
 
 /** Expires the leases whose deadlines have passed. */

@@ -347,8 +347,8 @@ class RecordRestorer {
     if (meta.expiresAt !== undefined) this.#ledger.expect(-1);
     const deadline = leaseEnd(lease, gapMs);
     const lengthMs = lease.lengthMs - (deadline - lease.deadline);
-    const { history, prefetched } = lease;
-    const held = { slot: topic.slot, sequence, meta, history, prefetched };
+    const { history, prefetched, lane } = lease;
+    const held = { slot: topic.slot, sequence, meta, history, prefetched, lane };
     topic.leases.set({ ...held, deadline, lengthMs, gapMsBefore: this.#state.gapMs });
     this.#state.dirty.touched(topic);
   }

@@ -3,6 +3,7 @@ import type { Completion } from '../views/job-view.ts';
 import { REASON_BYTES_MAX } from '../limits.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, NewMessage } from '../message/message.ts';
+import type { LanePosition } from '../state/leases/lease-run.ts';
 import type { Death } from '../views/queue-view.ts';
 
 /** A message and its state in the reference model. */
@@ -68,6 +69,8 @@ export interface Lease {
   readonly registeredAt: number;
   /** Whether the message is only prefetched, so that an expiry is not a failure. */
   readonly prefetched: boolean;
+  /** The receive request that got the lease, if it named its lane. */
+  readonly lane?: LanePosition | undefined;
   /** Whether the delivery is settled, and the next `advance` command must complete or dead-letter the message. */
   readonly isDeferred?: true;
   /** An accepted ack that the next `advance` command completes. */

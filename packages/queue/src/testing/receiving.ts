@@ -4,6 +4,7 @@ import { type Settlement, deliveriesIn } from '../commands/settlement.ts';
 import { TokenSigner } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type Delivery, type QueueResult, type Settled, refused } from '../results/result.ts';
+import type { LaneReport } from '../views/queue-view.ts';
 import { endDueLeases } from './advance.ts';
 import { sizeOf } from './budget.ts';
 import { complete, trimCompleted } from './completing.ts';
@@ -35,7 +36,7 @@ export function receive(
 function lease(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { max, leaseMs = topic.settings.leaseMs, prefetch, sameKey, retryInBatch }: Receive,
+  { max, leaseMs = topic.settings.leaseMs, prefetch, sameKey, retryInBatch, lane }: Receive,
 ): Delivery[] {
   const { at, gaps, secret } = state;
   if (secret === undefined) return [];
@@ -50,7 +51,7 @@ function lease(
     const isSibling = key !== undefined && key === last?.key && !topic.heldKeys.isHeld(key);
     if (retryInBatch && isSibling && topic.holders(key).length === 1) topic.batchKeys.add(key);
     left.bytes -= sizeOf(state, held);
-    grant(state, topic, held, { leaseMs, prefetched: prefetch === true });
+    grant(state, topic, held, { leaseMs, prefetched: prefetch === true, lane });
     leased.push(held);
   }
   if (leased.length > 0) stepOfReview(topic, at, leased.length);
@@ -63,12 +64,32 @@ function lease(
   });
 }
 
+/** Returns the tokens of the current leases whose responses the client of a lane has not received. */
+export function findLostLeases(
+  { at, gaps, secret }: ReferenceState,
+  topic: ReferenceTopic,
+  report: LaneReport,
+): Buffer[] {
+  return topic.leased().flatMap(({ message: { sequence }, deliveries, status }) => {
+    if (status.state !== 'leased' || secret === undefined) return [];
+    const { id, request = 0 } = status.lease.lane ?? {};
+    const isSuperseded = id === report.id && request < report.request;
+    if (!isSuperseded || request <= report.received || leaseEnd(status.lease, gaps) <= at)
+      return [];
+    return new TokenSigner(secret).sign({
+      topicNumber: topic.number,
+      sequence,
+      delivery: deliveries,
+    });
+  });
+}
+
 /** Delivers a ready message. */
 export function grant(
   { at, gaps }: ReferenceState,
   topic: ReferenceTopic,
   held: ModelMessage,
-  terms: Pick<Lease, 'leaseMs' | 'prefetched'>,
+  terms: Pick<Lease, 'leaseMs' | 'prefetched' | 'lane'>,
 ): void {
   topic.use(at, 1);
   topic.useKey(held.message.key, at, held.message.sequence);

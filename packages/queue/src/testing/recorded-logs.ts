@@ -100,6 +100,8 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
   for (const topic of machine.topics()) {
     for (const { state, total, moved, failure } of (hasMoves && machine.moves(topic)) || [])
       hashText(hash, `${state} ${total} ${moved} ${failure}`);
+    if (has(machine, 'laneLeases'))
+      hash.add(machine.findLostLeases(topic, { id: 1, received: 1, request: 4 }).length);
     for (const [state, pages] of readPages(machine, topic, hasJobs ? STATES_OF_JOBS : STATES)) {
       hash.add(STATES_OF_JOBS.indexOf(state));
       for (const page of pages) {

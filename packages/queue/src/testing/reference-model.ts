@@ -14,6 +14,7 @@ import { CLIENT_TOKENS_MAX, INITIAL_BUDGET, PRODUCERS_MAX } from '../limits.ts';
 import type {
   ClientToken,
   ClientTokensView,
+  LaneReport,
   MoveTask,
   OngoingView,
   PeekedMessage,
@@ -45,7 +46,7 @@ import {
 } from './flows.ts';
 import { cancelMove, redriveParked, startMove } from './moving.ts';
 import { publish } from './publishing.ts';
-import { pop, receive, settleAll } from './receiving.ts';
+import { findLostLeases, pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
 import { describeJobData, startCounting } from './job-data.ts';
@@ -176,6 +177,11 @@ export class ReferenceModel {
 
   available(topic: string): number {
     return this.#find(topic)?.available(this.#state.at) ?? 0;
+  }
+
+  findLostLeases(topic: string, report: LaneReport): Buffer[] {
+    const found = this.#find(topic);
+    return found === undefined ? [] : findLostLeases(this.#state, found, report);
   }
 
   poppable(topic: string): boolean {

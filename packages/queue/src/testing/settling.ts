@@ -171,6 +171,7 @@ function extend(
     gapsBefore: gaps,
     registeredAt: leaseExpiresAt,
     prefetched: prefetch === true,
+    lane: lease.lane,
   };
   topic.move(held, { state: 'leased', lease: granted });
   return { ok: true, already: false, leaseExpiresAt };

@@ -8,6 +8,7 @@ import type { KeyLimits } from '../settings/limit-settings.ts';
 import type { RelationsView } from './relations-view.ts';
 import type { SchedulesView } from './schedule-view.ts';
 import type { Subscriber } from '../settings/subscribers.ts';
+import type { LanePosition } from '../state/leases/lease-run.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
 import type { ClockOffsets } from './clock-offsets.ts';
 
@@ -123,6 +124,11 @@ export interface QueueView extends ClockOffsets {
   watchLeases(topic: string, watcher: LeaseWatcher | undefined): void;
   /** Returns the log time at which a delivery's lease expires, or `undefined` if the lease has already ended. */
   leaseEndsAt(topic: string, delivery: LeasedDelivery): number | undefined;
+  /**
+   * Returns the tokens of the unexpired leases that were granted to a lane's requests after `received` and before `request`.
+   * The search visits all leases of the topic.
+   */
+  findLostLeases(topic: string, report: LaneReport): Buffer[];
   /** Returns how many earlier leases of a leased message have expired in a row, as far as this node knows. */
   countExpiredLeases(topic: string, sequence: number): number;
   /**
@@ -442,6 +448,12 @@ export interface RestoreStatus {
   readonly text: string;
   /** Number of the next expected chunk. */
   readonly nextChunk: number;
+}
+
+/** What a receive request says about the earlier requests of its lane. */
+export interface LaneReport extends LanePosition {
+  /** The number of the last request whose response arrived, or 0. */
+  readonly received: number;
 }
 
 /** Messages that a consumer prefetched but did not start processing in time. */

@@ -160,7 +160,12 @@ const somePlainCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
   fc.record({ kind: is('pop'), topic }),
   withOptions(
     { kind: is('receive'), topic, max, settle },
-    { leaseMs, secret, prefetch: fc.constant(true as const) },
+    {
+      leaseMs,
+      secret,
+      prefetch: fc.constant(true as const),
+      lane: fc.record({ id: from(0), request: from(0) }),
+    },
   ),
   fc.record({ kind: is('settle'), topic, settle: settleSome }),
   withOptions({ kind: is('redrive'), topic }, { sequences, to: name }),

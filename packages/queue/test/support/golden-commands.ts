@@ -19,6 +19,7 @@ import {
   goldenVersion16Commands,
   goldenVersion18Commands,
   goldenVersion19Commands,
+  goldenVersion20Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -558,6 +559,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion16Commands,
   ...goldenVersion18Commands,
   ...goldenVersion19Commands,
+  ...goldenVersion20Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -524,3 +524,12 @@ export const goldenVersion19Commands: Row[] = [
     },
   ],
 ];
+
+/** The fields of cluster version 20. Add rows but never change one. */
+export const goldenVersion20Commands: Row[] = [
+  [
+    'receive in a lane',
+    '01 0a 2000 01000000 74 02000000 00000000 0500000000000000 0700000000000000',
+    { kind: 'receive', topic: 't', max: 2, settle: [], lane: { id: 5, request: 7 } },
+  ],
+];

@@ -87,6 +87,7 @@ export interface Take {
   readonly prefetch?: true | undefined;
   readonly sameKey?: true;
   readonly retryInBatch?: true;
+  readonly lane?: { readonly id: number; readonly request: number };
   readonly settle: readonly SettleStep[];
 }
 

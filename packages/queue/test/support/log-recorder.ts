@@ -26,7 +26,7 @@ import { someRetriedSteps } from './some-step-retries.ts';
 import { someSteps } from './some-steps.ts';
 import { someSubscriptionSteps } from './some-subscriptions.ts';
 import { someUniqueSteps } from './some-unique-jobs.ts';
-import { withSkippedIds, withSmallBudget } from './some-upgrades.ts';
+import { withLanes, withSkippedIds, withSmallBudget } from './some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './some-workflows.ts';
 import { APPROVAL, ORDERED, call, durableOf, failed, signal, step } from './step-updates.ts';
 
@@ -387,6 +387,9 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...unique,
           ...conversations,
           ...(version < FEATURES.portableSteps ? [] : [{ arbitrary: someMovedJobs, weight: 10 }]),
+          ...(version < FEATURES.laneLeases
+            ? []
+            : [{ arbitrary: withLanes(someSteps), weight: 6 }]),
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });

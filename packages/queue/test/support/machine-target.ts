@@ -118,6 +118,10 @@ export class MachineTarget implements Target {
     return this.machine.available(topic);
   }
 
+  findLostLeases(...args: Parameters<QueueView['findLostLeases']>): Buffer[] {
+    return this.machine.findLostLeases(...args);
+  }
+
   poppable(topic: string): boolean {
     return this.machine.poppable(topic);
   }

@@ -204,6 +204,15 @@ export class Script {
     return this.#target.ongoing(topic);
   }
 
+  /** Returns the texts of the messages whose responses a request reports as lost. */
+  lost(report: Parameters<Target['findLostLeases']>[1]): string[] {
+    const tokens = this.#target.findLostLeases('t', report);
+    const texts = tokens.map(
+      (token) => [...this.#deliveries].find(([, each]) => each.token.equals(token))?.[0] ?? '?',
+    );
+    return texts.toSorted();
+  }
+
   poppable(topic = 't'): boolean {
     return this.#target.poppable(topic);
   }

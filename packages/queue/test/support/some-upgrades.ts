@@ -23,6 +23,16 @@ export const withoutAtFirst = (feature: Feature, histories: fc.Arbitrary<Step[]>
     return [raiseTo(FEATURES[feature] - 1), ...rest.toSpliced(at % (rest.length + 1), 0, RAISE)];
   });
 
+/** Sends the receives of each history in two lanes, whose request numbers repeat. */
+export const withLanes = (histories: fc.Arbitrary<Step[]>) =>
+  histories.map((steps) =>
+    steps.map((step, at): Step => {
+      if (step.act.kind !== 'receive') return step;
+      const lane = { id: at % 3 === 0 ? 2 ** 48 - 1 : 1, request: 1 + (at % 4) };
+      return { ...step, act: { ...step.act, take: { ...step.act.take, lane } } };
+    }),
+  );
+
 /** Generates the skips of a recovery. The second floor lets the following IDs cross 32 bits. */
 export const someSkip = fc.record({
   floor: fc.constantFrom(0, 2 ** 32 - 2, 899_999_999_999_937),

@@ -28,6 +28,7 @@ export interface Target {
   oldestPublishedAt(topic: string): number | undefined;
   available(topic: string): number;
   poppable(topic: string): boolean;
+  findLostLeases: ReferenceModel['findLostLeases'];
   nextDue(): number | undefined;
   subscriptions(topic: string): SubscriptionsView | undefined;
   /** Returns all schedules, sorted by name. */
@@ -78,6 +79,9 @@ export const portraitOf = (target: Target) => ({
     moves: target.moves(topic),
     available: target.available(topic),
     poppable: target.poppable(topic),
+    lost: target
+      .findLostLeases(topic, { id: 1, received: 1, request: 4 })
+      .toSorted((a, b) => Buffer.compare(a, b)),
     messages: target.messages(topic),
     completed: target.completed(topic),
     subscriptions: target.subscriptions(topic),

@@ -1,5 +1,6 @@
 import {
   BYTES_CODING,
+  MESSAGES_PER_CALL_MAX,
   RECEIVE_WAIT_MS_DEFAULT,
   hasDeliveryLimits,
   headers,
@@ -37,6 +38,7 @@ import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
 import { groupError, leadershipMoved } from '../../request/leader-errors.ts';
 import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../replies/reply.ts';
 import { newSecret } from '../../node/serving-node.ts';
+import type { LaneRequest } from '../../wire/slow-clients/receive-lanes.ts';
 import { SEND_BUDGET_EXCEEDED } from '../../wire/slow-clients/send-budget.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { afterPurge, commit, propose } from '../../request/proposals.ts';
@@ -62,13 +64,14 @@ interface Receive extends ReceiveRequest {
   readonly tokens: readonly string[];
   /** Number of messages that the client can start immediately, if the client reported it. */
   readonly slots: number | undefined;
+  readonly lane: LaneRequest | undefined;
   renew: ReceiveRequest['renew'];
 }
 
 /** Applies any settlements in the request, then leases messages. */
 export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply {
   const { max = 1, waitMs = RECEIVE_WAIT_MS_DEFAULT, settle = {}, sameKey, ...lease } = input.body;
-  const { queue, workers, sendBudget } = call.node;
+  const { queue, workers, sendBudget, leaseRenewer } = call.node;
   if (!sendBudget.admitsReceives) return SEND_BUDGET_EXCEEDED;
   const { topic } = input;
   const settlements = settlementsOf(call, { topic, body: settle, path: 'settle.' });
@@ -99,18 +102,39 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
     settle: settlements,
     onSettled: (results) => workers.settled(call, topic, settlements, results),
     renew: undefined,
+    lane:
+      call.idempotencyKey === undefined
+        ? leaseRenewer.lanes.open(topic, readLane(call))
+        : undefined,
     tokens: tokensOf(settle),
     isAhead: call.idempotencyKey === undefined && isPrefetching(call),
     ...lease,
     ...keyTerms(sameKey),
   };
-  if (wantsNoLease(call) && settlements.length === 0 && call.node.leaderChanges.isUpToDateLeader) {
-    call.node.leaseRenewer.lanes.open(topic, readLane(call));
-    return jsonTextReply(200, '{"settled":[],"messages":[]}');
-  }
-  workers.opened(call, topic);
-  if (call.idempotencyKey !== undefined) return receiveOnce(call, request);
-  return waitForMessages(call, request, Math.max(input.waitMs, GRACE_MS_MIN));
+  return afterLostLeases(call, request, () => {
+    if (wantsNoLease(call) && settlements.length === 0 && call.node.leaderChanges.isUpToDateLeader)
+      return jsonTextReply(200, '{"settled":[],"messages":[]}');
+    workers.opened(call, topic);
+    if (call.idempotencyKey !== undefined) return receiveOnce(call, request);
+    return waitForMessages(call, request, Math.max(input.waitMs, GRACE_MS_MIN));
+  });
+}
+
+/**
+ * Releases the messages of the responses that a request reports as lost, whichever leader sent them. The request waits
+ * for that, because a client stops reporting a loss once it gets a response.
+ */
+function afterLostLeases(call: Call, request: Receive, then: () => MaybeReply): MaybeReply {
+  const { topic, lane } = request;
+  if (lane === undefined || lane.request === lane.received + 1) return then();
+  const lost = call.node.queue.findLostLeases(topic, lane).slice(0, MESSAGES_PER_CALL_MAX);
+  if (lost.length === 0) return then();
+  const settle = lost.map((token) => ({ action: 'release', token }) as const);
+  const command = { kind: 'settle', topic, settle } as const;
+  return propose(call, command, (result) => {
+    if (!result.ok) return commandError(result, command);
+    return call.isDone ? undefined : afterLostLeases(call, request, then);
+  });
 }
 
 const keyTerms = (sameKey: boolean | undefined) => (sameKey === true ? { sameKey } : undefined);
@@ -138,8 +162,7 @@ function settingsText(
 /** `graceMs` starts when the wait ends, so that a request that finds no messages gets an empty response, not an error. */
 function waitForMessages(call: Call, request: Receive, graceMs: number): undefined {
   const { node } = call;
-  const { lanes } = node.leaseRenewer;
-  const lane = lanes.open(request.topic, readLane(call));
+  const [{ lanes }, { lane }] = [node.leaseRenewer, request];
   call.setDeadline(request.waitMs + graceMs, NOT_COMMITTED_IN_TIME);
   const held = HeldReceive.open(call, request.topic, request.waitMs);
   if (held !== undefined)

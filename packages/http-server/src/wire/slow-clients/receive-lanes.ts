@@ -1,9 +1,11 @@
+import { createHash } from 'node:crypto';
 import type { Delivery, LeasedNow } from '@rrmq/queue';
+import type { LaneReport } from '@rrmq/queue/internal';
 
-/** A lane is remembered for one to two of these periods. The SDKs retry within seven seconds. */
+/** A lane is remembered for one to two of these periods. After that, only the leases know their requests. */
 const GENERATION_MS = 10_000;
 
-/** Maximum number of lanes per period. The lost messages of further lanes return when their leases expire. */
+/** Maximum number of lanes that are remembered per period. */
 const LANES_MAX = 20_000;
 
 /** The lane's random ID, the number of this request, and the number of the last request whose response arrived. */
@@ -15,9 +17,8 @@ type SentLeases = LeasedNow | readonly Delivery[];
 type Release = (topic: string, tokens: readonly Buffer[]) => void;
 
 /** One receive request of a lane. */
-export interface LaneRequest {
+export interface LaneRequest extends LaneReport {
   readonly lane: string;
-  readonly number: number;
   readonly topic: string;
   /** Whether the client has given up on the response. */
   isAbandoned: boolean;
@@ -27,6 +28,9 @@ export interface LaneRequest {
 /**
  * Releases the messages of responses that a client reports as lost. A connection that a gateway has forgotten still
  * accepts data, so only the client can tell. A lane is a series of receive requests that a client sends one at a time.
+ *
+ * This class handles the requests that this leader has seen, including those that are still waiting or arrive late. For all
+ * others, see `QueueView.findLostLeases`.
  */
 export class ReceiveLanes {
   readonly #release: Release;
@@ -41,15 +45,16 @@ export class ReceiveLanes {
 
   /** Registers a request by its `lane` preference. An invalid preference is ignored, as RFC 7240 requires. */
   open(topic: string, preference = ''): LaneRequest | undefined {
-    const [, id, sent, received] = PREFERENCE.exec(preference) ?? [];
-    if (id === undefined) return undefined;
-    const number = Number(sent);
-    const previous = this.#recent.get(id) ?? this.#older.get(id);
-    const isAbandoned = number < (previous?.number ?? 0);
-    const request: LaneRequest = { lane: id, number, topic, isAbandoned, leases: undefined };
+    const [, lane, sent, confirmed] = PREFERENCE.exec(preference) ?? [];
+    if (lane === undefined) return undefined;
+    const [number, received] = [Number(sent), Number(confirmed)];
+    const previous = this.#recent.get(lane) ?? this.#older.get(lane);
+    const id = previous?.id ?? createHash('sha256').update(lane).digest().readUIntLE(0, 6);
+    const isAbandoned = number < (previous?.request ?? 0);
+    const request = { lane, id, request: number, received, topic, isAbandoned, leases: undefined };
     if (isAbandoned) return request;
     // A proxy may repeat a request, in which case either response can be the one that arrives.
-    if (previous !== undefined && previous.number < number && previous.number > Number(received))
+    if (previous !== undefined && previous.request < number && previous.request > received)
       this.#abandon(previous);
     this.keep(request);
     return request;

@@ -1,6 +1,14 @@
 import type { MessageMeta } from '../../message/message.ts';
 import { DELIVERED_ONCE, type DeliveryHistory } from '../../message/delivery-history.ts';
 
+/** Identifies a receive request in a *lane*, which is a series of requests that a client sends one at a time. */
+export interface LanePosition {
+  /** A hash of the lane's random ID. */
+  readonly id: number;
+  /** The number of the request in the lane. */
+  readonly request: number;
+}
+
 /** The fields that are shared by all leases granted by the same command. */
 export interface Grant {
   readonly slot: number;
@@ -12,6 +20,8 @@ export interface Grant {
   readonly gapMsBefore: number;
   /** Whether the consumer has only prefetched the message, so that an expiry is not a failure. */
   readonly prefetched: boolean;
+  /** The request whose response carries the lease token. */
+  readonly lane?: LanePosition | undefined;
 }
 
 /** The kind of lease that a command asks for. */
@@ -22,6 +32,7 @@ export interface LeaseTerms {
   /** See `Receive.sameKey`. */
   readonly sameKey?: true | undefined;
   readonly retryInBatch?: true | undefined;
+  readonly lane?: LanePosition | undefined;
 }
 
 /** The lease on one message. */
@@ -128,7 +139,7 @@ export class LeaseRun {
 
   lease(sequence: number): Lease {
     const { priority } = this;
-    const { slot, deadline, lengthMs, gapMsBefore, prefetched } = this.grant;
+    const { slot, deadline, lengthMs, gapMsBefore, prefetched, lane } = this.grant;
     const bytes = this.#bytes[sequence - this.sequence] ?? 0;
     const meta = {
       sequence,
@@ -139,7 +150,7 @@ export class LeaseRun {
       dedupId: undefined,
     };
     const history = DELIVERED_ONCE;
-    return { slot, sequence, meta, history, deadline, lengthMs, gapMsBefore, prefetched };
+    return { slot, sequence, meta, history, deadline, lengthMs, gapMsBefore, prefetched, lane };
   }
 
   get firstLease(): Lease {

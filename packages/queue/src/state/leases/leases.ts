@@ -173,6 +173,12 @@ export class Leases implements Flushable {
     return Float64Array.from(found).toSorted().toReversed().subarray(0, countMax);
   }
 
+  /** Returns the leases whose grant meets a condition. A batch is tested only once. */
+  *filter(isWanted: (grant: Grant) => boolean): Generator<Lease> {
+    for (const lease of this.#leases.values()) if (isWanted(lease)) yield lease;
+    for (const run of this.#runs) if (isWanted(run.grant)) yield* run.leases();
+  }
+
   /** Removes all of the topic's leases from the global deadline order. Called when the topic is deleted. */
   end(): void {
     for (const each of [...this.#runs, ...this.#leases.values()]) this.#all.order.delete(each);
@@ -305,13 +311,14 @@ export const leaseKey = (slot: number, sequence: number): string =>
 /**
  * Encodes a lease row. If `count` is present, the row covers a batch of 2 to 1,000 consecutive messages.
  *
- *     | u64 deadline | u64 length | u64 gap before | history | [u8 1, if prefetched] | [u32 count] |
+ *     | u64 deadline | u64 length | u64 gap before | history | [u8 1, if prefetched] | [u64 lane | u64 request] | [u32 count] |
  */
 function encodeLease(lease: Lease, count: number): Buffer {
-  const { deadline, lengthMs, gapMsBefore, history, prefetched } = lease;
+  const { deadline, lengthMs, gapMsBefore, history, prefetched, lane } = lease;
   return encode((to) => {
     writeHistory(to.u64(deadline).u64(lengthMs).u64(gapMsBefore), history);
     if (prefetched) to.u8(1);
+    if (lane !== undefined) to.u64(lane.id).u64(lane.request);
     if (count > 1) to.u32(count);
   });
 }
@@ -329,7 +336,8 @@ export function readLeases(reader: ByteReader): StoredLeases {
   // The optional fields have different sizes, so the remaining length shows which of them are present.
   const prefetched = reader.left % 4 === 1;
   if (prefetched && reader.u8() !== 1) reader.fail();
+  const lane = reader.left >= 16 ? { id: reader.u64(), request: reader.u64() } : undefined;
   const count = reader.left === 0 ? 1 : reader.u32Within(2, MESSAGES_PER_COMMAND_MAX);
   if (count > 1 && !isDeliveredOnce(history)) reader.fail();
-  return { deadline, lengthMs, gapMsBefore, prefetched, history, count };
+  return { deadline, lengthMs, gapMsBefore, prefetched, lane, history, count };
 }
