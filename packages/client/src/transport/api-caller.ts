@@ -18,7 +18,7 @@ import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import type { Hold } from './connection.ts';
 import type { CallScope } from './call-scope.ts';
 import { PendingCalls } from './pending-calls.ts';
-import { ReceiveLane } from './receive-lane.ts';
+import { type ReceiveLane, ReceiveLanes } from './receive-lane.ts';
 import {
   type ReplyBody,
   type AttemptResult,
@@ -93,7 +93,7 @@ export interface DataRequest<Value> {
   readonly earlierError?: RrmqError | undefined;
   /** Decides whether to retry after an error. By default, `retryable` errors are retried. */
   readonly shouldRetry?: (error: RrmqError) => boolean;
-  /** The lane of a receive request, from `withLane`. */
+  /** The lane of a receive request, from `lanes`. */
   readonly lane?: ReceiveLane;
 }
 
@@ -129,8 +129,7 @@ export class ApiCaller {
   readonly #responseTimeout: AdaptiveTimeout;
   /** URLs of the nodes that have advertised support for the binary format (`BYTES_CODING`). */
   readonly #bytesNodes = new Set<string>();
-  /** The lanes without a request in flight. The most recently used lane is last. */
-  readonly #lanes: ReceiveLane[] = [];
+  readonly lanes = new ReceiveLanes();
   /** Number of requests in `call` that are not long polls. */
   #calls = 0;
   /**
@@ -257,16 +256,6 @@ export class ApiCaller {
     if (performance.now() < this.#holdsResumeMs) return;
     this.#holdsResumeMs = performance.now() + this.#holdPauseMs;
     this.#holdPauseMs = Math.min(2 * this.#holdPauseMs, HOLD_PAUSE_MS_MAX);
-  }
-
-  /** Lends a lane to `work`, which must send one receive request at a time. */
-  async withLane<Value>(work: (lane: ReceiveLane) => Promise<Value>): Promise<Value> {
-    const lane = this.#lanes.pop() ?? new ReceiveLane();
-    try {
-      return await work(lane);
-    } finally {
-      this.#lanes.push(lane);
-    }
   }
 
   /** Pops a message through the root API, because `/v1` has no equivalent. */

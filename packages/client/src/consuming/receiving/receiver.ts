@@ -72,13 +72,14 @@ export function sendReceive<Value>(
   request: DataRequest<Value>,
   scope: CallScope,
 ): Promise<Value> {
-  return api.withLane(async (lane) => {
+  return api.lanes.lend(request.topic, async (lane) => {
     try {
       return await api.send({ ...request, lane }, scope);
     } catch (error) {
-      // If this fails too, the messages return when their leases expire.
-      if (scope.end === 'aborted' && error instanceof RrmqError && error.outcome === 'unknown')
-        await giveBack(api, request.topic, lane).catch(() => undefined);
+      if (!(error instanceof RrmqError) || error.outcome !== 'unknown') throw error;
+      lane.lossTopic = request.topic;
+      // If this fails too, the messages return with the topic's next receive request, or when their leases expire.
+      if (scope.end === 'aborted') await giveBack(api, request.topic, lane).catch(() => undefined);
       throw error;
     }
   });
@@ -91,7 +92,7 @@ export function sendReceive<Value>(
 function giveBack(api: ApiCaller, topic: string, lane: ReceiveLane): Promise<void> {
   const common = {
     topic,
-    // Waiting for an election would not help, because a new leader does not know the lane.
+    // A shutdown does not wait for an election.
     shouldRetry: ({ code }: RrmqError): boolean =>
       code === 'not-leader' || code === 'connection-lost',
   };
@@ -164,7 +165,8 @@ export class Receiver {
       if (!(HOLD.pingHeader in fields)) return false;
       // The node sends a ping only after the answer to the previous one, so any lease starts after that answer.
       [sentMs, answeredMs] = [answeredMs, performance.now()];
-      return receive.isWaiting && this.#hooks.isWanted(receive);
+      // Only the next request can report a loss in another lane.
+      return receive.isWaiting && this.#hooks.isWanted(receive) && !api.lanes.hasLoss(topic);
     };
     const request = (scope: CallScope): DataRequest<Received> => ({
       name: 'receive',

@@ -286,7 +286,8 @@ class Transport:
             lane.received = lane.sent
             return response
         finally:
-            lanes.append(lane)
+            # The next request takes the last lane, which must be one with a lost response if there is any.
+            lanes.insert(0 if lane.received == lane.sent else len(lanes), lane)
 
     async def _attempt(
         self,
