@@ -172,8 +172,7 @@ export class LeaseExtender {
   async announce(record: JobRecord): Promise<boolean> {
     this.begin(record);
     const failed = await this.#extendAndWait([record], this.#options.settler);
-    if (failed.length > 0) this.drop(record);
-    return record.lease !== undefined;
+    return failed.length === 0 && record.lease !== undefined;
   }
 
   /**

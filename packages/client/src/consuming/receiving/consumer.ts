@@ -1,5 +1,6 @@
 import type { Delivery } from '../jobs/delivery.ts';
 import type { JobRecord } from '../jobs/job-record.ts';
+import { Lifecycle } from '../lifecycle.ts';
 import type { Prefetcher, PrefetcherHooks } from './prefetcher.ts';
 
 /** Creates a consumer's prefetcher. */
@@ -24,10 +25,12 @@ interface Waiter<Body> {
 export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposable {
   readonly #prefetcher: Prefetcher<Body>;
   readonly #waiters: Waiter<Body>[] = [];
+  readonly #lifecycle = new Lifecycle();
   #stopped: Promise<void> | undefined;
 
   constructor(makePrefetcher: MakePrefetcher<Body>) {
     this.#prefetcher = makePrefetcher({
+      lifecycle: this.#lifecycle,
       onChange: () => this.#serve(),
       freeSlots: () => this.#waiters.length,
     });
@@ -49,6 +52,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
    * settle deliveries that a loop has already received, but their leases are no longer extended.
    */
   stop(): Promise<void> {
+    this.#lifecycle.send('stop');
     this.#stopped ??= this.#prefetcher.end();
     return this.#stopped;
   }
@@ -62,7 +66,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
     if (record !== undefined) return this.#deliver(record);
     return new Promise((resolve, reject) => {
       this.#waiters.push({ resolve, reject });
-      if (this.#prefetcher.isStopped) this.#serve();
+      if (!this.#prefetcher.isOpen) this.#serve();
     });
   }
 
@@ -91,16 +95,16 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   #serve(): void {
     while (this.#waiters.length > 0) {
       const record = this.#prefetcher.take();
-      if (record === undefined && !this.#prefetcher.isStopped) return;
+      if (record === undefined && this.#prefetcher.isOpen) return;
       const waiter = this.#waiters.shift();
       if (waiter === undefined) return;
       if (record !== undefined) void this.#pass(waiter, record);
-      else if (this.#prefetcher.error === undefined)
+      else if (this.#lifecycle.error === undefined)
         waiter.resolve({ done: true, value: undefined });
       else {
         // `for await` does not call `return` when `next` rejects, so stop the consumer here.
         void this.stop();
-        waiter.reject(this.#prefetcher.error);
+        waiter.reject(this.#lifecycle.error);
       }
     }
   }

@@ -1,13 +1,14 @@
 import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits } from '@rrmq/contract';
 import { POLL_MS_MAX } from '../../transport/api-caller.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
-import { RrmqError } from '../../common/error.ts';
+import { RrmqError, hasCode } from '../../common/error.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
 import { type Timer, performance, setImmediate, setTimeout } from '../../platform/timers.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
+import type { Lifecycle } from '../lifecycle.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow } from './receive-window.ts';
@@ -38,6 +39,7 @@ const UNEXPLAINED_MAX = 2;
 
 /** Connects a prefetcher to the consumer that takes its messages. */
 export interface PrefetcherHooks extends Pick<SettlerHooks, 'onFailed'> {
+  readonly lifecycle: Lifecycle;
   /** Called when a message may be available, and when the prefetcher stops. */
   readonly onChange: () => void;
   /** Returns the number of messages that the consumer can start immediately. */
@@ -62,16 +64,11 @@ export class Prefetcher<Body> {
   readonly leases: ConsumerLeases;
   readonly #receiver: Receiver;
   readonly #buffer: PrefetchBuffer<Body>;
-  /** Aborted when the prefetcher stops sending receive requests. */
-  readonly #closing = new AbortController();
-  /** Mirrors `#closing.signal.aborted`, which is slow to read. */
-  #isClosing = false;
-  #isStopped = false;
-  #isPaused = false;
-  /** Aborted to end the long polls, when the prefetcher pauses or closes. */
-  #polling = new AbortController();
-  /** Aborted when no further message may start, even on a topic with limits. */
-  readonly #aborting = new AbortController();
+  readonly #lifecycle: Lifecycle;
+  /** Resolves when a stopping consumer has no receive request and no buffered message left. */
+  readonly closed: Promise<void>;
+  /** Number of messages whose start is being announced. */
+  #announcing = 0;
   /** The receive requests in flight, each with a promise for its completion. */
   readonly #receives = new Map<Receive, Promise<void>>();
   readonly #window: ReceiveWindow;
@@ -88,11 +85,11 @@ export class Prefetcher<Body> {
   #settingsFetchedMs = performance.now();
   /** Time of the last `take`, cached to avoid extra clock reads. */
   nowMs = 0;
-  /** The permanent error that stopped the prefetcher, if any. */
-  error: unknown;
 
   constructor(options: PrefetcherOptions) {
     this.#options = options;
+    this.#lifecycle = options.lifecycle;
+    this.closed = options.lifecycle.stopping.then(() => this.#close());
     this.leases = new ConsumerLeases(options, {
       isTaken: () => this.#takesSettlements(),
       onDrained: options.onChange,
@@ -116,13 +113,10 @@ export class Prefetcher<Body> {
     );
   }
 
-  /** Whether `take` has stopped returning messages. */
-  get isStopped(): boolean {
-    return this.#isStopped;
-  }
-
-  get isPaused(): boolean {
-    return this.#isPaused;
+  /** Whether a message may start. */
+  get isOpen(): boolean {
+    const { state } = this.#lifecycle;
+    return state === 'running' || (state === 'draining' && this.#isLimited);
   }
 
   /** Whether the topic has a rate or concurrency limit. */
@@ -148,7 +142,7 @@ export class Prefetcher<Body> {
    * should yield to the event loop. `onChange` is called when a message may be available.
    */
   take(untilMs = Infinity): JobRecord<Body> | undefined {
-    if (this.#isStopped || this.#isPaused) return undefined;
+    if (!this.isOpen) return undefined;
     this.nowMs = performance.now();
     if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
     const record = this.#buffer.take(this.nowMs);
@@ -180,45 +174,10 @@ export class Prefetcher<Body> {
     return undefined;
   }
 
-  /**
-   * Stops receiving and releases the buffered messages. On a topic with limits, the requests in flight can still
-   * produce messages for `take`, because those messages have already counted toward the limits.
-   */
-  async close(): Promise<void> {
-    this.#isClosing = true;
-    this.#isStopped ||= !this.#isLimited || this.#isPaused;
-    this.#closing.abort();
-    this.#polling.abort();
-    this.#receiver.isClosed = true;
-    // A handler may be awaiting a blocked ack, which would keep the consumer from stopping.
-    this.leases.blockedAcks.close();
-    await Promise.all(this.#receives.values());
-    // The consumer may be yielding to the event loop or waiting for a confirmation before it takes these messages.
-    while (!this.#isStopped && this.#buffer.size > 0 && this.#options.freeSlots() > 0)
-      await delay(1);
-    this.#isStopped = true;
-    // Wake any caller that is waiting for a message.
-    this.#options.onChange();
-    this.#buffer.releaseLast(this.#buffer.size);
-  }
-
-  /** Stops receiving until `resume`, and releases the buffered messages. Resolves when the requests in flight have ended. */
-  async pause(): Promise<void> {
-    // A closing prefetcher still hands out the messages that have counted toward a limit.
-    if (this.#isClosing) return;
-    this.#isPaused = true;
-    this.#polling.abort();
-    this.#receiver.isClosed = true;
+  /** Releases the buffered messages of a consumer that has paused. Resolves when the requests in flight have ended. */
+  async flush(): Promise<void> {
     this.#buffer.releaseLast(this.#buffer.size);
     await Promise.all(this.#receives.values());
-  }
-
-  resume(): void {
-    if (!this.#isPaused || this.#isClosing) return;
-    this.#isPaused = false;
-    this.#polling = new AbortController();
-    this.#receiver.isClosed = false;
-    this.#scheduleRefill();
   }
 
   setConcurrency(concurrency: number): void {
@@ -226,27 +185,35 @@ export class Prefetcher<Body> {
     this.leases.setConcurrency(concurrency);
   }
 
-  /** Prevents any further message from starting, even on a topic with limits. */
-  abort(): void {
-    this.#isStopped = true;
-    this.#aborting.abort();
-  }
-
-  /** Stops receiving, releases the buffered messages, stops extending leases, and waits for pending settlements. */
+  /** Waits until the prefetcher has closed, stops extending leases, and waits for pending settlements. */
   async end(): Promise<void> {
-    await this.close();
+    await this.closed;
     await this.leases.end();
     this.#options.onEnd();
   }
 
   /** Tells the cluster that a delivery is starting, and resolves to whether its handler may run. */
   async announce(record: JobRecord): Promise<boolean> {
-    if (!(await this.leases.extender.announce(record))) return false;
-    record.start(performance.now());
-    const isOpen = !this.#isStopped || (this.#isLimited && !this.#aborting.signal.aborted);
-    if (isOpen && !this.#isPaused) return true;
-    this.leases.release(record);
-    return false;
+    this.#announcing++;
+    const mayRun = (await this.leases.extender.announce(record)) && this.isOpen;
+    this.#announcing--;
+    // A request that has failed may still mark the message as started, in which case an expiry would count as a failure.
+    if (mayRun) record.start(performance.now());
+    else this.leases.release(record);
+    return mayRun;
+  }
+
+  async #close(): Promise<void> {
+    // A handler may be awaiting a blocked ack, which would keep the consumer from stopping.
+    this.leases.blockedAcks.close();
+    await Promise.all(this.#receives.values());
+    // The consumer may be yielding to the event loop or waiting for the cluster before it starts these messages.
+    const hasStartable = (): boolean => this.#buffer.size > 0 && this.#options.freeSlots() > 0;
+    while (this.isOpen && (hasStartable() || this.#announcing > 0)) await delay(1);
+    this.#lifecycle.send('drained');
+    // Wake any caller that is waiting for a message.
+    this.#options.onChange();
+    this.#buffer.releaseLast(this.#buffer.size);
   }
 
   /** Periodically releases messages that would stay buffered too long, so that other consumers can get them. */
@@ -258,7 +225,7 @@ export class Prefetcher<Body> {
   }
 
   #scheduleSurplusCheck(): void {
-    if (this.#surplusTimer !== undefined || this.#isClosing || this.#buffer.size === 0) return;
+    if (this.#surplusTimer !== undefined || this.#buffer.size === 0) return;
     this.#prefetch.startInterval(this.#buffer.size);
     this.#surplusTimer = setTimeout(() => this.#releaseSurplus(), WAITING_MS_MAX).unref();
   }
@@ -275,7 +242,7 @@ export class Prefetcher<Body> {
 
   /** Sends receive requests while the buffer has space. Several run concurrently only if the topic has a backlog. */
   #refill(): void {
-    while (!this.#isClosing && !this.#isPaused && this.#receives.size < this.#window.receives) {
+    while (this.#lifecycle.state === 'running' && this.#receives.size < this.#window.receives) {
       const { max, slots } = this.#countWanted();
       if (max < 1) return;
       const settlements = this.leases.settler.take();
@@ -291,7 +258,7 @@ export class Prefetcher<Body> {
         isWaiting: isLongPoll,
         // On a busy topic, a held request would return the first job alone, and smaller batches cost more than a request.
         mayHold: !this.#isLimited && (settlements?.size ?? 0) <= 1,
-        signal: (this.#isLimited ? this.#aborting : this.#polling).signal,
+        signal: this.#isLimited ? this.#lifecycle.untilAborted : this.#lifecycle.whileRunning,
       };
       this.#receives.set(receive, this.#receive(receive));
     }
@@ -366,26 +333,25 @@ export class Prefetcher<Body> {
     this.#options.onChange();
   }
 
-  async #recover({ settlements, signal, isWaiting }: Receive, error: unknown): Promise<void> {
+  async #recover({ settlements }: Receive, error: unknown): Promise<void> {
     this.#window.failed();
-    // A pause has ended this long poll.
-    if (isWaiting && signal.aborted && !this.#isClosing) return undefined;
     // One settlement may be the cause. If the receive request itself is invalid, the next one fails too.
     if (settlements !== undefined && isBodyRefusal(error))
       return this.leases.settler.resend(settlements);
     settlements?.fail(error);
-    if (!(error instanceof RrmqError) || !error.retryable) return this.fail(error);
-    return delay(FAILURE_PAUSE_MS, { signal: this.#closing.signal });
+    // A pause or a stop has canceled the request.
+    if (hasCode(error, 'aborted')) return undefined;
+    if (!(error instanceof RrmqError) || !error.retryable) return this.#lifecycle.fail(error);
+    return delay(FAILURE_PAUSE_MS, { signal: this.#lifecycle.whileRunning });
   }
 
   /** Determines the lease duration and starts extending leases. */
   async #start(): Promise<void> {
     const { leaseMs, prepare } = this.#options;
     // Fetching the settings first reports an outage.
-    if (prepare !== undefined)
-      await this.#receiver.fetchSettings(this.#closing.signal).then(prepare);
+    if (prepare !== undefined) await this.#receiver.fetchSettings().then(prepare);
     if (leaseMs !== undefined) return this.leases.start(leaseMs, undefined);
-    const settings = await this.#receiver.fetchSettings(this.#closing.signal);
+    const settings = await this.#receiver.fetchSettings();
     // Newer nodes report the current value in every response, but older nodes do not.
     this.#isLimited = hasDeliveryLimits(settings);
     return this.leases.start(settings.leaseMs, settings.leaseMs);
@@ -395,12 +361,8 @@ export class Prefetcher<Body> {
     const leaseMs = this.#isLeaseReported ? this.#options.leaseMs : this.leases.extender.leaseMs;
     const received = await this.#receiver.receive(receive, leaseMs);
     const { settled, messages, limited = this.#isLimited, respondedMs } = received;
-    if (limited && !this.#isLimited) {
-      // Messages that were prefetched before the limit was added must now wait for their turn. In contrast, the
-      // messages in this response have counted toward the limit, so they start even if the consumer is closing.
-      this.#buffer.releaseLast(this.#buffer.size);
-      this.#isStopped = this.#aborting.signal.aborted;
-    }
+    // Messages that were prefetched before a limit was added must now wait for their turn.
+    if (limited && !this.#isLimited) this.#buffer.releaseLast(this.#buffer.size);
     this.#isLimited = limited;
     this.#options.thread.updateNodes();
     receive.settlements?.settle(settled);
@@ -415,7 +377,7 @@ export class Prefetcher<Body> {
     if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
     else void this.#refreshSettings();
     this.#keep(received, leaseMs);
-    if (this.#isPaused) this.#buffer.releaseLast(this.#buffer.size);
+    if (!this.isOpen) this.#buffer.releaseLast(this.#buffer.size);
     this.#wasEmpty = messages.length === 0;
     this.#isQuiet = receive.isWaiting && messages.length <= receive.slots;
     if (limited) return;
@@ -429,10 +391,8 @@ export class Prefetcher<Body> {
     if (isFresh || this.#options.leaseMs !== undefined) return;
     this.#settingsFetchedMs = performance.now();
     // The receive requests report any lasting failure.
-    const settings = await this.#receiver
-      .fetchSettings(this.#closing.signal)
-      .catch(() => undefined);
-    if (!this.#isClosing) this.leases.followTopic(settings?.leaseMs);
+    const settings = await this.#receiver.fetchSettings().catch(() => undefined);
+    if (!this.#lifecycle.isStopping) this.leases.followTopic(settings?.leaseMs);
   }
 
   /** Adds the received messages, which were leased for `leaseMs`, to the buffer. */
@@ -454,15 +414,6 @@ export class Prefetcher<Body> {
       this.#buffer.push(record);
       if (leaseMs !== extender.leaseMs) extender.extendNow([record]);
     }
-  }
-
-  /** Stops the prefetcher because of a permanent error. */
-  fail(error: unknown): void {
-    if (!this.#isClosing) this.error = error;
-    this.#isClosing = true;
-    this.#closing.abort();
-    this.#polling.abort();
-    this.abort();
   }
 }
 

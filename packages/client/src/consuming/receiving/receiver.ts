@@ -13,6 +13,7 @@ import {
 } from '../../messages/message-codec.ts';
 import { performance } from '../../platform/timers.ts';
 import { asOutage } from '../../handlers/settle-errors.ts';
+import type { Lifecycle } from '../lifecycle.ts';
 import type { SettleBatch } from '../settling/settle-batch.ts';
 import { settleRequest } from '../settling/settler.ts';
 
@@ -28,6 +29,7 @@ const PREFERENCES = 'return=minimal, bodies=raw, fetch=ahead';
 export interface ReceiverOptions {
   readonly topic: string;
   readonly api: ApiCaller;
+  readonly lifecycle: Lifecycle;
   /** Called once per outage. */
   readonly onReceiveError: (error: RrmqError) => void;
 }
@@ -131,8 +133,6 @@ export class Receiver {
   #isReported = false;
   /** Whether interim responses are known to arrive. Without them, a held request would delay its settlements. */
   #getsInterims = false;
-  /** While this is set, requests that carry no settlements are not retried. */
-  isClosed = false;
 
   constructor(options: ReceiverOptions, hooks: HoldHooks) {
     this.#options = options;
@@ -140,8 +140,9 @@ export class Receiver {
   }
 
   /** Fetches the topic's settings. The first call gives up early, so that a wrong URL is reported promptly. */
-  async fetchSettings(signal: AbortSignal): Promise<TopicSettingsBody> {
-    const { topic, api } = this.#options;
+  async fetchSettings(): Promise<TopicSettingsBody> {
+    const { topic, api, lifecycle } = this.#options;
+    const signal = lifecycle.whileRunning;
     const request = { name: 'getTopic', params: { topic } } as const;
     const timeoutMs = this.#isReported ? undefined : Math.min(OUTAGE_MS, api.pending.timeoutMs);
     const { body } = await this.#watch(
@@ -152,7 +153,7 @@ export class Receiver {
 
   async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
     const { max, slots, waitMs, signal } = receive;
-    const { topic, api } = this.#options;
+    const { topic, api, lifecycle } = this.#options;
     let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
     const onInterim = (scope: CallScope, fields: Readonly<Record<string, string>>): boolean => {
       this.#getsInterims = true;
@@ -192,7 +193,9 @@ export class Receiver {
       shouldRetry: (error) => {
         this.#failingSinceMs ??= performance.now();
         if (performance.now() - this.#failingSinceMs >= OUTAGE_MS) this.#report(error);
-        return error.retryable && (!this.isClosed || receive.settlements !== undefined);
+        return (
+          error.retryable && (lifecycle.state === 'running' || receive.settlements !== undefined)
+        );
       },
     });
     const limits = {
@@ -224,7 +227,8 @@ export class Receiver {
 
   /** Reports an outage. A permanent error stops the consumer instead, and a paused topic is not an outage. */
   #report(error: RrmqError): void {
-    if (this.#isReported || this.isClosed || !error.retryable || error.code === 'paused') return;
+    if (this.#isReported || !error.retryable || error.code === 'paused') return;
+    if (this.#options.lifecycle.state !== 'running') return;
     this.#isReported = true;
     this.#options.onReceiveError(error);
   }

@@ -18,6 +18,7 @@ import { UNOBSERVED } from '../leases/blocked-acks.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import type { JobRecord } from '../jobs/job-record.ts';
 import { IDLE_RUNS_MAX } from '../leases/consumer-leases.ts';
+import type { Lifecycle } from '../lifecycle.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
 import { SuspendedRuns, abortReplaced } from './suspended-runs.ts';
 
@@ -38,9 +39,9 @@ export interface JobControl {
 }
 
 interface ConsumerControl {
-  readonly prefetcher: Pick<Prefetcher<unknown>, 'leases' | 'isLimited' | 'isPaused'>;
+  readonly prefetcher: Pick<Prefetcher<unknown>, 'leases' | 'isLimited'>;
+  readonly lifecycle: Lifecycle;
   readonly options: DurableOptions;
-  isStopping(): boolean;
   hasFreeSlot(): boolean;
   onError(error: unknown, job: Delivery): void;
 }
@@ -147,10 +148,10 @@ class RunHost implements ExecutionHost {
   }
 
   isStopping(): boolean {
-    const { consumer } = this.#runs;
+    const { lifecycle } = this.#runs.consumer;
     // A paused consumer finishes its running jobs, but starts no step of a job that was suspended.
     const wasSuspended = this.#control.place() === 'away' || this.#hasReturnedInPause;
-    return consumer.isStopping() || (consumer.prefetcher.isPaused && wasSuspended);
+    return lifecycle.isStopping || (lifecycle.state === 'paused' && wasSuspended);
   }
 
   isLimited(): boolean {
@@ -223,7 +224,7 @@ class RunHost implements ExecutionHost {
 
   onSuspended(journal: StepJournal, willReturn: boolean): void {
     this.#runs.suspended.add(journal, this.#record.controller, this.#record.token);
-    if (this.#runs.consumer.isStopping()) this.#runs.suspended.abortAll();
+    if (this.#runs.consumer.lifecycle.isStopping) this.#runs.suspended.abortAll();
     if (!willReturn) this.#runs.remove(this);
     this.#leases.extender.drop(this.#record);
     this.#record.onRunEnd?.();
@@ -233,7 +234,7 @@ class RunHost implements ExecutionHost {
   async resume(request: Parameters<ExecutionHost['resume']>[0]): Promise<boolean> {
     const { extender, settler } = this.#leases;
     this.#runs.suspended.remove(this.job.id, this.#record.controller);
-    this.#hasReturnedInPause = this.#runs.consumer.prefetcher.isPaused;
+    this.#hasReturnedInPause = this.#runs.consumer.lifecycle.state === 'paused';
     // A stopping consumer waits for the response.
     this.#control.moveTo('idle');
     const sentMs = performance.now();

@@ -31,6 +31,7 @@ import {
 } from '../../handlers/handler-errors.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
 import type { Isolation, IsolationMember } from './isolation.ts';
+import { Lifecycle } from '../lifecycle.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
 import type { Failure } from '../settling/settler.ts';
 
@@ -115,6 +116,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly done: Promise<void>;
   readonly #options: HandlingOptions<Body>;
   readonly #prefetcher: Prefetcher<Body>;
+  readonly #lifecycle = new Lifecycle();
   readonly #context = new HandlerContext();
   /** The running jobs, in no particular order. A `Set` would cost a tenth of all the work per message. */
   readonly #jobs: RunningJob<Body>[] = [];
@@ -126,7 +128,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #errors = new WeakMap<JobRecord, unknown>();
   readonly #companion: Companion | undefined;
   #concurrency: number;
-  /** Set while the consumer is paused. The timer keeps the process alive, as receive requests otherwise do. */
+  /** Exists from `pause` until `resume`. The timer keeps the process alive, as receive requests otherwise do. */
   #pause:
     | { readonly timer: Timer; readonly ended: Promise<void>; readonly end: () => void }
     | undefined;
@@ -140,8 +142,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #isScheduled = false;
   /** Callers waiting for the running handlers to finish. */
   readonly #waiting = new Set<{ readonly isFromHandler: boolean; readonly resolve: () => void }>();
-  #finish: (error: unknown) => void = () => undefined;
-  #stopped: Promise<void> | undefined;
+  readonly #stopped: Promise<void>;
   readonly #leaveEmbeddedQueue: (() => void) | undefined;
   // The constructor assigns this method, because webpack cannot remove an unused class that has a computed key.
   declare [Symbol.asyncDispose]: () => Promise<void>;
@@ -150,15 +151,13 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this[Symbol.asyncDispose] = () => this.stop();
     this.#options = options;
     this.#concurrency = options.concurrency;
-    const companion = options.createCompanion?.((error) => {
-      this.#prefetcher.fail(error);
-      void this.stop();
-    });
+    const lifecycle = this.#lifecycle;
+    const companion = options.createCompanion?.((error) => lifecycle.fail(error));
     this.#companion = companion;
-    this.done = new Promise((resolve, reject) => {
-      this.#finish = (error) => (error === undefined ? resolve() : reject(error));
-    });
+    this.#stopped = lifecycle.stopping.then(() => this.#shutDown());
+    this.done = this.#awaitEnd();
     this.#prefetcher = makePrefetcher({
+      lifecycle,
       onChange: () => this.#work(),
       freeSlots: () => this.#concurrency - this.#running,
       prepare: companion && (() => companion.prepare()),
@@ -167,7 +166,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#runs = new DurableRuns({
       prefetcher: this.#prefetcher,
       options: options.durable,
-      isStopping: () => this.#stopped !== undefined,
+      lifecycle,
       hasFreeSlot: () => this.#running < this.#concurrency,
       // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
       onError: (error, job) => options.onError(error, job as Delivery<Body>),
@@ -184,7 +183,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       topic: this.#prefetcher.leases.parts.topic,
       listJobs: () => [...this.#jobs, ...Array.from(this.#announcing, (record) => ({ record }))],
       isSettling: () => this.#prefetcher.isSettling,
-      isStopping: () => this.#stopped !== undefined || this.isPaused,
+      isStopping: () => lifecycle.state !== 'running',
       spare: (record) => this.#prefetcher.leases.extender.spare(record),
     };
     options.isolation.members.add(this.#member);
@@ -209,14 +208,15 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
    * durable job continues until it ends or is suspended.
    */
   async pause(): Promise<void> {
-    if (this.#stopped !== undefined) return;
+    if (this.#lifecycle.isStopping) return;
+    this.#lifecycle.send('pause');
     if (this.#pause === undefined) {
       let end = (): void => undefined;
       const ended = new Promise<void>((resolve) => (end = resolve));
       this.#pause = { timer: setInterval(() => undefined, TIMER_MS_MAX), ended, end };
     }
     const { ended } = this.#pause;
-    const waits = [this.#prefetcher.pause()];
+    const waits = [this.#prefetcher.flush()];
     if (this.#companion !== undefined) waits.push(this.#companion.pause());
     if (this.#context.current === undefined) waits.push(this.#idle(false));
     await Promise.race([ended, Promise.all(waits).then(() => this.#prefetcher.leases.settled())]);
@@ -227,7 +227,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     clearInterval(this.#pause?.timer);
     this.#pause?.end();
     this.#pause = undefined;
-    this.#prefetcher.resume();
+    this.#lifecycle.send('resume');
     this.#companion?.resume();
     this.#work();
   }
@@ -238,7 +238,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
    */
   setConcurrency(concurrency: number): void {
     this.#concurrency = wholeNumber('concurrency', concurrency, CONCURRENCY_MAX);
-    if (this.#stopped !== undefined) return;
+    if (this.#lifecycle.isStopping) return;
     this.#prefetcher.setConcurrency(concurrency);
     this.#work();
   }
@@ -256,7 +256,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const { timeoutMs } = options;
     const companion = this.#companion?.stop(options);
     this.#completions?.excuseCaller();
-    this.#stopped ??= this.#stop();
+    this.#lifecycle.send('stop');
     const call = this.#context.current;
     if (timeoutMs !== undefined) {
       const interrupt = (): void => this.#interrupt(call !== undefined);
@@ -267,10 +267,11 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     return companion === undefined ? stopped : companion.then(() => stopped);
   }
 
-  async #stop(): Promise<void> {
+  async #shutDown(): Promise<void> {
+    void this.#companion?.stop();
     for (const { record } of this.#jobs) record.execution?.wake();
     this.#runs.wakeAll();
-    await this.#prefetcher.close();
+    await this.#prefetcher.closed;
     await this.#idle(false);
     await this.#runs.suspended.close();
     // A suspended handler can react to the abort of its signal by taking its job back.
@@ -281,24 +282,27 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#options.isolation.members.delete(this.#member);
     this.#context.end();
     this.#leaveEmbeddedQueue?.();
-    const finish = (): void => this.#finish(this.#prefetcher.error);
-    // The companion's handler may be waiting for this method.
-    if (this.#companion === undefined) finish();
-    else void this.#companion.stop().then(finish);
+  }
+
+  /** Waits for the companion separately, because its handler may be waiting for `stop`. */
+  async #awaitEnd(): Promise<void> {
+    await this.#stopped;
+    await this.#companion?.stop();
+    if (this.#lifecycle.error !== undefined) throw this.#lifecycle.error;
   }
 
   async #stopFromHandler(call: HandlerCall): Promise<void> {
     if (!call.isStopping) this.#stopping++;
     call.isStopping = true;
     this.#notifyIdle();
-    await this.#prefetcher.close();
+    await this.#prefetcher.closed;
     await this.#idle(true);
     await this.#prefetcher.leases.settled();
   }
 
   /** Aborts the running handlers and releases their messages. A handler's `stop` spares the handlers that called `stop`. */
   #interrupt(isFromHandler: boolean): void {
-    this.#prefetcher.abort();
+    this.#lifecycle.send('abort');
     this.#completions?.abandon();
     this.#runs.suspended.hurry();
     const text = 'The consumer stopped before the handler finished, so the message was released.';
@@ -345,7 +349,6 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       else void this.#handleWhenAnnounced(announced, record);
     }
     if (this.#prefetcher.nowMs > untilMs) this.#workSoon();
-    if (this.#prefetcher.error !== undefined) void this.stop();
   }
 
   #workSoon(): void {
