@@ -15,7 +15,7 @@ import time
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent import futures
-from contextvars import Context, copy_context
+from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar, cast
 
@@ -23,6 +23,8 @@ import rrmq
 
 Json = dict[str, Any]
 JobType = TypeVar("JobType", rrmq.Job, rrmq.AsyncJob)
+
+customer: ContextVar[str | None] = ContextVar("customer", default=None)
 
 logging.disable()
 # Only a lease check may detect a cancellation. Earlier releases define this limit in another module.
@@ -233,6 +235,10 @@ class Scope(Generic[JobType]):
                 return getattr(self.job, name)
             case {"reasonHas": text}:
                 return text in cast(rrmq.DeadJob, self.job).reason
+            case {"customer": name}:
+                customer.set(name)
+            case {"read": "customer"}:
+                return customer.get()
             case {"read": "result"}:
                 return self.result
             case {"read": "error"}:
@@ -322,6 +328,8 @@ class ThreadScope(Scope[rrmq.Job]):
                     return self.run(program)
             case {"inherit": program}:
                 return self.worker.inherit().run(self.run, program)
+            case {"customer": name, "do": program}:
+                return copy_context().run(self.run, [{"customer": name}, program])
             case {"hold": name, "do": program}:
                 try:
                     return self.run(program)
@@ -411,6 +419,8 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                     return await self.run(program)
             case {"inherit": program}:
                 return await self.worker.inherit().run(spawn, self.run(program))
+            case {"customer": name, "do": program}:
+                return await spawn(self.run([{"customer": name}, program]))
             case {"hold": name, "do": program}:
                 try:
                     return await self.run(program)
@@ -528,6 +538,7 @@ async def obey(client: Any, workers: dict[int, Worker], request: Json) -> None:
     number = request["worker"]
     match request["kind"]:
         case "start":
+            customer.set("startup")
             workers[number] = start_worker(client, number, request["setup"])
         case "open":
             workers[number].gate(request["gate"]).set()
@@ -548,6 +559,7 @@ async def obey(client: Any, workers: dict[int, Worker], request: Json) -> None:
         case "finish-pause":
             await asyncio.gather(*map(pause_consumer, workers[number].consumers))
         case "resume":
+            customer.set("operator")
             for each in workers[number].consumers:
                 each.resume()
         case "resize":

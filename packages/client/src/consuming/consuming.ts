@@ -1,6 +1,7 @@
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type RrmqError, invalidCall } from '../common/error.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
+import { captureContext } from '../platform/runtime.ts';
 import { Consumer, type MakePrefetcher } from './receiving/consumer.ts';
 import { DeadHook, type DeadJob, type TopicSetup } from './running/dead-hook.ts';
 import type { Middleware } from './running/middleware.ts';
@@ -170,6 +171,7 @@ export function startHandlerConsumer<Body>(
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
   const extendForMs = options.extendForMs ?? Math.max(jobTimeoutMs ?? 0, EXTEND_FOR_MS);
   const reporter = createReporter(parts.topic, options);
+  const runInContext = captureContext();
   const handling = {
     handler,
     concurrency,
@@ -185,7 +187,8 @@ export function startHandlerConsumer<Body>(
           ...parts,
           onDead,
           fail,
-          consume: (topic, hook) => startCopyConsumer({ ...parts, topic }, hook, options),
+          consume: (topic, hook) =>
+            runInContext(startCopyConsumer<Body>, { ...parts, topic }, hook, options),
         })),
     urls,
     isolation: parts.isolation,

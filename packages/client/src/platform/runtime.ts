@@ -2,7 +2,7 @@
  * The services that shared code needs from Node.js. The web build uses `runtime.web.ts` instead of this file. Only a
  * file that has such a `.web.ts` counterpart may use Node.js modules, `Buffer` or `process`.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomUUID as uuid } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
@@ -21,6 +21,21 @@ export interface AsyncContext<Store> {
 
 /** Creates storage for a value that follows the calling code across `await`. */
 export const createAsyncContext = <Store>(): AsyncContext<Store> => new AsyncLocalStorage<Store>();
+
+/** Calls a function in an async context that was captured earlier. */
+export type RunInContext = <Args extends unknown[], Result>(
+  callback: (...args: Args) => Result,
+  ...args: Args
+) => Result;
+
+/** Captures the caller's async context. Each callback gets a copy, because `enterWith` changes a context in place before Node.js 24. */
+export function captureContext(): RunInContext {
+  const captured = new AsyncResource('RrmqConsumer');
+  return (callback, ...args) =>
+    captured.runInAsyncScope(copyContext).runInAsyncScope(callback, undefined, ...args);
+}
+
+const copyContext = (): AsyncResource => new AsyncResource('RrmqJob');
 
 /** Maximum number of concurrent requests that wait for a job. This leaves half of the connections for other calls. */
 export const LONG_POLLS_MAX: number = 128;

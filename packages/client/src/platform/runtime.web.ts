@@ -1,5 +1,5 @@
 /** The web build's replacements for the services of Node.js. */
-import type { AsyncContext } from './runtime.ts';
+import type { AsyncContext, RunInContext } from './runtime.ts';
 
 /** Creates storage that stays empty, because browsers cannot follow code across `await`. */
 export const createAsyncContext = <Store>(): AsyncContext<Store> => ({
@@ -7,6 +7,11 @@ export const createAsyncContext = <Store>(): AsyncContext<Store> => ({
   getStore: () => undefined,
   disable: () => undefined,
 });
+
+export const captureContext =
+  (): RunInContext =>
+  (callback, ...args) =>
+    callback(...args);
 
 /** Browsers open at most six HTTP/1.1 connections to a host, and other calls need some of them. */
 export const LONG_POLLS_MAX: number = 3;

@@ -63,6 +63,8 @@ const RULES = {
   'large-results': 'The result of a step, a child or a job can have 1 MiB.',
   'held-keys':
     'With `keys.holdWhileWaiting`, a waiting job blocks its key for all jobs but its own children.',
+  context: 'Every handler and hook starts in the async context in which its worker was started.',
+  'permanent-errors': 'A permanent error stops one consumer, and nothing else in its process.',
   control:
     'A paused worker finishes its running jobs and starts no other, and its concurrency can change.',
 };
@@ -100,6 +102,8 @@ describe('the table of scenarios', () => {
       'crashes',
       'unique',
       'held-keys',
+      'context',
+      'permanent-errors',
       'control',
     ];
     expect(Object.keys(RULES).filter((rule) => !covered.has(rule))).toEqual(missing);

@@ -70,6 +70,11 @@ type ControlFlow =
   | { readonly limit: Program }
   /** Runs a program in the async context of the worker's first `inherit`, like a task that a queue starts when another ends. */
   | { readonly inherit: Program }
+  /**
+   * Sets a variable of the async context for `do`, or else for the rest of the calling code. The variable is `startup` when
+   * a worker starts, and `operator` when the test resumes it.
+   */
+  | { readonly customer: string; readonly do?: Program }
   /** Holds a resource during `do`, and reports its name as an effect when the run releases it, in `finally` or on an abort. */
   | { readonly hold: string; readonly do: Program };
 
@@ -103,6 +108,7 @@ type Value =
   | { readonly runs: string }
   /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. `result` is for `onCompleted`. */
   | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' | 'result' | 'usage' }
+  | { readonly read: 'customer' }
   /** Returns the key of the enclosing step's context, with a number in place of the job's ID and time, as in `job1:0:charge`. */
   | { readonly read: 'idempotencyKey' }
   /** A field of the job, or of the dead job in `onDead`. It must have the same name in all SDKs. */

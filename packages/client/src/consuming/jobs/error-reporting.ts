@@ -1,5 +1,5 @@
 import { type RrmqError, asSentence, reasonOf } from '../../common/error.ts';
-import { emitWarning } from '../../platform/runtime.ts';
+import { captureContext, emitWarning } from '../../platform/runtime.ts';
 import type { Delivery } from './delivery.ts';
 import { describeFailure } from '../../handlers/failure-text.ts';
 
@@ -77,7 +77,7 @@ export function warnOfLostValue(topic: string, error: unknown, { id }: Delivery)
   emitWarning(text, 'RRMQ_VALUE_NOT_STORED');
 }
 
-/** Wraps a callback so that an exception or a rejected promise becomes a warning instead of breaking the consumer. */
+/** Binds a callback to the caller's async context, and turns its errors into warnings so that they cannot break the consumer. */
 function guarded<Args extends unknown[]>(
   name: string,
   callback: (...args: Args) => unknown,
@@ -86,5 +86,6 @@ function guarded<Args extends unknown[]>(
     const text = `The ${name} callback of a consumer threw an error. The consumer continues.`;
     emitWarning(text, 'RRMQ_CALLBACK_FAILED', describeFailure(error));
   };
-  return (...args) => void new Promise((resolve) => resolve(callback(...args))).catch(warn);
+  const run = captureContext();
+  return (...args) => void new Promise((resolve) => resolve(run(callback, ...args))).catch(warn);
 }

@@ -1,4 +1,4 @@
-import { createAsyncContext } from '../../platform/runtime.ts';
+import { captureContext, createAsyncContext } from '../../platform/runtime.ts';
 
 /** One invocation of a handler. */
 export interface HandlerCall {
@@ -34,8 +34,12 @@ interface MessageHandler<Message> {
   handler(message: Message): unknown;
 }
 
-/** Tracks which handler invocation the current code belongs to, including across `await`. */
+/**
+ * Starts each handler in the async context in which this object was created, and tracks which invocation the current code
+ * belongs to, including across `await`.
+ */
 export class HandlerContext {
+  readonly #runInContext = captureContext();
   /** Whether a handler is executing synchronously right now. */
   #isInHandler = false;
   /** The current invocation. If `AsyncLocalStorage` is not in use, this object is created only on demand. */
@@ -51,10 +55,11 @@ export class HandlerContext {
     this.#isInHandler = true;
     this.#current = undefined;
     try {
-      if (this.#syncReturns >= SYNC_RETURNS_MIN) return handler.handler(message);
+      if (this.#syncReturns >= SYNC_RETURNS_MIN)
+        return this.#runInContext(handle<Message>, handler, message);
       this.#startTracking();
       this.#current = this.#newCall();
-      return context.run(this.#current, handle<Message>, handler, message);
+      return this.#runInContext(track<Message>, this.#current, handler, message);
     } finally {
       this.#isInHandler = false;
     }
@@ -98,3 +103,9 @@ export class HandlerContext {
 
 const handle = <Message>(handler: MessageHandler<Message>, message: Message): unknown =>
   handler.handler(message);
+
+const track = <Message>(
+  call: HandlerCall,
+  handler: MessageHandler<Message>,
+  message: Message,
+): unknown => context.run(call, handle<Message>, handler, message);

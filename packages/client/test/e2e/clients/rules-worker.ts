@@ -1,5 +1,5 @@
 /** The TypeScript interpreter of `test-support/src/handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
-import { AsyncResource } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { writeSync } from 'node:fs';
@@ -33,6 +33,8 @@ import type {
 
 // On a busy machine, the queue can be silent for several seconds.
 const client = connect(process.argv[1] ?? '', { answerTimeoutMs: 15_000, timeoutMs: 60_000 });
+
+const customer = new AsyncLocalStorage<string>();
 
 /** The write is synchronous, so that a crash cannot lose an effect. */
 const report = (line: Report): void => void writeSync(1, `${JSON.stringify(line)}\n`);
@@ -116,7 +118,7 @@ class Worker {
     this.#number = number;
     this.#effects = [...effects];
     this.#openGates = new Set(openGates);
-    this.consumers = consumers.map((each) => consume(this, each));
+    this.consumers = consumers.map((each) => customer.run('startup', consume, this, each));
     for (const { done } of this.consumers) done.catch(ignoreDeletedTopic);
   }
 
@@ -311,6 +313,10 @@ function run(op: Program, scope: Scope): unknown {
     return start(op.if).then((value) => run(value === op.is ? op.do : (op.else ?? []), scope));
   if ('limit' in op) return worker.limit(() => run(op.limit, scope));
   if ('inherit' in op) return worker.inherit(() => run(op.inherit, scope));
+  if ('customer' in op)
+    return op.do === undefined
+      ? customer.enterWith(op.customer)
+      : customer.run(op.customer, run, op.do, scope);
   if ('hold' in op) return hold(op, scope);
   if ('effect' in op) return perform(op.effect, op, scope);
   if ('note' in op) return start(op.note).then((value) => worker.note(value ?? null));
@@ -340,6 +346,7 @@ function run(op: Program, scope: Scope): unknown {
   if ('reasonHas' in op) return 'death' in scope.job && scope.job.reason.includes(op.reasonHas);
   if ('read' in op) {
     if (op.read === 'idempotencyKey') return worker.shortenKey(scope.step?.idempotencyKey);
+    if (op.read === 'customer') return customer.getStore();
     if (op.read === 'result') return scope.result;
     if (op.read === 'stepAttempt') return scope.step?.attempt;
     return op.read === 'error' ? describeError(scope.caught) : job()[op.read];
@@ -363,7 +370,7 @@ async function obey(request: Request): Promise<void> {
   for (const consumer of worker?.consumers ?? []) {
     if (request.kind === 'begin-pause') void consumer.pause();
     if (request.kind === 'finish-pause') await consumer.pause();
-    if (request.kind === 'resume') consumer.resume();
+    if (request.kind === 'resume') customer.run('operator', () => consumer.resume());
     if (request.kind === 'resize') consumer.setConcurrency(request.concurrency);
   }
   report({ done: request.id });
