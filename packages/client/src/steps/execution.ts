@@ -71,6 +71,9 @@ const DISK_FULL_PAUSE_MS = 500;
 /** How long after its last response a run with running step functions starts to poll. Each response includes any changes. */
 const QUIET_MS = 100;
 
+/** A request that takes longer than this has met an outage or a slow disk, which must not make the job time out. */
+const STALLED_MS = 1000;
+
 const KEEP_PENDING: Disposal = { errorOf: () => undefined };
 
 /**
@@ -106,7 +109,8 @@ export class Execution {
   #heldProgress: (() => void) | undefined;
   /** Whether a request other than a poll is in flight. */
   #isSending = false;
-  /** The time at which the latest of those requests ended. */
+  /** The times at which the latest of those requests started and ended. */
+  #sentMs = 0;
   #respondedMs = 0;
   #isPolling = false;
   /** Since when the cluster has refused those requests because its disk is full. */
@@ -144,6 +148,11 @@ export class Execution {
 
   get isInStepFunction(): boolean {
     return this.#calls.scope !== this.#calls.root;
+  }
+
+  /** Whether the run has been waiting for a response for a long time. */
+  get isStalled(): boolean {
+    return this.#isSending && performance.now() - this.#sentMs > STALLED_MS;
   }
 
   get hasRunningFunction(): boolean {
@@ -417,9 +426,11 @@ export class Execution {
     const host = this.#host;
     const lease = host.checkLease();
     const mustYield = this.#ending === undefined && !calls.every(isNested);
-    const isGone = lease === 'lost' || lease === 'settled';
+    // The signal also aborts during an outage that the lease survives, and a function could then do nothing but fail.
+    const isGone = lease === 'lost' || lease === 'settled' || host.wasInterrupted();
     if (isGone || (host.isStopping() && (mustYield || lease !== 'held'))) {
-      for (const call of calls) if (lease !== 'held' || !isNested(call)) call.state = 'stopped';
+      for (const call of calls)
+        if (isGone || lease !== 'held' || !isNested(call)) call.state = 'stopped';
       this.#interrupt(lease === 'lost' ? { kind: 'lost' } : { kind: 'handed-back', delayMs: 0 });
     } else if (lease === 'unconfirmed') this.#request(() => host.confirmLease());
     else if (this.#refusedSinceMs === undefined || !this.#recorder.hasWork)
@@ -657,13 +668,14 @@ export class Execution {
   /** Sends a request, unless another is in flight. The turn after its response decides what to send next. */
   #request(request: () => Promise<unknown>): void {
     if (this.#isSending) return;
-    this.#isSending = true;
+    [this.#isSending, this.#sentMs] = [true, performance.now()];
     void request()
       .then(
         () => (this.#refusedSinceMs = undefined),
         (error: unknown) => this.#onRequestError(error),
       )
       .finally(() => {
+        if (this.isStalled) this.#host.restartLimits();
         [this.#isSending, this.#respondedMs] = [false, performance.now()];
         this.wake();
       });

@@ -112,6 +112,7 @@ function splitDeploys([action, ...rest]: readonly Action[]): BasicAction[] {
 /** What only some tests can do to their cluster. */
 interface ClusterControl {
   readonly upgrade?: () => Promise<void>;
+  readonly outage?: (phase: 'begin' | 'end') => Promise<void>;
   readonly advance?: (ms: number) => Promise<void>;
 }
 
@@ -121,16 +122,12 @@ export class ScenarioRun {
   readonly #prefix = `s${++runs}-`;
   readonly #workers: ScenarioWorkers;
   readonly #jobs = new Map<string, { readonly topic: Topic; readonly id: string }>();
-  readonly #upgrade: (() => Promise<void>) | undefined;
+  readonly #control: ClusterControl;
   #lastStatus: JobStatus | undefined;
 
-  constructor(
-    client: RrmqClient,
-    host: Host,
-    scenario: Scenario,
-    { upgrade, advance }: ClusterControl = {},
-  ) {
-    this.#upgrade = upgrade;
+  constructor(client: RrmqClient, host: Host, scenario: Scenario, control: ClusterControl = {}) {
+    const { advance } = control;
+    this.#control = control;
     this.#client = client;
     this.#scenario = scenario;
     this.#workers = new ScenarioWorkers(host, scenario, this.#prefix, async () => {
@@ -262,7 +259,15 @@ export class ScenarioRun {
     if ('freeze' in action) return workers.freeze();
     if ('thaw' in action) return workers.thaw();
     if ('upgrade' in action)
-      return this.#upgrade?.() ?? Promise.reject(new Error('This test has no cluster to upgrade.'));
+      return (
+        this.#control.upgrade?.() ??
+        Promise.reject(new Error('This test has no cluster to upgrade.'))
+      );
+    if ('outage' in action)
+      return (
+        this.#control.outage?.(action.outage) ??
+        Promise.reject(new Error('This test has no outage.'))
+      );
     if ('until' in action) return this.#waitFor(action.until);
     if ('untilEffect' in action)
       return until(

@@ -169,6 +169,8 @@ const action = z.union([
   z.strictObject({ thaw: yes }),
   /** Waits until all scenarios of an upgrade test have reached this action, and the cluster has been upgraded. */
   z.strictObject({ upgrade: yes }),
+  /** Waits until all scenarios of an outage test have reached this action, and the outage has begun or ended. */
+  z.strictObject({ outage: z.enum(['begin', 'end']) }),
 
   z.strictObject({ until: status }),
   z.strictObject({ untilEffect: name, runs: z.number().optional() }),

@@ -113,9 +113,9 @@ export class BlockedAcks {
 
   #retry(): void {
     for (const [ack, blocked] of this.#acks) {
+      this.#extend(ack);
       if (blocked.isInFlight) continue;
       blocked.isInFlight = true;
-      this.#extend(ack);
       this.#options.settler.add(ack, blocked.waiter);
     }
   }

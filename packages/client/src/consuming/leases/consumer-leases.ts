@@ -198,10 +198,10 @@ export class ConsumerLeases implements DeliverySettler {
     return isHeld;
   }
 
-  /** Prepares a settlement. The extender has dropped the lease, so this extends it while the last output is stored. */
+  /** Prepares a settlement. The extender has dropped the lease, so this extends it while the settlement has to wait. */
   #prepare(record: JobRecord, item: SettleItem): Promise<unknown> | undefined {
     const ready = record.prepare(item);
-    if (ready === undefined || record.output === undefined) return ready;
+    if (ready === undefined) return undefined;
     const { leaseMs } = this.extender;
     const extension = { kind: 'extend', item: { token: record.token, leaseMs } } as const;
     const timer = setInterval(() => this.settler.add(extension, UNOBSERVED), leaseMs / 5);

@@ -328,17 +328,17 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
     watch(leases: WatchedLeases): NodeJS.Timeout {
       const { beats, leaseMs, extendForMs } = leases;
       extender.hasShort ||= leaseMs < shortMs;
-      let [beat, blockedSinceMs, extendedMs, isBusy] = [0, performance.now(), -Infinity, false];
+      let [beat, blockedSinceMs, extendedMs] = [0, performance.now(), -Infinity];
       return setInterval(() => {
         const now = performance.now();
         const last = Atomics.load(beats, 0);
         if (last !== beat) [beat, blockedSinceMs] = [last, now];
         const blockedMs = now - blockedSinceMs;
         if (blockedMs < leaseMs * 0.3 || blockedMs > extendForMs) return;
-        if (isBusy || now - extendedMs < leaseMs * 0.3) return;
-        [isBusy, extendedMs] = [true, now];
-        const requests = [extender.extend(leases, false), extender.extend(leases, true)];
-        void Promise.all(requests).finally(() => (isBusy = false));
+        if (now - extendedMs < leaseMs * 0.3) return;
+        extendedMs = now;
+        // An earlier request may still be waiting for a stalled disk, which must not delay this one.
+        for (const isSpared of [false, true]) void extender.extend(leases, isSpared);
       }, leaseMs / 10);
     },
   };

@@ -218,6 +218,10 @@ class RunHost implements ExecutionHost {
   async pause(ms: number): Promise<void> {
     this.#control.setTimed(false);
     await delay(ms);
+    this.restartLimits();
+  }
+
+  restartLimits(): void {
     this.#leases.extender.restart(this.#record);
     this.#control.setTimed(true);
   }

@@ -494,6 +494,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #timeOut(job: RunningJob<Body>): void {
+    // The timeout starts again when that request ends.
+    if (job.record.execution?.isStalled === true) return;
     const text = `The handler did not finish within the job timeout of ${this.#options.jobTimeoutMs} ms.`;
     const error = new DOMException(text, 'TimeoutError');
     job.record.abort(error);

@@ -4,7 +4,7 @@ import { explainOutdated } from '../../transport/feature-support.ts';
 import { RrmqError, type RrmqErrorCode, hasCode } from '../../common/error.ts';
 import { type Settlement, decodeSettled } from '../../messages/message-codec.ts';
 import { wholeNumber } from '../../common/options.ts';
-import { setImmediate } from '../../platform/timers.ts';
+import { type Timer, clearTimeout, setImmediate, setTimeout } from '../../platform/timers.ts';
 import type { SettleItem } from '../jobs/job-record.ts';
 import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
 import {
@@ -20,6 +20,12 @@ export const FETCH_AHEAD = { [headerNames.prefer]: 'fetch=ahead' };
 
 /** Maximum number of concurrent requests per lane, so that one can be sent while another is being committed. */
 const CALLS_MAX = 2;
+
+/**
+ * How long a batch waits for those requests before it is sent anyway. A settlement counts from the time at which the leader
+ * gets it, so it saves its lease even if a stalled disk delays the response. The shortest lease is four times as long.
+ */
+const QUEUED_MS_MAX = 250;
 
 /** Number of queued batches with follow-up messages, large results or progress at which a consumer stops starting handlers. */
 const BACKLOG_BATCHES_MAX = 4;
@@ -71,6 +77,8 @@ const NO_LISTENER: FailureListener = { errorOf: settleError, failed: () => undef
 interface Lane {
   readonly waiting: SettleBatch[];
   calls: number;
+  /** Runs while batches are waiting for one of those requests to end. */
+  timer?: Timer | undefined;
 }
 
 /**
@@ -104,7 +112,8 @@ export class Settler {
 
   /** Whether handlers produce follow-up messages or progress reports faster than the cluster accepts them. */
   get isBacklogged(): boolean {
-    return this.#risky.waiting.length >= BACKLOG_BATCHES_MAX;
+    const { waiting, calls } = this.#risky;
+    return waiting.length + Math.max(0, calls - CALLS_MAX) >= BACKLOG_BATCHES_MAX;
   }
 
   /** Settles a delivery once `after` has resolved. Rejects if the node does not accept the settlement. */
@@ -183,6 +192,8 @@ export class Settler {
 
   /** Sends the queued settlements at the end of this event loop iteration. */
   flush(): void {
+    this.#limitWait(this.#plain);
+    this.#limitWait(this.#risky);
     if (this.#isScheduled || !(canSend(this.#plain) || canSend(this.#risky))) return;
     this.#isScheduled = true;
     setImmediate(() => {
@@ -191,6 +202,8 @@ export class Settler {
       const { isBacklogged: wasBacklogged } = this;
       while (canSend(this.#risky)) void this.#sendNext(this.#risky);
       if (wasBacklogged && !this.isBacklogged) this.#hooks.onDrained();
+      this.#limitWait(this.#plain);
+      this.#limitWait(this.#risky);
     });
   }
 
@@ -239,12 +252,25 @@ export class Settler {
     this.#continue();
   }
 
+  #limitWait(lane: Lane): void {
+    if (lane.calls < CALLS_MAX || lane.waiting.length === 0) return;
+    lane.timer ??= setTimeout(() => {
+      lane.timer = undefined;
+      while (lane.waiting.length > 0) void this.#sendNext(lane);
+    }, QUEUED_MS_MAX);
+  }
+
   async #sendNext(lane: Lane): Promise<void> {
     const batch = lane.waiting.shift();
     if (batch === undefined) return;
     lane.calls++;
     await this.#send(batch, lane === this.#risky);
-    lane.calls--;
+    const { isBacklogged: wasBacklogged } = this;
+    if (--lane.calls < CALLS_MAX) {
+      clearTimeout(lane.timer);
+      lane.timer = undefined;
+    }
+    if (wasBacklogged && !this.isBacklogged) this.#hooks.onDrained();
     this.#continue();
   }
 

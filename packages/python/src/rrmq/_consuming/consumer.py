@@ -98,8 +98,6 @@ class Consumer:
         self.codec = codec
         self.is_stopping = False
         self.is_paused: bool = parent is not None and parent.is_paused
-        # The number of jobs whose suspension the cluster may still refuse.
-        self.suspending_count = 0
         self._run_companions = run_companions
         self._is_prepared = run_companions is None
         self._companions: tuple[Consumer, ...] = ()
@@ -121,6 +119,7 @@ class Consumer:
         self._slots = slots = Slots(self, self._update_hard_timeout)
         self._lock = slots.lock
         self._leases = Leases(transport, codec.name, _to_limit(options.get("lease")), slots, self.abandon)
+        self.suspending = self._leases.suspending
         self._job_timeout = JobTimeout(codec.name, _to_limit(options.get("job_timeout")), slots, self.decide)
         self._settler = Settler(transport, codec.name, self._forget, self._queue_hook)
         self._receiver = Receiver(
@@ -353,9 +352,7 @@ class Consumer:
     def _has_work(self) -> bool:
         with self._lock:
             is_working = bool(self._slots.running) or not all(each.is_decided for each in self._leases.held)
-            return (
-                is_working or self._receiver.is_busy or bool(self._slots.buffer) or self.suspending_count > 0
-            )
+            return is_working or self._receiver.is_busy or bool(self._slots.buffer or self.suspending)
 
     def _note_stopped(self, _: object) -> None:
         self._has_stopped = True

@@ -45,12 +45,14 @@ class Leases:
         self.follows_topic = seconds == math.inf
         # The started jobs whose outcome the cluster has not confirmed yet. The lock of the slots guards them.
         self.held: set[Delivery] = set()
+        # The jobs that are being suspended. Their leases are still extended, because the cluster may refuse.
+        self.suspending: set[Delivery] = set()
         self._transport = transport
         self._topic = topic
         self._slots = slots
         self._on_lost = on_lost
         self._known_at = -math.inf
-        self._extending_ahead = asyncio.Lock()
+        self._extensions: set[asyncio.Task[bool]] = set()
 
     def is_valid(self, delivery: Delivery) -> bool:
         age = monotonic() - delivery.confirmed_at
@@ -68,11 +70,11 @@ class Leases:
         )
 
     async def announce(self, delivery: Delivery, *, has_waited: bool) -> None:
-        if has_waited:
+        if has_waited and self._extensions:
             # An extension that is in flight would mark the job as prefetched again.
-            async with self._extending_ahead:
-                if delivery.is_interrupted:
-                    return
+            await asyncio.wait(self._extensions)
+        if has_waited and delivery.is_interrupted:
+            return
         delivery.is_announcing = True
         if not await self.extend([delivery], self._transport.timeout):
             delivery.interrupt()
@@ -128,19 +130,36 @@ class Leases:
             by_token[token].is_extension_due = True
 
     async def extend_all(self, ticked: asyncio.Event) -> None:
-        while True:
-            await ticked.wait()
-            interval = min(self.seconds / 3, EXTEND_SECONDS_MAX)
-            cutoff = monotonic() - interval
-            with self._slots.lock:
-                due = [each for each in self.held if each.confirmed_at <= cutoff or each.is_extension_due]
-            for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
-                batch = due[start : start + MESSAGES_PER_CALL_MAX]
-                if started := [each for each in batch if not (each.awaits_turn or each.is_spared)]:
-                    await self.extend(started, max(interval, 1))
-                async with self._extending_ahead:
-                    if ahead := [each for each in batch if each.awaits_turn or each.is_spared]:
-                        await self.extend(ahead, max(interval, 1), is_ahead=True)
+        """Extends leases on schedule, even while earlier requests are waiting for a stalled disk.
+
+        An extension counts from the time at which the leader gets it, so it saves the lease before the
+        response arrives.
+        """
+        try:
+            while True:
+                await ticked.wait()
+                interval = min(self.seconds / 3, EXTEND_SECONDS_MAX)
+                if requests := self._start_extensions(interval):
+                    for each in (await asyncio.wait(requests, timeout=interval))[0]:
+                        each.result()
+        finally:
+            for each in self._extensions:
+                each.cancel()
+
+    def _start_extensions(self, interval: float) -> list[asyncio.Task[bool]]:
+        cutoff = monotonic() - interval
+        with self._slots.lock:
+            leased = self.held | self.suspending
+            due = [each for each in leased if each.confirmed_at <= cutoff or each.is_extension_due]
+        requests = []
+        for is_ahead in (False, True):
+            group = [each for each in due if (each.awaits_turn or each.is_spared) == is_ahead]
+            for start in range(0, len(group), MESSAGES_PER_CALL_MAX):
+                batch = group[start : start + MESSAGES_PER_CALL_MAX]
+                requests.append(asyncio.create_task(self.extend(batch, max(interval, 1), is_ahead=is_ahead)))
+                requests[-1].add_done_callback(self._extensions.discard)
+        self._extensions.update(requests)
+        return requests
 
     async def extend(self, deliveries: list[Delivery], timeout: float, *, is_ahead: bool = False) -> bool:
         sent_at, lease = monotonic(), self.seconds
@@ -167,7 +186,7 @@ class Leases:
                 continue
             each.is_extension_due = lease != self.seconds or (each.is_spared and not is_ahead)
             if result["ok"]:
-                each.confirmed_at = sent_at
+                each.confirmed_at = max(each.confirmed_at, sent_at)
             elif not each.is_decided:
                 if result["code"] == "lease-lost" and not each.is_revocable:
                     log.warning("Job %s in %r lost its lease and may run again.", each.id, self._topic)

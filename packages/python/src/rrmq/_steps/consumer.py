@@ -18,7 +18,7 @@ class StepConsumer(Protocol):
     output: OutputWriter
     done: Future[None]
     waiting_max: int
-    suspending_count: int
+    suspending: set[Delivery]
     is_paused: bool
     is_stopping: bool
     wake_suspended: Callable[[float], Awaitable[None]] | None

@@ -125,11 +125,11 @@ class Link:
         record = partial(self._api.record, self._ledger.journal, self._delivery, Batch([], []), suspend=True)
         output = self._consumer.output.open(self._delivery)
         output.hold()
-        self._consumer.suspending_count += 1
+        self._consumer.suspending.add(self._delivery)
         try:
             await output.flush()
             self._consumer.drop_lease(self._delivery)
-            # Nothing extends the lease now, so the request cannot wait for disk space.
+            # The job is not held now, so a lost lease would go unnoticed during a wait for disk space.
             if await self._persist(record, final_codes=("disk-full",)):
                 return "suspended"
         except Exception as error:
@@ -138,7 +138,7 @@ class Link:
                 return "disk-full"
             raise
         finally:
-            self._consumer.suspending_count -= 1
+            self._consumer.suspending.discard(self._delivery)
         self.keep_lease(has_new_token=False)
         return "changed"
 
