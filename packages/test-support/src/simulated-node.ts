@@ -39,12 +39,18 @@ export interface SimulatedNode {
   /** Serves HTTP on a connection. */
   readonly accept: (socket: Duplex) => void;
   refuse(refusal: Refusal | undefined): void;
+  /** Completes no write for `ms`. The leader keeps appending entries, each with the time of its proposal. */
+  stall(ms: number): void;
+  /** Replaces the leader with one that has the same log, but none of its connections or memory. The election takes `gapMs`. */
+  failOver(gapMs: number): void;
   /** Releases what the node holds outside the simulation, such as its observer of garbage collections. */
   close(): void;
 }
 
 /** How long a command takes to reach the disk. */
 const COMMIT_MS = 1;
+
+export const ADMIN_TOKEN = 'the-admin-token-of-the-simulation';
 
 const ME = { id: nodeId(1), address: { ip: '192.0.2.1', port: 7001, internalPort: 7001 } };
 
@@ -72,7 +78,7 @@ const createAdmin = (group: MemoryGroup): GroupAdmin => ({
     windowBytes: 0,
     logBytes: 0,
     freeBytes: undefined,
-    hasRoom: group.refusal !== 'disk-full',
+    hasRoom: group.log.refusal !== 'disk-full',
     syncMs: COMMIT_MS,
     syncMsMax: COMMIT_MS,
     readsWaiting: 0,
@@ -89,43 +95,130 @@ const createAdmin = (group: MemoryGroup): GroupAdmin => ({
 
 /** Starts a node. `onError` receives the errors that the node would log. */
 export async function startSimulatedNode(onError: (line: string) => void): Promise<SimulatedNode> {
-  const group = new MemoryGroup();
-  await group.open();
-  const { queue } = group;
+  const log = new MemoryLog();
+  await log.open();
+  let leader: Leader | undefined = startLeader(log, onError);
+  let cancelElection: (() => void) | undefined;
+  return {
+    accept: (socket) => void (leader === undefined ? socket.destroy() : leader.accept(socket)),
+    refuse: (refusal) => (log.refusal = refusal),
+    stall: (ms) => log.stall(ms),
+    failOver: (gapMs) => {
+      leader?.kill();
+      leader = undefined;
+      cancelElection?.();
+      cancelElection = new NodeTimers().after(Math.max(gapMs, log.stalledForMs + 2), () => {
+        log.startTerm();
+        leader = startLeader(log, onError);
+      });
+    },
+    close: () => leader?.kill(),
+  };
+}
+
+interface Leader {
+  accept(socket: Duplex): void;
+  kill(): void;
+}
+
+function startLeader(log: MemoryLog, onError: (line: string) => void): Leader {
+  const [group, { queue }] = [new MemoryGroup(log), log];
   const due = { group, queue, timers: new NodeTimers() };
-  new DueWorkRunner(due).start();
-  new PrefetchReleaser(due).start();
+  const tasks = [new DueWorkRunner(due), new PrefetchReleaser(due)];
+  for (const task of tasks) task.start();
   const server = createHttpServer({
     group,
     admin: createAdmin(group),
     queue,
+    adminToken: ADMIN_TOKEN,
     node: { version: 'simulated', clusterId: 'c0ffee', clusterEpoch: 1 },
     log: pino({ level: 'error' }, { write: onError }),
   });
   return {
     accept: (socket) => void server.external.server.emit('connection', socket),
-    refuse: (refusal) => (group.refusal = refusal),
-    close: () => void server.stop(),
+    kill: () => {
+      group.isDead = true;
+      for (const task of tasks) task.stop();
+      void server.stop();
+    },
   };
 }
 
-/** A group whose only member is always the leader. */
-class MemoryGroup implements Group<QueueResult> {
+/** The log and the state machine, which all leaders share. */
+class MemoryLog {
   readonly queue = new QueueMachine({ host: new MemoryStoreHost() });
   refusal: Refusal | undefined;
-  readonly #log = new Map<LogIndex, Buffer>();
-  readonly #listeners = new Set<() => void>();
-  readonly #proposals: (() => void)[] = [];
+  term = 1;
+  #lastAt = 0;
+  readonly #commands = new Map<LogIndex, Buffer>();
+  /** The writes that wait for the end of a stall. */
+  readonly #writes: (() => void)[] = [];
+  #stall = { fromMs: 0, untilMs: 0 };
+
+  get stalledForMs(): number {
+    return Math.max(0, this.#stall.untilMs - performance.now());
+  }
+
+  /** Follows a stall with a delay, as a moving average does. */
+  get commitMs(): number {
+    const [{ fromMs, untilMs }, nowMs] = [this.#stall, performance.now()];
+    return nowMs > untilMs + 1000 ? COMMIT_MS : Math.min(nowMs, untilMs) - fromMs;
+  }
 
   async open(): Promise<void> {
     await this.queue.open(1, {
       read: (index, part) => {
-        const command = this.#log.get(index);
+        const command = this.#commands.get(index);
         if (command === undefined) throw new NotInLog(index);
         return command.subarray(part?.from, part?.to);
       },
     });
-    this.#commit(encodeCommand({ kind: 'raise-version', version: VERSION_MAX }));
+    this.commit(
+      encodeCommand({ kind: 'raise-version', version: VERSION_MAX }),
+      logTime(Date.now()),
+    );
+  }
+
+  stall(ms: number): void {
+    if (this.stalledForMs > 0) return;
+    this.#stall = { fromMs: performance.now(), untilMs: performance.now() + ms };
+    setTimeout(() => this.write(() => undefined), ms);
+  }
+
+  /** Calls `onDurable` now or after the stall, in the order of the calls. */
+  write(onDurable: () => void): void {
+    this.#writes.push(onDurable);
+    if (this.stalledForMs === 0) for (const each of this.#writes.splice(0)) each();
+  }
+
+  startTerm(): void {
+    this.term++;
+    const index = logIndex(this.queue.appliedIndex + 1);
+    this.queue.termStart(logTime(Date.now()), Date.now() - this.#lastAt, index);
+  }
+
+  commit(command: Uint8Array, at: LogTime): Outcome<QueueResult> {
+    const [index, logged] = [logIndex(this.queue.appliedIndex + 1), Buffer.from(command)];
+    this.#commands.set(index, logged);
+    this.#lastAt = at;
+    return { kind: 'committed', index, at, result: this.queue.apply(logged, at, index) };
+  }
+}
+
+/** A group whose only member is the leader for one term. */
+class MemoryGroup implements Group<QueueResult> {
+  readonly log: MemoryLog;
+  /** A dead leader proposes and hears nothing, but its successor commits the entries that it has proposed. */
+  isDead = false;
+  readonly #listeners = new Set<() => void>();
+  readonly #proposals: ((at: LogTime) => void)[] = [];
+
+  constructor(log: MemoryLog) {
+    this.log = log;
+  }
+
+  get commitMs(): number {
+    return this.log.commitMs;
   }
 
   propose(
@@ -133,25 +226,27 @@ class MemoryGroup implements Group<QueueResult> {
     done: (outcome: Outcome<QueueResult>) => void,
     effect: CommandEffect = 'grows',
   ): void {
-    if (this.#proposals.length === 0) setTimeout(() => this.#commitAll(), COMMIT_MS);
-    this.#proposals.push(() => {
-      const reason = this.refusal;
+    if (this.isDead) return;
+    if (this.#proposals.length === 0) setTimeout(() => this.#appendAll(), COMMIT_MS);
+    this.#proposals.push((at) => {
+      const reason = this.log.refusal;
       const bytes = 'encode' in command ? command.encode() : command;
       const fits = reason === undefined || (reason === 'disk-full' && effect === 'shrinks');
-      done(fits ? this.#commit(bytes) : { kind: 'refused', reason });
+      const outcome = fits ? this.log.commit(bytes, at) : ({ kind: 'refused', reason } as const);
+      if (!this.isDead) done(outcome);
     });
   }
 
   read(done: (outcome: ReadOutcome) => void): void {
-    setImmediate(() => done({ kind: 'ready' }));
+    setImmediate(() => this.isDead || done({ kind: 'ready' }));
   }
 
   status(): GroupStatus {
-    const applied = this.queue.appliedIndex;
+    const applied = this.log.queue.appliedIndex;
     return {
       id: ME.id,
       role: 'leader',
-      term: term(1),
+      term: term(this.log.term),
       leader: ME,
       members: CONFIGURATION.members,
       configuration: CONFIGURATION,
@@ -172,15 +267,11 @@ class MemoryGroup implements Group<QueueResult> {
     return () => void this.#listeners.delete(listener);
   }
 
-  #commitAll(): void {
-    for (const commit of this.#proposals.splice(0)) commit();
-    for (const listener of this.#listeners) listener();
-  }
-
-  #commit(command: Uint8Array): Outcome<QueueResult> {
-    const [index, at] = [logIndex(this.queue.appliedIndex + 1), this.logTime()];
-    const logged = Buffer.from(command);
-    this.#log.set(index, logged);
-    return { kind: 'committed', index, at, result: this.queue.apply(logged, at, index) };
+  #appendAll(): void {
+    const [proposals, at] = [this.#proposals.splice(0), this.logTime()];
+    this.log.write(() => {
+      for (const commit of proposals) commit(at);
+      if (!this.isDead) for (const listener of this.#listeners) listener();
+    });
   }
 }

@@ -20,9 +20,12 @@ const KNOWN = [
   20_869, 100_463, 101_009, 200_619, 300_060, 302_989, 500_830, 602_969, 608_107, 610_421, 613_113,
   616_145, 618_678, 619_393, 701_259, 701_994, 1_000_026, 1_102_168, 1_104_533, 1_104_643,
   1_105_176, 1_106_275, 1_106_524, 1_107_241, 1_200_507, 1_301_558, 1_700_970, 1_707_225,
-]
-  .map((seed) => `--also=${seed}`)
-  .join(' ');
+];
+
+/** These seeds have shown a process that a permanent error froze, leases that a stalled disk ended, and a stranded job. */
+const KNOWN_OUTAGES = [22, 32, 52, 62, 82];
+
+const ALSO = [...KNOWN, ...KNOWN_OUTAGES].map((seed) => `--also=${seed}`).join(' ');
 
 interface Outcome {
   readonly exitCode: number | null;
@@ -47,7 +50,7 @@ describe(`${HANDLERS} generated handlers`, () => {
   let outcome: Outcome;
 
   beforeAll(async () => {
-    outcome = await run(`--seed=1 --handlers=${FIRST_HANDLERS} --swept=1 ${KNOWN}`);
+    outcome = await run(`--seed=1 --handlers=${FIRST_HANDLERS} --swept=1 ${ALSO}`);
   });
 
   it('break no rule', () => {

@@ -15,6 +15,7 @@ export class SimulatedCluster {
   readonly simulation: Simulation;
   readonly node: SimulatedNode;
   readonly #sockets = new Set<Duplex>();
+  readonly #transports: SimulatedTransport[] = [];
 
   private constructor(simulation: Simulation, node: SimulatedNode) {
     [this.simulation, this.node] = [simulation, node];
@@ -45,9 +46,16 @@ export class SimulatedCluster {
       server,
       parseOptions(options).answerTimeoutMs,
     );
+    this.#transports.push(transport);
     // The web build's lease thread does nothing, and no simulated handler blocks the event loop.
     const ports = { transport, isolation: new Isolation(), thread: new LeaseThread() };
     return { client: connectWith(ports, URL, options), transport };
+  }
+
+  /** Kills the leader, whose responses in flight never arrive. Call this in an event of the main process. */
+  failOver(gapMs: number): void {
+    for (const transport of this.#transports) transport.cut();
+    this.node.failOver(gapMs);
   }
 
   /** Closes the node's sockets after a simulation. The HTTP parser of an open one would keep all of it in memory. */

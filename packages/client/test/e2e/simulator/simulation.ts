@@ -1,5 +1,7 @@
 /** Simulated time, and the processes that run in it. */
 import { AsyncResource } from 'node:async_hooks';
+import { writeSync } from 'node:fs';
+import { promiseHooks } from 'node:v8';
 import { SimRandom, SimWorld } from '@rrmq/raft/testing';
 
 /** The real function, which is captured before `replaceGlobals` runs. */
@@ -10,6 +12,18 @@ const EVENTS_PER_TURN = 200;
 
 /** A process that starts more immediates than this at one instant is in a busy loop. */
 const IMMEDIATES_MAX = 10_000;
+
+/** An event that creates more promises than this is in a loop that never returns to the event loop. */
+const PROMISES_MAX = 1_000_000;
+
+let promises = 0;
+
+// Such a loop cannot be interrupted, and would run until the memory is full.
+promiseHooks.onInit(() => {
+  if (++promises < PROMISES_MAX) return;
+  writeSync(2, `A process is frozen in a loop of promises at ${Simulation.active.nowMs} ms.\n`);
+  process.exit(3);
+});
 
 /** Runs the events of several processes one at a time. Equal seeds give equal runs. */
 export class Simulation {
@@ -35,6 +49,7 @@ export class Simulation {
     Simulation.active = this;
     let outcome: Promise<Result> | undefined;
     const step = (): void => {
+      promises = 0;
       try {
         if (outcome === undefined && !this.world.step())
           throw new Error('The simulation has no more events, but it has not finished.');

@@ -22,9 +22,9 @@ interface Server {
   accept(socket: Duplex): void;
 }
 
-/** Reports that a request has left the client, that it has reached the node, or that its response has arrived. */
+/** Reports that a request has left the client or reached the node, or that a response has left the node or arrived. */
 type TrafficListener = (
-  stage: 'sent' | 'arrived' | 'answered',
+  stage: 'sent' | 'arrived' | 'responded' | 'answered',
   request: RawRequest,
   response?: HttpResponse,
 ) => void;
@@ -32,6 +32,7 @@ type TrafficListener = (
 interface Exchange {
   readonly parser: ResponseParser;
   end(result: HttpResponse | NoResponse): void;
+  onWrite(bytes: Buffer): void;
   onInterim?: (headers: HttpResponse['headers']) => void;
 }
 
@@ -98,6 +99,7 @@ class Connection extends Duplex {
   override _write(bytes: Buffer, _: string, done: () => void): void {
     this.#client.simulation.world.note(bytes.length);
     this.#client.after(this.#latencyMs, () => this.#receive(bytes));
+    this.exchange?.onWrite(bytes);
     done();
   }
 
@@ -109,6 +111,12 @@ class Connection extends Duplex {
   override _destroy(_: Error | null, done: () => void): void {
     this.#announceEnd();
     done();
+  }
+
+  /** Drops the bytes that are on their way to the client, which notices the end of the connection later. */
+  cut(): void {
+    this.isStalled = true;
+    this.#announceEnd();
   }
 
   #announceEnd(): void {
@@ -198,6 +206,10 @@ export class SimulatedTransport implements TransportPort {
     }
   }
 
+  cut(): void {
+    for (const connection of this.#connections) connection.cut();
+  }
+
   get #connections(): Connection[] {
     return [...this.#pools.hot, ...this.#pools.other];
   }
@@ -215,7 +227,10 @@ export class SimulatedTransport implements TransportPort {
       if (!parser.isPersistent) connection.hangUp(failure('The node closed the connection.'));
       onEnd(result);
     };
-    connection.exchange = { parser, end };
+    const onWrite = (written: Buffer): void => {
+      if (written.toString('latin1', 0, 10) === 'HTTP/1.1 2') this.onTraffic('responded', request);
+    };
+    connection.exchange = { parser, end, onWrite };
     const bytes = serialize(request);
     this.#process.simulation.world.note(crc32(bytes));
     connection.send(bytes, () => this.onTraffic('arrived', request));

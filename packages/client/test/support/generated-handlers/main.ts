@@ -14,6 +14,7 @@ const USAGE = `Usage: pnpm test:long handlers [options]
   --processes N  The number of processes (default: one for each core)
   --also N       A further seed to run at the end. Repeat the option for several seeds.
   --changed      Skip the seeds that have neither a deploy nor slow work
+  --cluster      Skip the seeds that have no stalled disk, failover, deleted topic or revoked token
   --hashes       Print the trace hash of each simulation`;
 
 async function serveTasks(): Promise<void> {
@@ -33,13 +34,14 @@ async function main(): Promise<void> {
       processes: { type: 'string', default: String(availableParallelism()) },
       also: { type: 'string', multiple: true, default: [] },
       changed: { type: 'boolean', default: false },
+      cluster: { type: 'boolean', default: false },
       hashes: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
   if (values.help) return void process.stdout.write(`${USAGE}\n`);
   const parse = (
-    name: Exclude<keyof typeof values, 'also' | 'changed' | 'hashes' | 'help'>,
+    name: Exclude<keyof typeof values, 'also' | 'changed' | 'cluster' | 'hashes' | 'help'>,
     min = 0,
   ): number => {
     const text = values[name];
@@ -54,6 +56,7 @@ async function main(): Promise<void> {
     processes: parse('processes', 1),
     extraSeeds: values.also.map(Number),
     isChangedOnly: values.changed,
+    isClusterOnly: values.cluster,
     showsHashes: values.hashes,
   });
   process.exitCode = hasPassed ? 0 : 1;

@@ -25,6 +25,7 @@ export type ViolationKind =
   | 'stalls'
   | 'keeps its worker in a busy loop'
   | 'keeps its worker from stopping'
+  | 'loses its lease'
   | 'has wrong output'
   | 'leaks a resource'
   | 'causes an unhandled rejection';

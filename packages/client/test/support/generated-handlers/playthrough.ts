@@ -1,13 +1,14 @@
 /** Plays one scenario in the worker simulator. */
 import { createHash } from 'node:crypto';
-import type { HandlerConsumer, RrmqClient, Topic } from '@rrmq/client';
+import { type HandlerConsumer, type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
+import { ADMIN_TOKEN } from '@rrmq/test-support/simulated-node';
 import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
 import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
 import type { SimulatedTransport } from '../../e2e/simulator/transport.ts';
 import { createLimiter } from './interpreter.ts';
 import type { Disturbance } from './oracle.ts';
 import { Random } from './random.ts';
-import type { Fault, Scenario, Situation } from './scenario.ts';
+import { type Fault, LEASE_MS, type Scenario, type Situation } from './scenario.ts';
 import {
   type ChildBody,
   Trial,
@@ -29,6 +30,7 @@ export interface Report {
 
 interface Worker extends TrialWorker {
   readonly name: string;
+  readonly tokenId: string | undefined;
   readonly client: RrmqClient;
   readonly transport: SimulatedTransport;
   readonly consumers: HandlerConsumer<number>[];
@@ -38,10 +40,11 @@ interface Worker extends TrialWorker {
 
 const TOPICS = { first: 'orders', other: 'other-orders', children: 'children' };
 
-const LEASE_MS = 5000;
-
-/** The durations of a freeze or a refusal. The long one outlasts both a lease and the timeout of a call. */
+/** The durations of a freeze, an election or a refusal. The long one outlasts both a lease and the timeout of a call. */
 const FAULT_MS = { short: 200, long: 12_000 };
+
+/** The range of the duration of a stall. What becomes of a lease depends on the moment at which the disk recovers. */
+const DISK_STALL_MS = [6000, 40_000] as const;
 
 /** How long after the end of a fault the workers may still be catching up. */
 const RECOVERY_MS = 1500;
@@ -92,13 +95,17 @@ class Playthrough implements TrialHost {
   /** The number of points since the previous fault. */
   #points = 0;
   readonly #refusals: ('disk-full' | 'overloaded')[] = [];
+  /** The tokens that no worker has yet. Only a scenario that revokes a token has any. */
+  readonly #tokens: { readonly id: string; readonly token: string }[] = [];
   #isOver = false;
+  #isDeleted = false;
   #hasChildren = false;
   #wake: () => void = () => undefined;
 
   constructor(scenario: Scenario, cluster: SimulatedCluster) {
     [this.scenario, this.#cluster, this.main] = [scenario, cluster, cluster.simulation.main];
-    this.#operator = cluster.connect(this.main, { worker: 'operator', timeoutMs: STALL_MS }).client;
+    const options = { worker: 'operator', timeoutMs: STALL_MS, adminToken: ADMIN_TOKEN };
+    this.#operator = cluster.connect(this.main, options).client;
     this.#random = new Random('fleet', scenario.seed);
     this.#trials = scenario.programs.map((program, index) => new Trial(this, index, program));
     if (scenario.sharedLimiter === 'around') this.situations.add('a limiter around steps');
@@ -113,7 +120,7 @@ class Playthrough implements TrialHost {
     const mayBeRefused =
       change === 'renames' || change === 'reorders' || (change !== undefined && strictSteps);
     const settings = {
-      leaseMs: LEASE_MS,
+      leaseMs: scenario.leaseMs,
       maxFailures: mayBeRefused && !isSlow ? 5 : 8,
       backoff: { initialMs: 100, maxMs: 100 },
       retention: { maxMessages: 100 },
@@ -121,6 +128,7 @@ class Playthrough implements TrialHost {
     if (scenario.redrive === 'other-topic') this.#topics.push(TOPICS.other);
     for (const name of this.#topics) await this.#operator.topics.put(name, settings);
     await this.#operator.topics.put(TOPICS.children, { leaseMs: 3_600_000 });
+    if (scenario.faults.some(({ kind }) => kind === 'revoke')) await this.#createTokens();
     const topic = this.#operator.topic<number>(TOPICS.first);
     await Promise.all(
       this.#trials.map(async (trial) => trial.begin(topic, (await topic.publish(trial.index)).id)),
@@ -149,11 +157,12 @@ class Playthrough implements TrialHost {
     this.#log.push(`${performance.now()} ms: ${text}`);
   }
 
-  onPoint(at: TrialWorker): void {
+  onPoint(at: TrialWorker, isResponse = false): void {
     const fault = this.scenario.faults[this.#faultTimes.length];
     const worker = this.#workers.find((each) => each === at);
     if (fault === undefined || worker === undefined || worker.process.hasExited) return;
     if (this.#isOver || performance.now() < fault.fromMs) return;
+    if (isResponse !== (fault.kind === 'failover')) return;
     if (++this.#points < fault.afterPoints) return;
     this.#faultTimes.push(performance.now());
     this.#points = 0;
@@ -196,6 +205,14 @@ class Playthrough implements TrialHost {
     this.#trials.find(({ job }) => message.includes(` of job ${job?.id} `))?.onWarning(message);
   }
 
+  /** Creates a token for each worker that the scenario can start. */
+  async #createTokens(): Promise<void> {
+    const { workers, faults } = this.scenario;
+    const scopes = ['publish:*', 'receive:*'];
+    while (this.#tokens.length < workers * (faults.length + 1))
+      this.#tokens.push(await this.#operator.tokens.create({ name: 'worker', scopes }));
+  }
+
   async #awaitJobs(): Promise<void> {
     const redriven = new Set<Trial>();
     for (let pauseMs = 50; this.#trials.some(({ isFinished }) => !isFinished);) {
@@ -204,9 +221,14 @@ class Playthrough implements TrialHost {
         this.main.after(pauseMs, () => resolve(false));
       });
       pauseMs = isWoken ? 50 : Math.min(4 * pauseMs, 10_000);
-      for (const trial of this.#trials) if (!trial.isFinished) await this.#check(trial, redriven);
+      for (const trial of this.#trials)
+        if (!trial.isFinished) await this.#check(trial, redriven).catch(this.#ignoreIfDeleted);
     }
   }
+
+  readonly #ignoreIfDeleted = (error: unknown): void => {
+    if (!this.#isDeleted) throw error;
+  };
 
   async #check(trial: Trial, redriven: Set<Trial>): Promise<void> {
     const { job, oracle } = trial;
@@ -217,7 +239,8 @@ class Playthrough implements TrialHost {
     const hasEnded = oracle.runs.at(-1)?.outcome !== undefined;
     if (job === undefined || !(hasEnded || isIdle || isStalled)) return;
     trial.checkedMs = performance.now();
-    const { state, result, death } = await job.topic.message(job.id);
+    const { state, result, death, history = [] } = await job.topic.message(job.id);
+    trial.checkHistory(history);
     if (state === 'completed') await trial.checkCompleted(result);
     else if (state === 'dead') trial.checkDead(JSON.stringify(death));
     else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
@@ -251,11 +274,14 @@ class Playthrough implements TrialHost {
     // The handlers of a job that has broken a rule may never end.
     if (this.#trials.some(({ violation }) => violation !== undefined)) return;
     const running = this.#workers.filter(({ process }) => !process.hasExited);
-    const stopped = running.map((worker) => this.#stop(worker, {}));
+    // After a permanent error, a worker must end by itself.
+    const stopped = running.map((worker) =>
+      this.#isDeleted || this.#isRevoked(worker) ? this.#awaitExit(worker) : this.#stop(worker, {}),
+    );
     const activeMs = Math.max(...this.#trials.map(({ activeUntilMs }) => activeUntilMs));
     const limit = this.main.sleep(Math.max(0, activeMs - performance.now()) + STALL_MS);
     if (!(await Promise.race([Promise.all(stopped).then(() => true), limit])))
-      this.#trials[0]?.report('keeps its worker from stopping', 'stop() has not resolved.');
+      this.#trials[0]?.report('keeps its worker from stopping', 'The worker is still running.');
   }
 
   #startWorker(delayMs: number): void {
@@ -263,9 +289,11 @@ class Playthrough implements TrialHost {
       if (this.#isOver) return;
       const process = new Process(this.main.simulation);
       const name = `worker ${this.#workers.length + 1}`;
-      const { client, transport } = this.#cluster.connect(process, { worker: name });
+      const { id: tokenId, token } = this.#tokens.pop() ?? {};
+      const { client, transport } = this.#cluster.connect(process, { worker: name, token });
       const worker: Worker = {
         name,
+        tokenId,
         process,
         client,
         transport,
@@ -278,6 +306,7 @@ class Playthrough implements TrialHost {
       process.onSpin = () =>
         this.#latest?.report('keeps its worker in a busy loop', `It is ${name}.`);
       transport.onTraffic = (stage, request, response) => {
+        if (stage === 'responded') return this.onPoint(worker, true);
         // Long polls that bring nothing would make up most points of a slow job.
         const isPoll = request.name === 'receive' || request.name === 'getStepChanges';
         if (!isPoll || response?.body.includes('"id"') === true) this.onPoint(worker);
@@ -301,7 +330,19 @@ class Playthrough implements TrialHost {
           onError: (error, job) => this.#trials[job.body]?.onError(error, job),
         });
       worker.consumers.push(consumer);
+      consumer.done.catch((error: unknown) => this.#onPermanentError(worker, error));
     }
+  }
+
+  /** Stops the other consumers of a worker, and checks that the error is the one that the operator has caused. */
+  #onPermanentError(worker: Worker, error: unknown): void {
+    const expected = this.#isRevoked(worker) ? 'unauthorized' : this.#isDeleted && 'unknown-topic';
+    if (!(error instanceof RrmqError) || error.code !== expected) throw error;
+    void this.#stop(worker, {});
+  }
+
+  #isRevoked(worker: Worker): boolean {
+    return this.disturbances.some((each) => each.kind === 'revoke' && each.worker === worker);
   }
 
   #disturb(
@@ -339,6 +380,19 @@ class Playthrough implements TrialHost {
         // A job whose delivery is lost returns when its lease expires.
         this.#disturb(kind, worker, LEASE_MS, false);
         return void worker.process.after(0, () => worker.transport.destroy());
+      case 'stall': {
+        const stallMs = this.#random.integer(...DISK_STALL_MS);
+        // A worker aborts the handlers whose leases it cannot confirm.
+        this.#beginOutage(kind, stallMs, true);
+        return void this.main.after(0, () => this.#cluster.node.stall(stallMs));
+      }
+      case 'failover':
+        this.#beginOutage(kind, ms, isLong);
+        return void this.main.after(0, () => this.#cluster.failOver(ms));
+      case 'delete':
+        return void this.main.after(0, () => void this.#deleteTopic());
+      case 'revoke':
+        return this.#replace(worker, kind);
       case 'disk-full':
       case 'overloaded':
         if (kind === 'disk-full') this.situations.add('a full disk');
@@ -353,8 +407,26 @@ class Playthrough implements TrialHost {
     }
   }
 
+  #beginOutage(kind: 'stall' | 'failover', ms: number, isLong: boolean): void {
+    if (isLong) this.situations.add('an outage');
+    // A client takes a few seconds to notice that a response is lost.
+    this.#disturb(kind, undefined, ms + LEASE_MS, isLong);
+    for (const trial of this.#trials)
+      trial.activeUntilMs = Math.max(trial.activeUntilMs, performance.now() + ms);
+  }
+
+  /** Ends all jobs. Their handlers can do nothing wrong after that, but their workers can. */
+  async #deleteTopic(): Promise<void> {
+    this.#isDeleted = this.#isOver = true;
+    this.#disturb('delete', undefined, Infinity, true);
+    this.situations.add('an outage');
+    await this.#operator.topics.delete(TOPICS.first);
+    for (const trial of this.#trials) trial.isFinished = true;
+    this.#wake();
+  }
+
   /** Ends a worker, and starts another one in its place. */
-  #replace(worker: Worker, kind: 'crash' | 'stop' | 'abort'): void {
+  #replace(worker: Worker, kind: 'crash' | 'stop' | 'abort' | 'revoke'): void {
     if (worker.process.hasExited) return;
     const gapMs = this.#random.pick([0, 50, 2000]);
     if (worker.stopped === undefined) this.#startWorker(gapMs);
@@ -364,14 +436,18 @@ class Playthrough implements TrialHost {
       this.log(`${worker.name} exits`);
       // A worker that stops during an outage cannot wake its suspended jobs either.
       const isOutage = (each: Disturbance): boolean =>
-        each.kind === 'overloaded' && each.isFatal && each.untilMs > disturbance.fromMs;
+        each.worker === undefined && each.isFatal && each.untilMs > disturbance.fromMs;
       if (kind === 'stop' && this.disturbances.some(isOutage))
         for (const trial of this.#trials) trial.onWorkerLost();
     });
     if (kind === 'stop') this.situations.add('a graceful stop');
     else for (const trial of this.#trials) trial.onWorkerLost();
     if (kind === 'crash') worker.process.exit();
-    else void this.#stop(worker, kind === 'abort' ? { timeoutMs: 0 } : {});
+    else if (kind !== 'revoke') void this.#stop(worker, kind === 'abort' ? { timeoutMs: 0 } : {});
+    else {
+      void this.#awaitExit(worker);
+      this.main.after(0, () => void this.#operator.tokens.delete(worker.tokenId ?? ''));
+    }
   }
 
   #stop(worker: Worker, options: { readonly timeoutMs?: number }): Promise<void> {
@@ -385,7 +461,11 @@ class Playthrough implements TrialHost {
       };
       void stopped.then(() => process.after(0, exit));
     });
-    return (worker.stopped ??= new Promise((resolve) => void process.onExit.add(resolve)));
+    return this.#awaitExit(worker);
+  }
+
+  #awaitExit(worker: Worker): Promise<void> {
+    return (worker.stopped ??= new Promise((resolve) => void worker.process.onExit.add(resolve)));
   }
 }
 

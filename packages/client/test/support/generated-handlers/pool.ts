@@ -1,7 +1,7 @@
 /** Spreads the seeds of a campaign across processes, and prints what they find. */
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Task, TaskEvent } from './campaign.ts';
-import { generateScenario } from './scenario.ts';
+import { generateScenario, hasClusterFaults } from './scenario.ts';
 
 interface Campaign {
   /** The seed of the first scenario. The others follow it. */
@@ -16,6 +16,8 @@ interface Campaign {
   readonly processes: number;
   /** Whether only the scenarios run in which a handler can differ from its recorded steps. */
   readonly isChangedOnly: boolean;
+  /** Whether only the scenarios run that have faults of the cluster. */
+  readonly isClusterOnly: boolean;
   readonly showsHashes: boolean;
 }
 
@@ -32,6 +34,7 @@ function* listSeeds(campaign: Campaign): Generator<Omit<Task, 'shrinks'> & { han
   for (let total = 0; total < campaign.handlers; seed++) {
     const { programs, change, isSlow } = generateScenario(seed);
     if (campaign.isChangedOnly && change === undefined && !isSlow) continue;
+    if (campaign.isClusterOnly && !hasClusterFaults(seed)) continue;
     const handlers = programs.length;
     total += handlers;
     yield { seed, isSwept: false, handlers };

@@ -22,8 +22,17 @@ const FAULT_KINDS = [
   'overloaded',
 ] as const;
 
+/**
+ * The faults of the cluster, which every tenth scenario has.
+ *
+ * - `stall`: The disk completes no write for a while.
+ * - `failover`: The leader dies with a response in flight. Only responses count as points for this fault.
+ * - `delete` and `revoke`: An operator deletes the jobs' topic, or revokes the worker's token.
+ */
+const CLUSTER_FAULT_KINDS = ['stall', 'failover', 'delete', 'revoke'] as const;
+
 export interface Fault {
-  readonly kind: (typeof FAULT_KINDS)[number];
+  readonly kind: (typeof FAULT_KINDS | typeof CLUSTER_FAULT_KINDS)[number];
   /** The time before which no points count toward this fault. */
   readonly fromMs: number;
   /**
@@ -31,7 +40,7 @@ export interface Fault {
    * stage of a worker's request. A fault of a worker hits the worker that reaches the point.
    */
   readonly afterPoints: number;
-  /** Whether a freeze or a refusal outlasts a lease. */
+  /** Whether a freeze, a stall or a refusal outlasts a lease. */
   readonly isLong: boolean;
   /** Whether all workers are then replaced with workers that have the changed code. */
   readonly deploys: boolean;
@@ -45,6 +54,7 @@ export interface Scenario {
   readonly programs: readonly Program[];
   readonly faults: readonly Fault[];
   readonly workers: number;
+  readonly leaseMs: number;
   readonly options: Readonly<Record<'concurrency' | 'idleMs' | 'drainMs', number>>;
   readonly strictSteps: boolean;
   readonly change: Change | undefined;
@@ -67,6 +77,32 @@ export type Situation =
 
 /** The approximate number of points in a job. A fault whose point lies beyond the last job's end does not happen. */
 const POINTS_PER_JOB = 70;
+
+export const LEASE_MS = 5000;
+
+/** A job that has to wait for the end of this lease counts as stalled. */
+const LONG_LEASE_MS = 900_000;
+
+export const hasClusterFaults = (seed: number): boolean => seed % 10 === 2;
+
+/** Replaces some or all of the faults of a scenario with faults of the cluster. */
+function troubleCluster(scenario: Scenario): Scenario {
+  const random = new Random('cluster', scenario.seed);
+  const [kind, isMixed] = [random.pick(CLUSTER_FAULT_KINDS), random.chance(0.4)];
+  // A short lease would hide a job that a failover has stranded, but a long one would strand the jobs of other faults.
+  const hasLongLease = kind === 'failover' && !isMixed;
+  const count = { stall: 2, failover: 12, delete: 1, revoke: 1 }[kind];
+  const points = (POINTS_PER_JOB * scenario.programs.length) / (kind === 'failover' ? 15 : 1);
+  const added = Array.from({ length: count }, () => ({
+    kind,
+    fromMs: 0,
+    afterPoints: random.integer(1, Math.ceil(points / count)),
+    isLong: kind === 'stall' || (hasLongLease && random.chance(0.2)),
+    deploys: false,
+  }));
+  const faults = isMixed ? scenario.faults.toSpliced(random.integer(0, 1), 0, ...added) : added;
+  return { ...scenario, faults, leaseMs: hasLongLease ? LONG_LEASE_MS : LEASE_MS };
+}
 
 /** Returns the scenario for a seed. Each has only a few unusual features, so that one failure does not hide another. */
 export function generateScenario(seed: number): Scenario {
@@ -103,12 +139,13 @@ export function generateScenario(seed: number): Scenario {
   const programs = Array.from({ length }, (_, index) =>
     generateProgram(100 * seed + index, { ...features, racesOften }),
   );
-  return {
+  const scenario = {
     seed,
     isSwept: false,
     programs,
     faults,
     workers,
+    leaseMs: LEASE_MS,
     options,
     strictSteps: random.chance(racesOften ? 0.3 : 0.15),
     change,
@@ -116,4 +153,5 @@ export function generateScenario(seed: number): Scenario {
     isSlow,
     redrive,
   };
+  return hasClusterFaults(seed) ? troubleCluster(scenario) : scenario;
 }

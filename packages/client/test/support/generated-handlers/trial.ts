@@ -75,6 +75,16 @@ const SLOW_MS = [4000, 130_000] as const;
 const pickMs = (random: Random, [min, max]: readonly [number, number]): number =>
   Math.round(min * (max / min) ** random.fraction());
 
+/** The disturbances that must not let the lease of a running job expire. */
+const KEEPS_LEASES: ReadonlySet<Disturbance['kind']> = new Set([
+  'stop',
+  'abort',
+  'disk-full',
+  'stall',
+  'failover',
+  'crowding',
+]);
+
 const never = (): Promise<never> => new Promise(() => undefined);
 
 /** Runs one program as one job on the real SDK. It plays the outside world, and tells the oracle what happens. */
@@ -286,6 +296,13 @@ export class Trial {
     if (difference !== undefined) this.report('has wrong output', difference);
   }
 
+  /** Checks that a lease has expired only if its worker was gone, or if the cluster has refused to extend it. */
+  checkHistory(history: readonly { readonly kind: string }[]): void {
+    const mayExpire = this.#host.disturbances.some(({ kind }) => !KEEPS_LEASES.has(kind));
+    if (!mayExpire && history.some(({ kind }) => kind === 'lease-expired'))
+      this.report('loses its lease', 'Its worker was alive, and could reach the cluster.');
+  }
+
   /** Checks that a worker whose consumers have stopped holds no resource. */
   checkResources(worker: TrialWorker): void {
     for (const [run, holder] of this.#holders)
@@ -335,9 +352,8 @@ export class Trial {
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
   #checkFailures({ failures }: Delivery<number>): void {
     const { disturbances } = this.#host;
-    const isHarmless = ({ kind }: Disturbance): boolean =>
-      kind === 'stop' || kind === 'abort' || kind === 'disk-full' || kind === 'crowding';
-    const excused = this.#throws + disturbances.filter((each) => !isHarmless(each)).length;
+    const excused =
+      this.#throws + disturbances.filter(({ kind }) => !KEEPS_LEASES.has(kind)).length;
     if (failures > excused && !this.#mayGiveUp)
       this.report('counts a failure', `It has ${failures} failures after ${this.#throws} errors.`);
   }
