@@ -437,7 +437,7 @@ export const v1Parameters = {
     name: headers.prefer,
     schema: anyString,
     summary:
-      '`return=minimal` (RFC 7240) requests a compact response that groups similar messages. In a receive or extend request, `fetch=ahead` marks the messages as prefetched, so an expired lease does not count as a failure. In a receive request, `lane=<UUID>.<n>.<m>` marks request `n` of a series that is sent one at a time, where `m` is the last request whose response arrived, or 0. The leader releases the messages of a lost response, even if an earlier leader sent it. After a loss, send the next request of the series to the same topic. Add `lease=none` to report a lost response without asking for more messages. In a publish request, `sequence=wait` lets a request that arrives early wait up to 250 ms for the previous `Producer-Sequence`.',
+      '`return=minimal` (RFC 7240) requests a compact response that groups similar messages. In a receive, extend or resume request, `fetch=ahead` marks the messages as prefetched, so an expired lease does not count as a failure. In a receive request, `lane=<UUID>.<n>.<m>` marks request `n` of a series that is sent one at a time, where `m` is the last request whose response arrived, or 0. The leader releases the messages of a lost response, even if an earlier leader sent it. After a loss, send the next request of the series to the same topic. Add `lease=none` to report a lost response without asking for more messages. In a publish request, `sequence=wait` lets a request that arrives early wait up to 250 ms for the previous `Producer-Sequence`.',
   },
 } as const satisfies Record<string, V1Parameter>;
 

@@ -17,7 +17,7 @@ import {
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
-import { someRetriedHistories } from './support/some-step-retries.ts';
+import { someRetriedHistories, someRetriedSteps } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
@@ -199,7 +199,9 @@ describe('the machine', () => {
   });
 
   it('matches the model for the leases of lost responses', async () => {
-    const histories = someLife(withLanes(fc.oneof(someSteps, someMovingSteps, someDurableSteps)));
+    const histories = someLife(
+      withLanes(fc.oneof(someSteps, someMovingSteps, someDurableSteps, someRetriedSteps)),
+    );
     await fc.assert(
       fc.asyncProperty(histories, async ([steps, events]) => compare(steps, events)),
       { numRuns: RUNS },

@@ -1,5 +1,5 @@
 import { RECEIVE_WAIT_MS_DEFAULT, RECEIVE_WAIT_MS_MAX } from '@rrmq/contract';
-import { ACCEPT_BYTES, POLL_MS_MAX } from '../transport/api-caller.ts';
+import { ACCEPT_BYTES, FETCH_AHEAD, POLL_MS_MAX } from '../transport/api-caller.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
 import type { ReplyBody } from '../transport/reply.ts';
 import type { Delivery } from './jobs/delivery.ts';
@@ -7,7 +7,6 @@ import { JobRecord } from './jobs/job-record.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { ManualSettler } from './settling/manual-settling.ts';
 import { sendReceive } from './receiving/receiver.ts';
-import { FETCH_AHEAD } from './settling/settler.ts';
 import { decodeReceived } from '../messages/message-codec.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';

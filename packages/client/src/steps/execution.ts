@@ -353,6 +353,8 @@ export class Execution {
     if (journal === undefined) return this.#openJournal();
     if (!calls.isEmpty && this.#host.checkLease() === 'lost')
       return this.#interrupt({ kind: 'lost' });
+    // The abort may have cut the handler's work short, even if the lease has survived.
+    if (!calls.isEmpty && this.#host.wasInterrupted()) return this.#handBack(0);
     calls.match(journal, false);
     if (this.#ending !== undefined) return undefined;
     this.#failures.markSurvived();

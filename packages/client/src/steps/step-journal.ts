@@ -1,6 +1,7 @@
 import type { StepChangesBody } from '@rrmq/contract/internal';
 import type { JobParts } from '../handlers/job.ts';
 import { delay } from '../platform/delay.ts';
+import { FETCH_AHEAD } from '../transport/api-caller.ts';
 import { LIST_PAUSE_MS, pollChanges } from './step-changes.ts';
 import { fetchSteps, recordSteps } from './step-requests.ts';
 import type { JobStep } from './step-types.ts';
@@ -203,7 +204,8 @@ export async function resumeJob(
   timeoutMs?: number,
 ): Promise<string | undefined> {
   const request = { name: 'resumeJob', params: { topic }, body: { token, leaseMs } } as const;
-  const headers = api.withWorker({});
+  // Nothing can extend the lease until the response arrives, so its expiry must not count as a failure.
+  const headers = api.withWorker(FETCH_AHEAD);
   const { body } = await api.pending.runUncounted({ timeoutMs }, (scope) =>
     api.call({ ...request, headers }, scope),
   );

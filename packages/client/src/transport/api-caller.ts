@@ -103,6 +103,9 @@ export interface DataRequest<Value> {
  */
 export const ACCEPT_BYTES = { [headers.acceptEncoding]: BYTES_CODING };
 
+/** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
+export const FETCH_AHEAD = { [headers.prefer]: 'fetch=ahead' };
+
 /** One attempt of a request. */
 interface Attempt<Name extends V1EndpointName> {
   readonly request: V1Request<Name>;

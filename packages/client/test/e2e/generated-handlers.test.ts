@@ -23,7 +23,7 @@ const KNOWN = [
 ];
 
 /** These seeds have shown a process that a permanent error froze, leases that a stalled disk ended, and a stranded job. */
-const KNOWN_OUTAGES = [22, 32, 52, 62, 82];
+const KNOWN_OUTAGES = [22, 32, 52, 62, 82, 1002, 1022];
 
 const ALSO = [...KNOWN, ...KNOWN_OUTAGES].map((seed) => `--also=${seed}`).join(' ');
 

@@ -321,7 +321,7 @@ export const stepEndpoints = {
       'Use this endpoint if a handler continues after its job was suspended. The request succeeds only if the job has not been delivered since. If its key, a delivery limit or a pause prevents a lease, the job becomes ready instead. Repeating the request returns the same token.',
     access: 'receive',
     answeredBy: 'leader',
-    parameters: ['worker', 'timeoutMs'],
+    parameters: ['worker', 'prefer', 'timeoutMs'],
     body: strictObject({
       token: [singleToken, 'Lease token with which the job was suspended.'],
       leaseMs: [

@@ -189,6 +189,8 @@ export const FEATURES = {
 
   /** A lease records which request of a lane it was granted to, so that every leader can release a lost response. */
   laneLeases: 20,
+  /** A resumed job can get a prefetched lease. */
+  prefetchedResumes: 20,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,4 +1,4 @@
-import { U32, optional, u32Within } from '../bytes/layout.ts';
+import { U32, oneOf, optional, u32Within } from '../bytes/layout.ts';
 import { findLive } from '../lifecycle/budget.ts';
 import { wakeJob } from '../lifecycle/durable-tasks.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
@@ -27,12 +27,14 @@ export interface ResumeJob {
   readonly part?: number;
   /** From `LEASE_MS_MIN` to `LEASE_MS_MAX`. Defaults to the topic's setting. */
   readonly leaseMs?: number;
+  /** Marks the lease as prefetched, so that no failure is counted if it expires before the worker has extended it. */
+  readonly prefetch?: true;
 }
 
 export const RESUME_JOB = defineCommand<ResumeJob>({
   kind: 'resume-job',
   number: 44,
-  feature: () => 'stepProtocol',
+  feature: ({ prefetch }) => (prefetch ? 'prefetchedResumes' : 'stepProtocol'),
   effect: 'shrinks',
   // The child of a cancelled job must not be leased only because its own cancellation is still queued.
   selectsByState: () => true,
@@ -41,6 +43,7 @@ export const RESUME_JOB = defineCommand<ResumeJob>({
     token: LEASE_TOKEN,
     part: optional(1, U32),
     leaseMs: optional(2, u32Within(LEASE_MS_MIN, LEASE_MS_MAX)),
+    prefetch: optional(4, oneOf([true])),
   },
   apply: onTopic(resumeJob),
 });

@@ -192,7 +192,7 @@ export function resumeJob(
     if (held.status.state === 'ready' && isDeliverable(state, { topic, held })) {
       if (state.topics.every((each) => each.leased().length === 0)) state.steppedMs = 0;
       const { leaseMs = topic.settings.leaseMs } = command;
-      grant(state, topic, held, { leaseMs, prefetched: false });
+      grant(state, topic, held, { leaseMs, prefetched: command.prefetch === true });
       stepOfReview(topic, state.at, 1);
       job.resumed = { held, delivery };
     }

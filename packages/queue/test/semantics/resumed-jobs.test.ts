@@ -33,6 +33,25 @@ describeRules('a suspended job', (start) => {
     expect([t.states(), t.stats().delivered]).toEqual([{}, 2]);
   });
 
+  it.each([
+    [0, 'prefetched', { prefetch: true }, false],
+    [1, 'prefetched and then extended', { prefetch: true }, true],
+    [1, 'not prefetched', {}, false],
+  ] as const)(
+    'counts %d failures if an expired lease was %s',
+    async (failures, _, terms, starts) => {
+      const { t } = await suspended();
+      const lease = { topic: 't', token: t.delivery('job').token, leaseMs: 2000 };
+      const result = t.run({ kind: 'resume-job', ...lease, ...terms });
+      const token = 'lease' in result ? result.lease?.token : undefined;
+      if (starts && token) t.settle({ action: 'extend', token, leaseMs: 2000 });
+      t.pass(600_000).advance();
+      t.pass(600_000).advance();
+      t.receive();
+      expect(t.delivery('job')).toMatchObject({ deliveries: 3, failures });
+    },
+  );
+
   it.each<[string, (t: Script) => unknown, string | undefined]>([
     ['another worker holds it', (t) => [signal(t), t.receive()], 'leased'],
     ['another worker has released it', (t) => [signal(t), t.receive(), t.release('job')], 'ready'],

@@ -532,4 +532,9 @@ export const goldenVersion20Commands: Row[] = [
     '01 0a 2000 01000000 74 02000000 00000000 0500000000000000 0700000000000000',
     { kind: 'receive', topic: 't', max: 2, settle: [], lane: { id: 5, request: 7 } },
   ],
+  [
+    'resume-job with a prefetched lease',
+    `01 2c 0400 ${LEASE_HEX}`,
+    { kind: 'resume-job', ...LEASE, prefetch: true },
+  ],
 ];

@@ -23,10 +23,12 @@ export const withoutAtFirst = (feature: Feature, histories: fc.Arbitrary<Step[]>
     return [raiseTo(FEATURES[feature] - 1), ...rest.toSpliced(at % (rest.length + 1), 0, RAISE)];
   });
 
-/** Sends the receives of each history in two lanes, whose request numbers repeat. */
+/** Sends the receives of each history in two lanes, whose request numbers repeat. Some resumed jobs are prefetched. */
 export const withLanes = (histories: fc.Arbitrary<Step[]>) =>
   histories.map((steps) =>
     steps.map((step, at): Step => {
+      if (step.act.kind === 'resume-job' && at % 3 > 0)
+        return { ...step, act: { ...step.act, prefetch: true } };
       if (step.act.kind !== 'receive') return step;
       const lane = { id: at % 3 === 0 ? 2 ** 48 - 1 : 1, request: 1 + (at % 4) };
       return { ...step, act: { ...step.act, take: { ...step.act.take, lane } } };

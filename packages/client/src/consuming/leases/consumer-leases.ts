@@ -148,7 +148,11 @@ export class ConsumerLeases implements DeliverySettler {
   /** Returns a waiter that retries transient errors, and reports the others. */
   #createWaiter(onAcked?: () => void): SettleWaiter {
     const resend = (item: SettleItem): void =>
-      this.settler.add(item, waiter, item.record && item.record.prepareAck(item));
+      this.settler.add(
+        item,
+        waiter,
+        item.record && this.#holdUntil(item.record.prepareAck(item), item.record),
+      );
     const waiter: SettleWaiter = {
       settled: (settlement, item) => {
         if (!settlement.ok) this.#report(lostError(settlement.code, item), item);
@@ -178,7 +182,11 @@ export class ConsumerLeases implements DeliverySettler {
     const wasHeld = item.kind !== 'extend' && this.extender.drop(record);
     const reported = item.kind === 'ack' ? item : { ...item, record };
     const listener = wasHeld ? this.#heldListener : this.#unheldListener;
-    const settled = this.settler.settle(reported, this.#prepare(record, item), listener);
+    const settled = this.settler.settle(
+      reported,
+      this.#holdUntil(record.prepare(item), record),
+      listener,
+    );
     const leaseMs = item.kind === 'extend' ? (item.item.leaseMs ?? this.#topicLeaseMs) : undefined;
     if (leaseMs !== undefined) {
       const endsMs = performance.now() + leaseMs;
@@ -194,13 +202,12 @@ export class ConsumerLeases implements DeliverySettler {
    */
   conclude(item: SettleItem, record: JobRecord, waiter = this.#retrying): boolean {
     const isHeld = this.extender.drop(record);
-    if (isHeld) this.settler.add(item, waiter, this.#prepare(record, item));
+    if (isHeld) this.settler.add(item, waiter, this.#holdUntil(record.prepare(item), record));
     return isHeld;
   }
 
-  /** Prepares a settlement. The extender has dropped the lease, so this extends it while the settlement has to wait. */
-  #prepare(record: JobRecord, item: SettleItem): Promise<unknown> | undefined {
-    const ready = record.prepare(item);
+  /** Extends a lease that the extender has dropped, for as long as its settlement has to wait. */
+  #holdUntil(ready: Promise<unknown> | undefined, record: JobRecord): Promise<unknown> | undefined {
     if (ready === undefined) return undefined;
     const { leaseMs } = this.extender;
     const extension = { kind: 'extend', item: { token: record.token, leaseMs } } as const;

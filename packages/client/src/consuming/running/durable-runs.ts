@@ -253,6 +253,8 @@ class RunHost implements ExecutionHost {
     extender.keep(this.#record, extender.grant(1, sentMs, undefined));
     extender.begin(this.#record);
     this.#runs.addIdle(this);
+    // This marks the job as started, and notices if the lease has expired during the request.
+    await extender.verify(this.#record);
     return true;
   }
 

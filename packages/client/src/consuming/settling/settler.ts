@@ -1,5 +1,5 @@
-import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN, headers as headerNames } from '@rrmq/contract';
-import type { ApiCaller, DataRequest } from '../../transport/api-caller.ts';
+import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN } from '@rrmq/contract';
+import { type ApiCaller, type DataRequest, FETCH_AHEAD } from '../../transport/api-caller.ts';
 import { explainOutdated } from '../../transport/feature-support.ts';
 import { RrmqError, type RrmqErrorCode, hasCode } from '../../common/error.ts';
 import { type Settlement, decodeSettled } from '../../messages/message-codec.ts';
@@ -14,9 +14,6 @@ import {
   settleError,
 } from '../../handlers/settle-errors.ts';
 import { describeRiskyFeature } from '../../handlers/settlements.ts';
-
-/** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
-export const FETCH_AHEAD = { [headerNames.prefer]: 'fetch=ahead' };
 
 /** Maximum number of concurrent requests per lane, so that one can be sent while another is being committed. */
 const CALLS_MAX = 2;

@@ -1,7 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { parseLeaseToken } from '../consuming/settlements.ts';
+import { isPrefetching } from '../../request/parameters.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
 
 /** Leases a suspended job again to the worker whose handler has continued. */
@@ -13,6 +15,7 @@ export function resumeJob(call: Call, { topic, body }: Input<'resumeJob'>): Mayb
     token: Buffer.from(token),
     ...(part && { part: part.first }),
     ...(body.leaseMs !== undefined && { leaseMs: body.leaseMs }),
+    ...(isPrefetching(call) && has(call.node.queue, 'prefetchedResumes') && { prefetch: true }),
   } as const;
   return withTopic(call, topic, () =>
     commit(call, command, 'job-resumed', ({ lease }) => {

@@ -86,7 +86,9 @@ class StepApi:
     async def resume(self, token: str, lease: float, timeout: float | None = None) -> str | None:
         """Takes a suspended job back. Returns the new lease token, unless the job needs a new delivery."""
         body = encode({"token": token, "leaseMs": to_ms(lease)})
-        renewed: str | None = (await self._post(body, "steps", "resume", timeout=timeout)).get("token")
+        # Nothing can extend the lease until the response arrives, so its expiry must not count as a failure.
+        reply = await self._post(body, "steps", "resume", timeout=timeout, prefer="fetch=ahead")
+        renewed: str | None = reply.get("token")
         return renewed
 
     async def find_exclusion(self, key: str | None) -> Exclusion:
@@ -109,8 +111,9 @@ class StepApi:
         with suppress(RrmqError):
             await self._post(encode({"name": name}), "messages", delivery.id, "signals")
 
-    async def _post(self, body: bytes, *segments: str, timeout: float | None = None) -> Json:
-        path, headers = topic_path(self._topic, *segments), self._transport.worker_header
+    async def _post(self, body: bytes, *segments: str, timeout: float | None = None, prefer: str = "") -> Json:
+        path = topic_path(self._topic, *segments)
+        headers = {**self._transport.worker_header, **({"Prefer": prefer} if prefer else {})}
         response = await self._transport.request(path, body, headers=headers, timeout=timeout)
         reply: Json = parse_response(response.content)
         return reply

@@ -460,6 +460,8 @@ class Run:
             if self._consumer.is_paused and not self._closed:
                 # `pause` does not wait for a suspended job, so the job must not start a step here.
                 self._interrupt(Snooze(0))
+            # This marks the job as started, and notices if the lease has expired during the request.
+            await self._link.confirm_lease()
         else:
             self.discard()
 
