@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from typing_extensions import Never, Self, Unpack
@@ -86,6 +87,11 @@ class AsyncTopic(BaseTopic[Body, Result]):
         """Returns a job in any state, or raises `RrmqError` with the code "unknown-message"."""
         check_id(id, "message(receipt.id)")
         return await await_on(self._jobs.get(id))
+
+    async def steps(self, id: str) -> list[dict[str, Any]]:
+        """Returns the durable steps of a job, with the fields of the HTTP API."""
+        check_id(id, "steps(receipt.id)")
+        return await await_on(self._jobs.list_steps(id))
 
     def peek(
         self, state: Selection = "ready", **filters: Unpack[JobFilter]

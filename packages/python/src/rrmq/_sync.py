@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from typing_extensions import Never, Self, Unpack
@@ -88,6 +89,11 @@ class Topic(BaseTopic[Body, Result]):
         """Returns a job in any state, or raises `RrmqError` with the code "unknown-message"."""
         check_id(id, "message(receipt.id)")
         return run_blocking(self._jobs.get(id))
+
+    def steps(self, id: str) -> list[dict[str, Any]]:
+        """Returns the durable steps of a job, with the fields of the HTTP API."""
+        check_id(id, "steps(receipt.id)")
+        return run_blocking(self._jobs.list_steps(id))
 
     def peek(
         self, state: Selection = "ready", **filters: Unpack[JobFilter]

@@ -62,6 +62,10 @@ class StoredJobs:
     async def get(self, id: str) -> StoredMessage[Any, Any]:
         return parse_stored(await self._transport.get(self._to_path(id)), self._codec)
 
+    async def list_steps(self, id: str) -> list[Json]:
+        pages = await self._transport.get_pages(f"{self._to_path(id)}/steps")
+        return [step for page in pages for step in page["steps"]]
+
     def peek(self, query: Json) -> Generator[StoredMessage[Any, Any], None, None]:
         page: Json | None = None
         while page is None or page["nextCursor"] is not None:
