@@ -308,6 +308,9 @@ class ThreadScope(Scope[rrmq.Job]):
                 branches = self.start(*programs)
                 done, _ = futures.wait(branches, return_when=futures.FIRST_COMPLETED)
                 return next(each for each in branches if each in done).result()
+            case {"hasCalled": name}:
+                steps = self.client.topic(self.topic({"topic": "main"})).steps(self.job.id)
+                return any(each["name"] == name and each["phase"] != "kept" for each in steps)
             case {"fork": name, "do": program}:
                 [self.branches[name]] = self.start(program)
             case {"join": name}:
@@ -399,6 +402,12 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                 for each in losers if "cancelsLosers" in op else ():
                     each.cancel()
                 return next(each for each in tasks if each in done).result()
+            case {"decide": name, "among": programs}:
+                key, value = await self.job.race(name, {key: self.run(each) for key, each in programs.items()})
+                return f"{key}={value if isinstance(value, str) else ''}"
+            case {"hasCalled": name}:
+                steps = await self.client.topic(self.topic({"topic": "main"})).steps(self.job.id)
+                return any(each["name"] == name and each["phase"] != "kept" for each in steps)
             case {"fork": name, "do": program}:
                 self.branches[name] = spawn(self.run(program))
             case {"join": name}:

@@ -30,7 +30,7 @@ import { SignalQueues } from './signal-queues.ts';
 import { type Scope, type StepCall, childOf, isNested, refuse } from './step-call.ts';
 import { type Disposal, StepCalls, type Survey } from './step-calls.ts';
 import { StepFailures } from './step-failures.ts';
-import type { RecordedStep, StepJournal } from './step-journal.ts';
+import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
 import { BLOCKED_DELAY_MS, StepRecorder } from './step-recorder.ts';
 import { DURABLE_STEPS } from './step-requests.ts';
 import { TurnScheduler } from './turn-scheduler.ts';
@@ -95,6 +95,8 @@ export class Execution {
   // The remaining fields apply in every state.
   /** Opened by the first turn. */
   #journal: StepJournal | undefined;
+  /** Called when the journal is open, or when the run has ended without it. */
+  readonly #readers: (() => void)[] = [];
   #signals: SignalQueues | undefined;
   /** The result that the latest turn passed to the handler. It is set only while the resulting promise callbacks run. */
   #freshResult: RecordedStep | undefined;
@@ -116,6 +118,7 @@ export class Execution {
   /** Since when the cluster has refused those requests because its disk is full. */
   #refusedSinceMs: number | undefined;
   #hasDroppedOutput = false;
+  #wasEvicted = false;
   /** Fetched when a step function first waits for a child in the job's own topic. */
   #exclusion: Exclusion | undefined;
 
@@ -155,8 +158,14 @@ export class Execution {
     return this.#isSending && performance.now() - this.#sentMs > STALLED_MS;
   }
 
-  get hasRunningFunction(): boolean {
-    return this.#calls.hasRunning;
+  /** Whether a suspension would repeat step functions, or is impossible because a call is missing. */
+  get needsLease(): boolean {
+    return this.#calls.hasRunning || this.#calls.root.order?.isOverdue === true;
+  }
+
+  /** Whether strict steps would keep the calling code from adding a step now. */
+  get refusesNewSteps(): boolean {
+    return this.options.isStrict && this.#calls.findOrder().missing !== undefined;
   }
 
   get signals(): SignalQueues {
@@ -205,6 +214,15 @@ export class Execution {
     return promise;
   }
 
+  /** Returns the record of a step function, without counting as a call. */
+  async findStep(name: string): Promise<RecordedStep | undefined> {
+    if (this.#journal === undefined && this.#state.kind !== 'ended') {
+      this.wake();
+      await new Promise<void>((resolve) => void this.#readers.push(resolve));
+    }
+    return this.#journal?.steps.get(stepKey({ name, kind: 'run' }));
+  }
+
   /** Postpones a progress report while the run is replaying or away, and returns whether it did. Only the latest is kept. */
   holdProgress(report: () => void): boolean {
     const isHeld = this.isAway || (this.#isReplaying && !this.isInStepFunction);
@@ -247,6 +265,7 @@ export class Execution {
   /** Makes room for other idle runs. The run skips the rest of its idle period, and does not resume its job for a retry. */
   evict(): void {
     const state = this.#state;
+    this.#wasEvicted = true;
     if (state.kind === 'idle') state.isEvicted = true;
     else if ('suspension' in state) state.suspension.retryMs = undefined;
     this.wake();
@@ -390,7 +409,8 @@ export class Execution {
   }
 
   /** Starts step functions, or passes one result to the handler. Returns whether there is such work, even if it must wait. */
-  #serve(journal: StepJournal, { startable, waiting, stalled, next, isBusy }: Survey): boolean {
+  #serve(journal: StepJournal, survey: Survey): boolean {
+    const { startable, waiting, stalled, next, isBusy } = survey;
     if (startable.length > 0) {
       if (!this.#mayStart(startable)) return true;
       for (const call of startable) this.#calls.start(call);
@@ -399,25 +419,36 @@ export class Execution {
     }
     if (isBusy) return true;
     if (next === undefined && stalled.length === 0) return false;
-    if (!this.#takeSlot()) return true;
-    const ready = next ?? this.#endStall(journal, stalled);
-    if (ready === undefined) return true;
-    this.#calls.deliver(journal, ready);
-    [this.#freshResult, this.#activityMs] = [journal.steps.get(ready.key), performance.now()];
-    this.#repeatsCatch = this.#freshResult?.phase === 'caught';
+    if ((next === undefined && this.#awaitsMissing(survey)) || !this.#takeSlot()) return true;
+    const ready = next ?? this.#calls.endStall(journal, stalled);
+    if (ready !== undefined) {
+      this.#calls.deliver(journal, ready);
+      [this.#freshResult, this.#activityMs] = [journal.steps.get(ready.key), performance.now()];
+      this.#repeatsCatch = this.#freshResult?.phase === 'caught';
+    }
     this.wake();
     return true;
   }
 
-  /** Waits for the calls that the handler has yet to repeat. After the timeout, this can return a call to deliver anyway. */
-  #endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | undefined {
+  /**
+   * Returns whether the run must keep waiting for the calls that the handler has yet to repeat. It needs no slot for that.
+   * It cannot be suspended either, so it takes a slot again if the consumer has too many idle runs.
+   */
+  #awaitsMissing({ stalled, running }: Survey): boolean {
+    const [host, { kind }] = [this.#host, this.#state];
     // A full disk or an outage can delay the result of an added step, which the missing call may follow.
-    const next = this.#recorder.hasWork ? Infinity : this.#calls.endStall(journal, stalled);
-    if (typeof next === 'object') return next;
-    if (next === undefined) this.wake();
-    else this.#wakeAt(next);
-    if (this.#host.isStopping()) this.#handBack(0);
-    return undefined;
+    const untilMs = this.#recorder.hasWork
+      ? Infinity
+      : this.#calls.differences.findDeadline(stalled);
+    if (this.#isDue(untilMs)) return false;
+    if (host.isStopping()) this.#handBack(0);
+    else if (this.#wasEvicted && kind === 'draining') host.takeSlot();
+    else if (this.#wasEvicted) this.#takeSlot();
+    else if (running.length === 0 && kind !== 'idle') {
+      if (kind !== 'draining') this.#enterIdle();
+      host.leaveSlot();
+    }
+    return true;
   }
 
   /**
@@ -574,7 +605,8 @@ export class Execution {
     if (ending.kind === 'handed-back') calls.differences.recordSequence(journal);
     this.#send(journal);
     if (this.#isSending) return undefined;
-    if (isBehind) return void this.#endStall(journal, []);
+    if (isBehind)
+      return this.#awaitsMissing(offered) ? undefined : void calls.endStall(journal, []);
     if (hasReturned && hasWork) return survey.isBusy ? undefined : this.wake();
     if (hasReturned && this.#recorder.unsentTopics.size > 0) {
       // Another run would repeat the step functions that are still running.
@@ -635,6 +667,7 @@ export class Execution {
     ended.disposal = disposal;
     this.#turns.clearAlarm();
     this.#calls.end(disposal);
+    for (const resolve of this.#readers.splice(0)) resolve();
   }
 
   #openJournal(): void {
@@ -643,6 +676,7 @@ export class Execution {
     this.#request(async () => {
       this.#journal = await journals.open(job, hasSteps);
       this.#calls.begin(this.#journal);
+      for (const resolve of this.#readers.splice(0)) resolve();
     });
   }
 

@@ -22,6 +22,8 @@ export interface RunOperation {
   readonly kind: 'run';
   readonly work: (context: StepContext) => unknown;
   readonly policy: Policy | undefined;
+  /** Whether the step records the winner of `job.race`. It is not the handler's reaction to a failure of that winner. */
+  readonly isRace?: true;
 }
 
 /** A child, a signal or a sleep, for which the job waits. */

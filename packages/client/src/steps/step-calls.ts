@@ -181,7 +181,7 @@ export class StepCalls {
     } catch (error) {
       misuse = error;
     }
-    const order = (scope.order ??= this.#expectWithin(scope));
+    const order = this.findOrder();
     const hasRivals = scope.openCount > 0 || this.#hasPostponed;
     const promise = new Promise((resolve, reject) => {
       const call: StepCall = {
@@ -221,6 +221,19 @@ export class StepCalls {
     // A step can fail before the handler awaits it, which must not end the process.
     promise.catch(() => undefined);
     return promise;
+  }
+
+  /** Returns the order of the calling code. A step function gets one only when it needs it. */
+  findOrder(): ReplayOrder {
+    const { scope } = this;
+    if (scope.order !== undefined) return scope.order;
+    scope.order = new ReplayOrder(this.#byKey);
+    scope.order.expect(
+      this.#journal?.steps ?? new Map(),
+      this.#run.host.parts.topic,
+      scope.owner?.name,
+    );
+    return scope.order;
   }
 
   /** Notes that a turn could not compare the calls with the journal. They compete with later calls all the same. */
@@ -289,7 +302,7 @@ export class StepCalls {
   }
 
   /** See `StepDifferences.endStall`. */
-  endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | number | undefined {
+  endStall(journal: StepJournal, stalled: readonly StepCall[]): StepCall | undefined {
     return this.differences.endStall(journal, stalled, [...this.#open], (call) =>
       this.#recordStart(journal, call),
     );
@@ -385,12 +398,6 @@ export class StepCalls {
     );
   }
 
-  #expectWithin({ owner }: Scope): ReplayOrder {
-    const order = new ReplayOrder(this.#byKey);
-    order.expect(this.#journal?.steps ?? new Map(), this.#run.host.parts.topic, owner?.name);
-    return order;
-  }
-
   /** Sets `call.start`. The work is chained to a promise now, so that it gets the caller's async context, such as its span. */
   #prepareStart(call: StepCall): void {
     void new Promise<void>((start) => {
@@ -443,7 +450,7 @@ export class StepCalls {
     // recorded first. Nested step functions wait for that, because their first output would record them earlier.
     if (scope.owner !== undefined) this.#recordStart(journal, scope.owner);
     // This call may come from a `catch` block. The failure must be recorded as caught before the call has any effect.
-    failures.markCaught(scope);
+    if (!('isRace' in call.operation)) failures.markCaught(scope);
     if (!isOld) this.differences.noteNew(journal, call);
     // The first output of a step function can record its step without a place.
     if (!isOld || (step.phase === 'running' && step.after === undefined)) order.place(call);
@@ -564,7 +571,7 @@ export class StepCalls {
     this.differences.noteChanges(call);
     if (step.child !== undefined) this.#run.recorder.unblock(step.child.topic);
     if (call.scope !== this.root) return;
-    this.#run.failures.isLatestFatal = false;
+    if (!('isRace' in call.operation)) this.#run.failures.isLatestFatal = false;
     this.usage = Math.max(this.usage, step.usage ?? 0);
   }
 

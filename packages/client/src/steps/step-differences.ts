@@ -1,5 +1,4 @@
 import { type RrmqError, invalidCall } from '../common/error.ts';
-import { performance } from '../platform/timers.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { ReplayOrder } from './replay-order.ts';
 import type { Scope, StepCall } from './step-call.ts';
@@ -95,22 +94,23 @@ export class StepDifferences {
     return this.#blocked.splice(0).filter(({ state }) => state === 'blocked');
   }
 
-  /**
-   * Waits for the missing calls on which the `stalled` ones depend, and returns the time at which that wait ends. After that
-   * time, this ends the run, marks new calls as added, or returns a call that gets its result out of order. Without stalled
-   * calls, it is the handler's return that waits.
-   */
+  /** Returns until when the `stalled` calls wait for the missing ones. Without stalled calls, the handler's return waits. */
+  findDeadline(stalled: readonly StepCall[]): number {
+    const order = stalled[0]?.order ?? this.#root;
+    const calls = stalled.filter((call) => call.order === order);
+    return order.deadlineOf(calls, this.#run.recorder.failures);
+  }
+
+  /** Ends the run, marks new calls as added, or returns a call that gets its result out of order. Call this after the deadline. */
   endStall(
     journal: StepJournal,
     stalled: readonly StepCall[],
     open: readonly StepCall[],
     recordStart: (call: StepCall) => void,
-  ): StepCall | number | undefined {
-    const { host, recorder } = this.#run;
+  ): StepCall | undefined {
+    const { host } = this.#run;
     const order = stalled[0]?.order ?? this.#root;
     const calls = stalled.filter((call) => call.order === order);
-    const deadlineMs = order.deadlineOf(calls, recorder.failures);
-    if (performance.now() < deadlineMs) return deadlineMs;
     const blocked = calls.find(({ state }) => state === 'blocked');
     if (blocked !== undefined || host.options.isStrict || calls.length === 0)
       return this.#refuse(order, calls, blocked ?? calls.at(-1));
@@ -155,12 +155,8 @@ export class StepDifferences {
   }
 
   /** Returns the error that replaces the outcome of the handler or of a step function, if that code may be on another branch. */
-  findMismatch({ order, calls }: Scope, outcome: string): RrmqError | undefined {
-    if (order?.doubt === undefined || !this.#isGuarded(order)) return undefined;
-    // A deploy that only removes steps must let the job finish. An outcome starts no step, so it is worth only a spare attempt.
-    const startsStep = calls.some(({ state }) => state === 'called' || state === 'blocked');
-    const mayEnd = order.hasDroppedParallelStep && !startsStep && !this.#run.host.hasFreeRetry();
-    return mayEnd ? undefined : describeMismatch(order, outcome);
+  findMismatch({ order }: Scope, outcome: string): RrmqError | undefined {
+    return order?.doubt && this.#isGuarded(order) ? describeMismatch(order, outcome) : undefined;
   }
 
   /**
@@ -174,12 +170,15 @@ export class StepDifferences {
   }
 
   /** Returns whether the calls of a scope may have no effect, because the run could be on another branch. */
-  #isGuarded({ doubt, missing, wasSlow, mayCallWinner }: ReplayOrder): boolean {
-    const { host } = this.#run;
+  #isGuarded(order: ReplayOrder): boolean {
+    const [{ host }, { doubt, missing, wasSlow, mayCallWinner }] = [this.#run, order];
     if (wasSlow || mayCallWinner) return true;
     // A retry shows whether the handler was only slow, or whether a deploy has removed the step.
     if (doubt?.wasActedOn === true && host.hasFreeRetry()) return true;
-    return missing !== undefined && (doubt !== undefined || host.options.isStrict);
+    // A step that is missing from a `Promise.all` is worth only a spare attempt.
+    const isDoubtful =
+      doubt !== undefined && (!order.hasDroppedParallelStep || host.hasFreeRetry());
+    return missing !== undefined && (isDoubtful || host.options.isStrict);
   }
 
   /** Fails the attempt of a handler that has made `call`, or has returned, instead of making the missing calls. */
@@ -250,6 +249,6 @@ function describeMismatch(
       ? `The handler ${next} instead of the recorded ${missing && stepKey(missing)}, ${reason}.`
       : `The handler got ${doubt.by.key} without having called ${doubt.overtaken.key}, which finished first in an earlier run. It then ${next}${omitted}, so it may be on another branch.`;
   const advice =
-    'If the handler was only slow, a retry waits longer. If its code has changed, roll the change back and redrive the job, or redrive the job with fromStep.';
+    'If the handler was only slow, a retry waits longer. If a deploy has changed its steps, let each job keep the steps that it has recorded, as shown under "Change the steps in a deploy" in docs/guides/durable-steps.md. Then redrive the job if it has become a dead letter.';
   return invalidCall('step-conflict', `${problem} ${advice}`);
 }

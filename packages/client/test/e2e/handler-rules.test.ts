@@ -27,7 +27,7 @@ const RULES = {
   3: 'A handler that continues after its suspension takes the job back, unless another run has it. A graceful stop strands no job.',
   4: 'A worker fetches only the steps that it does not have.',
   5: '`catch` and `finally` never see a suspension, a run that cannot continue is told so, and one that has thrown is drained and unwound.',
-  6: 'A resumed handler receives results in the same order as the earlier run.',
+  6: 'A resumed handler receives results in the same order as the earlier run, and `job.race` records its winner.',
   7: 'A value or an error looks the same on the first run and on a resume.',
   8: 'Steps are matched by name, and differences are reported or refused. Only a dead-letter topic has its own names.',
   9: 'Progress and output are not repeated while a handler passes through recorded steps.',

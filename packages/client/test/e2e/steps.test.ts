@@ -199,6 +199,24 @@ describe('the rules of durable steps', () => {
     expect(log).toEqual(['fast', 'fast', 'fast']);
   });
 
+  it('job.race records its winner, whose key narrows the type of its value', async () => {
+    await run(async (job) => {
+      const { key, value } = await job.race('decision', {
+        approved: job.waitForSignal('approved', { schema: z.string() }),
+        expired: job.sleep('deadline', 3 * DAY).then(() => 3),
+      });
+      log.push(key === 'approved' ? value.toUpperCase() : value.toFixed(1));
+      await job.sleep('pause', DAY);
+    });
+    await advance(3 * DAY);
+    await topic.signal(JOB, 'approved', 'late');
+    await advance(DAY);
+    await result();
+    expect(new Set(log)).toEqual(new Set(['3.0']));
+    const steps = await topic.steps(JOB);
+    expect(steps.find(({ name }) => name === 'decision')).toMatchObject({ result: 'expired' });
+  });
+
   it('a waiting job holds no slot and does not block its key', async () => {
     topic = await newTopic({ concurrency: 1 });
     await run((job) =>

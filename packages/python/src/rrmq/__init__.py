@@ -14,6 +14,7 @@ from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Sn
 from ._messages.codec import ChildOptions, Message, MessageOptions
 from ._messages.stored import Failure, StoredMessage
 from ._steps.policy import StepPolicy
+from ._steps.tasks import RaceResult
 from ._sync import Client, Topic, connect
 from ._transport.transport import ClientOptions
 from ._waiting.output_reader import OutputEvent, OutputOptions, Superseded, Truncated
@@ -40,6 +41,7 @@ __all__ = [
     "OutputEvent",
     "OutputOptions",
     "PolicySteps",
+    "RaceResult",
     "Rate",
     "Receipt",
     "Reject",

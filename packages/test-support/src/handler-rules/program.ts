@@ -60,6 +60,8 @@ type ControlFlow =
   | { readonly all: Program[] }
   /** Only asyncio can cancel the losers. */
   | { readonly race: Program[]; readonly cancelsLosers?: true }
+  /** Calls `job.race`, and returns its key and value, as in `approved=yes`. */
+  | { readonly decide: string; readonly among: Record<string, Program> }
   /** Starts a branch without waiting for it. `join` waits for its value. With `unguarded`, nothing catches its error. */
   | { readonly fork: string; readonly do: Program; readonly unguarded?: true }
   | { readonly join: string }
@@ -106,6 +108,8 @@ type Value =
   | { readonly value: unknown }
   /** Returns how often an effect has run. */
   | { readonly runs: string }
+  /** Returns whether `topic.steps` shows that the job has called this step. */
+  | { readonly hasCalled: string }
   /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. `result` is for `onCompleted`. */
   | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' | 'result' | 'usage' }
   | { readonly read: 'customer' }

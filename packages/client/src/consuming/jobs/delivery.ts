@@ -24,6 +24,7 @@ import {
   signalOperation,
   sleepOperation,
 } from '../../steps/operations.ts';
+import { type RaceResult, race } from '../../steps/race.ts';
 import type {
   Recorded,
   ResultOf,
@@ -293,6 +294,18 @@ export class Delivery<Body = unknown, Result = unknown> {
       if (typeof name !== 'string') throw wrongCall('job.sleep', 'a name', "'cool-down', 5000");
       return sleepOperation(ms);
     });
+  }
+
+  /**
+   * Works like `Promise.race`, but records the key of the first branch to settle in a step with this name, so that no delay
+   * and no deploy can change the winner. Rejects if that branch does. The other branches keep running.
+   */
+  race<Branches extends object>(name: string, branches: Branches): Promise<RaceResult<Branches>> {
+    const execution = this.#record.check(() => this.#record.requireExecution());
+    const raced = race(execution, name, branches) as Promise<RaceResult<Branches>>;
+    // Like a step, a race can fail before the handler awaits it.
+    raced.catch(() => undefined);
+    return raced;
   }
 
   #addStep<Value>(

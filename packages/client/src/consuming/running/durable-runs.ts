@@ -87,11 +87,11 @@ export class DurableRuns {
   addIdle(run: RunHost): void {
     this.#queued.delete(run);
     this.#idle.add(run);
-    // A suspension repeats the running step functions, so their runs go last.
-    for (const sparesFunctions of [true, false])
+    // The runs that cannot simply be suspended go last.
+    for (const sparesLeases of [true, false])
       for (const oldest of this.#idle) {
         if (this.#idle.size <= IDLE_RUNS_MAX) return;
-        if (sparesFunctions && oldest.execution.hasRunningFunction) continue;
+        if (sparesLeases && oldest.execution.needsLease) continue;
         this.#idle.delete(oldest);
         oldest.execution.evict();
       }

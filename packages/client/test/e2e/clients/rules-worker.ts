@@ -301,6 +301,11 @@ function run(op: Program, scope: Scope): unknown {
   if ('signals' in op) return readSignals(op, scope);
   if ('all' in op) return Promise.all(op.all.map((each) => run(each, scope)));
   if ('race' in op) return Promise.race(op.race.map((each) => run(each, scope)));
+  if ('decide' in op) {
+    const entries = Object.entries(op.among).map(([key, each]) => [key, start(each)] as const);
+    const raced = job().race(op.decide, Object.fromEntries(entries));
+    return raced.then(({ key, value }) => `${key}=${typeof value === 'string' ? value : ''}`);
+  }
   if ('fork' in op) {
     const branch = start(op.do);
     if (op.unguarded === undefined) branch.catch(() => undefined);
@@ -338,6 +343,11 @@ function run(op: Program, scope: Scope): unknown {
   if ('followUp' in op) return job().publish(`${worker.prefix}child`, op.followUp);
   if ('publishAndWait' in op)
     return client.topic(`${worker.prefix}child`).publishAndWait(op.publishAndWait);
+  if ('hasCalled' in op)
+    return client
+      .topic(`${worker.prefix}main`)
+      .steps(job().id)
+      .then((steps) => steps.some(({ name, phase }) => name === op.hasCalled && phase !== 'kept'));
   if ('value' in op) return structuredClone(op.value);
   if ('text' in op) return 'x'.repeat(op.text);
   if ('lengthOf' in op) return start(op.lengthOf).then((text) => (text as string).length);

@@ -1,7 +1,7 @@
 """Jobs and workers of the asyncio API, whose handlers run as tasks on the caller's event loop."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
@@ -21,7 +21,7 @@ from .._publishing.producer import BaseTopic, to_codec
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import AsyncSignalLoop
-from .._steps.tasks import TaskCaller
+from .._steps.tasks import RaceResult, TaskCaller
 from .completions import HookTasks, combine_hooks
 from .consumer import Consumer
 from .context import isolate
@@ -138,6 +138,14 @@ class AsyncJob(BaseJob[Body]):
         Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
         """
         return await self._durable().wait_for_signal(name, timeout, Schema(schema))
+
+    async def race(self, name: str, branches: Mapping[str, Awaitable[Any]]) -> RaceResult:
+        """Returns the key and the value of the first branch to end, or raises that branch's error.
+
+        The key is recorded in a step with this name, so no delay and no deploy can change the winner. The
+        other branches keep running.
+        """
+        return await self._durable().race(name, branches)
 
     def signals(
         self, name: str, timeout: Duration | None = None, *, schema: object = None

@@ -43,12 +43,7 @@ class Scope:
     @property
     def may_end(self) -> bool:
         """Whether the code's outcome may count. It may not if the code could be on another branch."""
-        if not (self.order.doubt and self.order.is_guarded):
-            return True
-        # A deploy that only removes steps must let the job finish. An outcome starts no step, so it is
-        # worth only a spare attempt.
-        starts_step = any(each.state in (CallState.NEW, CallState.BLOCKED) for each in self.calls)
-        return self.order.has_dropped_parallel_step and not (starts_step or self.order.has_free_retry)
+        return not (self.order.doubt and self.order.is_guarded)
 
 
 @dataclass(frozen=True)
@@ -107,6 +102,8 @@ class Call:
     # The error with which an invalid call ends the run.
     misuse: Exception | None = None
     policy: StepPolicy | None = None
+    # Whether the call records the winner of a race. It is not the handler's reaction to that winner's failure.
+    is_race: bool = False
     # The fields of the update that records a wait, and the topic and message of a child.
     fields: Json = field(default_factory=dict)
     topic: str = ""

@@ -15,6 +15,11 @@ _TEXTS = {
     "removed": "is recorded, but the handler no longer calls it",
     "moved": "is recorded, but the handler called it later than before",
 }
+_ADVICE = (
+    "If the handler was only slow, a retry waits longer. If a deploy has changed its steps, let each job "
+    'keep the steps that it has recorded, as shown under "Change the steps in a deploy" in '
+    "docs/guides/durable-steps.md. Then redrive the job if it has become a dead letter."
+)
 # The fields with which an update refers to a recorded step without changing its outcome.
 _LISTINGS: dict[str, Json] = {"run": {"started": True}, "sleep": {"sleepMs": 0}, "call": {}, "signal": {}}
 
@@ -36,8 +41,7 @@ def describe_mismatch(order: ReplayOrder[Call], call: Call | str, *, is_strict: 
         missing = order.missing and _describe(order.missing.key)
         reason = "and strict_steps is set" if is_strict else "so it may be on another branch"
         text = f"The handler {action} instead of the recorded {missing}, {reason}."
-    text += " If the handler was only slow, a retry waits longer. If its code has changed, roll the change"
-    return RrmqError(f"{text} back and redrive the job, or redrive the job with fromStep.", "step-conflict")
+    return RrmqError(f"{text} {_ADVICE}", "step-conflict")
 
 
 def _to_update(move: Move, scope: Scope) -> Update:

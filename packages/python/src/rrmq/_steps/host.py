@@ -63,7 +63,7 @@ class HostedRun(Protocol):
     delivery: Delivery
 
     @property
-    def has_running_function(self) -> bool: ...
+    def needs_lease(self) -> bool: ...
 
     def evict(self) -> None: ...
 
@@ -130,10 +130,10 @@ class StepHost(Generic[C]):
         self.note_active(run)
         self._waiting[run] = None
         self._working.pop(run.delivery.id, None)
-        # A suspension repeats the running functions, so their runs go last.
+        # The runs that cannot simply be suspended go last.
         candidates = chain(
-            (each for each in self._waiting if not each.has_running_function),
-            (each for each in self._waiting if each.has_running_function),
+            (each for each in self._waiting if not each.needs_lease),
+            (each for each in self._waiting if each.needs_lease),
         )
         # The consumer starts no job while the bound is reached.
         for each in islice(candidates, max(len(self._waiting) + 1 - self.consumer.waiting_max, 0)):

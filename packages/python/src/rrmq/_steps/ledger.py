@@ -132,7 +132,8 @@ class Ledger:
         call.follows_work &= has_rivals or call.after > 0
         self._place(call, step)
         # The branch that an `except` block takes must be final before that branch has any effect.
-        self.failures.mark_caught(call.scope)
+        if not call.is_race:
+            self.failures.mark_caught(call.scope)
         if owner and call is call.scope.calls[0]:
             # A redrive from the enclosing step forgets only the steps that were recorded after it.
             self._record_start(owner)

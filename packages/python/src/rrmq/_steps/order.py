@@ -152,7 +152,7 @@ class ReplayOrder(Generic[C]):
         return any(each.place == "added" for each in self._unplaced)
 
     @property
-    def has_dropped_parallel_step(self) -> bool:
+    def _has_dropped_parallel_step(self) -> bool:
         """Whether the code has simply gone on, as if a deploy had removed a step from a `gather`."""
         if not self.doubt or self.doubt.lacks_reaction:
             return False
@@ -164,7 +164,9 @@ class ReplayOrder(Generic[C]):
         # A retry shows whether the code was only slow, or whether a deploy has removed the step.
         if self.doubt and self.doubt.was_acted_on and self.has_free_retry:
             return True
-        is_careful = self._is_strict or self.doubt is not None
+        # A step that is missing from a `gather` is worth only a spare attempt.
+        is_doubtful = self.doubt is not None and (not self._has_dropped_parallel_step or self.has_free_retry)
+        is_careful = self._is_strict or is_doubtful
         return self._was_slow or self._may_call_winner or (is_careful and self.missing is not None)
 
     @property

@@ -17,6 +17,7 @@ from .api import Exclusion
 from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
 from .differences import describe_mismatch
 from .host import Memory, StepHost
+from .journal import Step
 from .ledger import Ledger
 from .link import Link
 from .outbox import REFUSED_SECONDS
@@ -35,6 +36,7 @@ OUTDATED_SECONDS = 5.0
 # A legacy cluster does not report that a job has moved on, so a suspended handler lives for a fixed time.
 LEGACY_SUSPENDED_SECONDS = 30.0
 RESUME_REVIEW_SECONDS = 0.01
+LOAD_REVIEW_SECONDS = 0.002
 
 
 class RunState(Enum):
@@ -105,8 +107,9 @@ class Run:
         return self.state is RunState.ENDED and self._handler_error is not None
 
     @property
-    def has_running_function(self) -> bool:
-        return self._ledger.has(CallState.RUNNING)
+    def needs_lease(self) -> bool:
+        """Whether a suspension would repeat functions, or is impossible because a call is missing."""
+        return self._ledger.has(CallState.RUNNING) or self.root.order.is_overdue
 
     def open(self) -> None:
         self.delivery.on_change = self._turns.schedule_threadsafe
@@ -221,6 +224,15 @@ class Run:
             self._lease_users -= 1
             self._turns.schedule()
 
+    async def find_step(self, name: str) -> Step | None:
+        """Returns the record of a function, without counting as a call."""
+        while not self._link.is_loaded and self.state is not RunState.ENDED:
+            await asyncio.sleep(LOAD_REVIEW_SECONDS)
+        return self._ledger.journal.steps.get((False, name))
+
+    async def is_behind(self, scope: Scope) -> bool:
+        return scope.order.missing is not None
+
     def evict(self) -> None:
         """Makes room for other handlers by suspending and then unwinding this one."""
         self._is_evicted = True
@@ -266,7 +278,9 @@ class Run:
         self._consumer.note_nested_wait(self.delivery, is_waiting=is_in_nested_wait)
         if ledger.failures.has_fresh and self._is_settled():
             ledger.failures.mark_survived()
-        if self._needs_slot() and self._take_slot():
+        if self._awaits_missing():
+            self._enter_idle()
+        elif self._needs_slot() and self._take_slot():
             self._start_functions(is_nested_only=self._consumer.is_stopping)
             self._pass_results(is_nested_only=False)
         if self._held_progress and not self._is_replaying and self._is_settled():
@@ -310,6 +324,19 @@ class Run:
             or bool(ledger.find_stalled())
         )
 
+    def _awaits_missing(self) -> bool:
+        """Returns whether the run only waits for a call that the handler has yet to repeat."""
+        ledger = self._ledger
+        scope = ledger.find_stalled()
+        if scope is None or ledger.has(CallState.STARTABLE, CallState.RUNNING):
+            return False
+        if ledger.find_turn(is_nested_only=False) or not self._is_settled():
+            return False
+        return not self._turns.has_passed(self._find_deadline(scope))
+
+    def _find_deadline(self, scope: Scope) -> float:
+        return scope.order.find_deadline(monotonic(), partial(self._ledger.list_stalled, scope))
+
     def _take_slot(self) -> bool:
         if self.state is RunState.IDLE:
             if self._consumer.request_slot(self.delivery):
@@ -348,8 +375,7 @@ class Run:
             self._wait_for_missing(scope)
 
     def _wait_for_missing(self, scope: Scope) -> None:
-        now = monotonic()
-        deadline = scope.order.find_deadline(now, partial(self._ledger.list_stalled, scope))
+        now, deadline = monotonic(), self._find_deadline(scope)
         # A full disk or an outage can delay the result of an added step, which the missing call may follow.
         if self._turns.has_passed(deadline) and self._is_settled() and not self._ledger.outbox.peek(now):
             self._ledger.end_stall(scope, has_returned=scope is self.root and self._closed is not None)
@@ -403,10 +429,18 @@ class Run:
         self._consumer.yield_slot(self.delivery)
         self._host.note_idle(self)
 
-    def _wait_idly(self) -> None:
+    def _enter_idle(self) -> None:
         if self.state is RunState.ACTIVE or self._slot_deadline < math.inf:
             self.state, self._idle_since, self._slot_deadline = RunState.IDLE, monotonic(), math.inf
             self._leave_slot()
+
+    def _drain_without_slot(self) -> None:
+        if not self._drains_without_slot:
+            self._drains_without_slot = True
+            self._leave_slot()
+
+    def _wait_idly(self) -> None:
+        self._enter_idle()
         suspend_at = max(self._idle_since + self._choose_idle_seconds(), self._suspend_at)
         if self._lease_users or not self._turns.has_passed(suspend_at):
             return
@@ -528,14 +562,14 @@ class Run:
         if self._link.send_updates():
             return
         if is_behind:
+            if not ledger.has(CallState.RUNNING):
+                self._drain_without_slot()
             return self._wait_for_missing(self.root)
         if has_returned and ledger.list_refused():
             # Another run would repeat the functions that are still running.
             keeps_job = ledger.has(CallState.RUNNING) and not self._consumer.is_stopping
             if keeps_job and self._blocks_child():
-                if not self._drains_without_slot:
-                    self._drains_without_slot = True
-                    self._leave_slot()
+                self._drain_without_slot()
                 keeps_job = not (self._is_evicted or self._excludes_child())
             return None if keeps_job else self._interrupt(Snooze(REFUSED_SECONDS))
         # A job that has completed does not wait for its functions.

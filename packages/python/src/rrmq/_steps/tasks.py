@@ -1,25 +1,44 @@
 """Durable calls for the tasks of an asyncio handler."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from time import monotonic, thread_time
-from typing import Any
+from inspect import isawaitable
+from typing import Any, NamedTuple
 
 from .._common.durations import Duration
 from .._common.schema import Schema
+from .._errors import RrmqError
 from .._handlers.returned import resolve
 from .._messages.delivery import Delivery
 from .._platform.loop import await_on
 from .caller import Attempt, Caller, Children, Inbox, Work
-from .calls import Finished, Reply, Start
+from .calls import Call, Finished, Reply, Start
 from .host import StepHost
 from .policy import StepPolicy
 
 # The time that a handler's tasks get to react to a result. A busy event loop gets several such pauses.
 PAUSE_SECONDS = 0.002
 PAUSES_MAX = 10
+
+
+class RaceResult(NamedTuple):
+    """The key and the value of the branch that has won a race."""
+
+    key: str
+    value: Any
+
+
+# The event loop holds only weak references to the tasks of the branches that have lost.
+_branches: set[asyncio.Future[Any]] = set()
+
+
+def _forget(branch: asyncio.Future[Any]) -> None:
+    _branches.discard(branch)
+    if not branch.cancelled():
+        branch.exception()  # Otherwise, asyncio logs the error of a loser.
 
 
 class TaskCaller(Caller):
@@ -45,7 +64,58 @@ class TaskCaller(Caller):
 
     async def step(self, name: str, policy: StepPolicy | None, function: object, run: Work) -> Any:
         replies, inbox = self._create_inbox()
-        call = self._create_step(name, policy, function, inbox)
+        return await self._run_step(self._create_step(name, policy, function, inbox), replies, run)
+
+    async def race(self, name: str, given: Mapping[str, Awaitable[Any]]) -> RaceResult:
+        items = list(given.items()) if isinstance(given, Mapping) else []
+        if not items or not all(isinstance(key, str) and isawaitable(each) for key, each in items):
+            await self._refuse(name, TypeError("job.race() expects a name and a dictionary of awaitables."))
+        branches = {key: asyncio.ensure_future(each) for key, each in items}
+        settled: asyncio.Queue[str] = asyncio.Queue()
+        for key, branch in branches.items():
+            _branches.add(branch)
+            branch.add_done_callback(_forget)
+            branch.add_done_callback(partial(lambda key, _: settled.put_nowait(key), key))
+        try:
+            key = await self._decide(name, branches, settled)
+            return RaceResult(key, await branches[key])
+        except asyncio.CancelledError:
+            for key, each in items:
+                if branches[key] is not each:
+                    branches[key].cancel()
+            raise
+
+    async def _decide(
+        self, name: str, branches: Mapping[str, asyncio.Future[Any]], settled: asyncio.Queue[str]
+    ) -> str:
+        """Returns the recorded winner. A later run may see another branch settle first."""
+        step = await await_on(self._run.find_step(name))
+        recorded = step.read_result() if step and step.phase == "completed" else None
+        if recorded is not None and not (isinstance(recorded, str) and recorded in branches):
+            text = f'The job recorded "{recorded}" as the winner of the race "{name}", but the race has no'
+            text += " such branch. Restore that branch until the older jobs have finished."
+            await self._refuse(name, RrmqError(text, "step-conflict"))
+        first = await settled.get()
+        if branches[first].cancelled():
+            raise asyncio.CancelledError
+        replies, inbox = self._create_inbox()
+        call = self._create_step(name, None, str, inbox)
+        call.is_race, call.policy = True, None
+        # This job passed the race while it was a native one. Strict steps would refuse the new step, but they
+        # keep the winner too.
+        may_be_refused = recorded is None and self._host.settings.is_strict
+        if may_be_refused and await await_on(self._run.is_behind(call.scope)):
+            return first
+        return str(await self._run_step(call, replies, lambda _: first))
+
+    async def _refuse(self, name: str, error: Exception) -> None:
+        """Ends the run, so that no `except` block can mistake the error for the failure of a branch."""
+        replies, inbox = self._create_inbox()
+        with self._creating("run", name, inbox) as call:
+            raise error
+        await self._run_step(call, replies, str)
+
+    async def _run_step(self, call: Call, replies: asyncio.Queue[Reply], run: Work) -> Any:
         with self._calling(call):
             while isinstance(reply := await replies.get(), Start):
                 with self._attempting(call, reply) as attempt:
