@@ -267,13 +267,18 @@ class Run:
 
         branches = [self.spawn(run_branch(*each)) for each in enumerate(op["branches"])]
         try:
-            result = await self.observe("decides", name, self.combine(op["combinator"], branches))
+            is_recorded = op.get("records") == "always"
+            combined = self.race(name, branches) if is_recorded else self.combine(op["combinator"], branches)
+            result = await self.observe("decides", name, combined)
         finally:
             for each in branches if op["joins"] else ():
                 await self.settle(each)
         return await self.block(
             op["ifFirst" if result.startswith("0:") else "otherwise"], f"[{result}]", scope
         )
+
+    async def race(self, name: str, branches: list[Any]) -> str:
+        return str((await self.job.race(name, {str(key): each for key, each in enumerate(branches)})).value)
 
     async def combine(self, combinator: str, branches: list[Any]) -> str:
         if combinator == "allSettled":

@@ -59,6 +59,14 @@ describe(`${HANDLERS} generated handlers`, () => {
     expect(Number(/^In total, handlers: (\d+)/m.exec(report)?.[1])).toBeGreaterThan(HANDLERS);
   });
 
+  it('change no more winners of native races than are known', () => {
+    const count = (tally: string): number =>
+      Number(new RegExp(`^Jobs that ${tally}: (\\d+)`, 'm').exec(outcome.report)?.[1] ?? 0);
+    expect(count('use job.race')).toBeGreaterThan(50);
+    expect(count('take another branch of a native race')).toBeLessThanOrEqual(2);
+    expect(count('take another branch without a native race')).toBe(0);
+  });
+
   it('do exactly the same when their seed is replayed alone in another process', async () => {
     const { traces } = await run('--seed=10 --handlers=1 --swept=0 --shrunk=0');
     expect(traces).toEqual([outcome.traces[9]]);

@@ -18,12 +18,15 @@ const PROMISES_MAX = 1_000_000;
 
 let promises = 0;
 
-// Such a loop cannot be interrupted, and would run until the memory is full.
-promiseHooks.onInit(() => {
-  if (++promises < PROMISES_MAX) return;
-  writeSync(2, `A process is frozen in a loop of promises at ${Simulation.active.nowMs} ms.\n`);
-  process.exit(3);
-});
+/** Ends the program if it enters such a loop, which would run until the memory is full. Returns a function that stops watching. */
+export function watchForFreeze(): () => void {
+  const stop = promiseHooks.onInit(() => {
+    if (++promises < PROMISES_MAX) return;
+    writeSync(2, `A process is frozen in a loop of promises at ${Simulation.active.nowMs} ms.\n`);
+    process.exit(3);
+  });
+  return () => void Reflect.apply(stop, undefined, []);
+}
 
 /** Runs the events of several processes one at a time. Equal seeds give equal runs. */
 export class Simulation {

@@ -22,6 +22,7 @@ export type TaskEvent =
       readonly faults: number;
       readonly runs: number;
       readonly traceHash: string;
+      readonly tallies: Report['tallies'];
     }
   | { readonly kind: 'end' };
 
@@ -32,8 +33,8 @@ export async function runTask(task: Task, emit: (event: TaskEvent) => void): Pro
   let { shrinks } = task;
   const judge = async (scenario: Scenario): Promise<Report> => {
     const report = await play(scenario);
-    const { faultTimes, runs, traceHash, violations } = report;
-    emit({ kind: 'simulation', faults: faultTimes.length, runs, traceHash });
+    const { faultTimes, runs, traceHash, tallies, violations } = report;
+    emit({ kind: 'simulation', faults: faultTimes.length, runs, traceHash, tallies });
     for (const each of violations) emit({ kind: 'failure', text: summarize(scenario, each) });
     const [first] = violations;
     if (first !== undefined && shrinks) {

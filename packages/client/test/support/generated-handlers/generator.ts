@@ -37,6 +37,7 @@ export interface Features {
   /** Whether errors often escape from the handler. */
   readonly failsOften: boolean;
   readonly racesOften: boolean;
+  readonly recordsRaces: boolean;
 }
 
 export function generateProgram(seed: number, features: Features): Program {
@@ -96,7 +97,8 @@ class Generator {
     if (place.hasLimiter && random.chance(0.6))
       return { kind: 'limited', body: this.#block(place, { hasLimiter: false }) };
     const { change } = this.#features;
-    if (change !== undefined && random.chance(0.2)) return this.#change(change, place);
+    const changesSteps = change !== undefined && change !== 'records';
+    if (changesSteps && random.chance(0.2)) return this.#change(change, place);
     if (this.#features.racesOften && place.depth === 0 && random.chance(0.4))
       return this.#parallel(place, 'race');
     if (random.chance(0.22)) return this.#ordinary(place);
@@ -127,7 +129,7 @@ class Generator {
     };
   }
 
-  #change(change: Change, place: Place): Statement {
+  #change(change: Exclude<Change, 'records'>, place: Place): Statement {
     const step = (): Durable => {
       const [name, pace] = [this.#name('changed'), this.#random.pick(['slow', 'quick'] as const)];
       if (this.#features.changesWaits && pace === 'slow') return { kind: 'sleep', name };
@@ -234,6 +236,10 @@ class Generator {
     const name = this.#name(combinator);
     const limit = random.chance(0.2) ? random.integer(1, 2) : undefined;
     const hasWinner = combinator === 'race' || combinator === 'any';
+    const { change, recordsRaces } = this.#features;
+    const always = recordsRaces ? 'always' : undefined;
+    const records =
+      combinator !== 'race' ? undefined : change === 'records' ? 'after the deploy' : always;
     const changes = {
       isContested: place.isContested || combinator !== 'allSettled' || limit !== undefined,
       hasLimiter: place.hasLimiter || limit !== undefined,
@@ -241,8 +247,12 @@ class Generator {
     };
     const branches = Array.from({ length: random.pick([2, 2, 3]) }, () => {
       const branch = this.#block(place, changes);
-      // Work at the end of a branch cannot fail, so it does not decide which error `all` throws.
-      if (combinator === 'all' && !place.isContested && random.chance(0.2))
+      // Work at the end of a branch cannot fail, so it does not decide which error `all` throws. `job.race` records its effect.
+      if (
+        (combinator === 'all' || records === 'always') &&
+        !place.isContested &&
+        random.chance(0.2)
+      )
         branch.push(this.#ordinary(place));
       return branch;
     });
@@ -252,6 +262,7 @@ class Generator {
       kind: 'parallel',
       name,
       combinator,
+      records,
       branches,
       limit,
       joins: combinator !== 'allSettled' && (place.isInStep || random.chance(0.15)),

@@ -41,6 +41,7 @@ export interface Job {
   call(call: Call, fails: boolean): Promise<unknown>;
   sleep(call: Call): Promise<unknown>;
   waitForSignal(call: Call, arrival: Arrival): Promise<unknown>;
+  race(name: string, branches: readonly Promise<string>[]): Promise<string>;
   progress(name: string): Promise<unknown>;
   /** Starts a loop over a queue. `arrivals` describes all waits on that queue, of which `done` have ended. */
   signals(queue: string, arrivals: readonly Arrival[], done: number): AsyncIterable<unknown>;
@@ -298,7 +299,8 @@ class Interpreter {
     input: string,
     scope: Scope,
   ): Promise<string> {
-    const { combinator, limit } = statement;
+    const { combinator, records, limit } = statement;
+    const isRecorded = records === 'always' || (records !== undefined && this.#world.isDeployed);
     const inner = limit === undefined ? scope : { ...scope, limiter: createLimiter(limit) };
     const branches = statement.branches.map(async (branch, index) => {
       const forked = fork(inner, `${statement.name}/${index}`);
@@ -306,7 +308,10 @@ class Interpreter {
     });
     const combine = {
       all: () => Promise.all(branches),
-      race: () => Promise.race(branches),
+      race: () =>
+        isRecorded
+          ? this.#job.race(statement.name + scope.suffix, branches)
+          : Promise.race(branches),
       any: () => Promise.any(branches),
       allSettled: async () =>
         (await Promise.allSettled(branches)).map((each) =>

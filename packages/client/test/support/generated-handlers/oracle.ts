@@ -14,6 +14,7 @@ import type { Fault } from './scenario.ts';
 
 export type ViolationKind =
   | 'takes another branch'
+  | 'changes the winner of job.race'
   | 'repeats work'
   | 'gets a wrong result'
   | 'gets results out of order'
@@ -46,8 +47,8 @@ interface Surroundings {
   readonly drainMs: number;
   /** Returns whether a run may see results in another order, as long as it does not act on them. */
   mayGiveUp(): boolean;
-  /** Returns whether the engine may have to guess whether a call is late or has been removed. */
-  mayGuess(run: Run): boolean;
+  /** Returns whether a changed branch is within the documented limits of native races, and counts it if so. */
+  excusesBranch(): boolean;
   durationOf(name: string): number;
   report(kind: ViolationKind, text: string): void;
 }
@@ -72,12 +73,8 @@ export class Run {
   outcome: string | undefined;
   /** The job's failure count when the run started. */
   failures = 0;
-  /** Whether the run has the code of a deploy. */
-  isDeployed = false;
   /** Whether the engine has ended the run, because it may have been on another branch. */
   wasRefused = false;
-  /** Whether ordinary work has taken no time at all, as if it had hit a cache. */
-  hasInstantWork = false;
 
   constructor(number: number, worker: object, signal: AbortSignal) {
     [this.number, this.worker, this.signal] = [number, worker, signal];
@@ -338,40 +335,10 @@ export class Oracle {
     for (const [name, value] of run.seen.slice(run.committed, count)) {
       const fact = this.#facts.get(name) ?? value;
       if (fact === value) continue;
-      // Progress resets the failure count, so a run without failures can repeat the choice of a retry.
-      const isFromRetry = this.runs.some(
-        ({ failures, seen }) =>
-          failures > 0 && seen.some((each) => each[0] === name && each[1] === value),
-      );
-      if (this.#world.mayGuess(run) && (isFromRetry || !this.#hasIgnoredWinner(run)))
-        return this.#forget([name]);
+      if (this.#world.excusesBranch()) return this.#forget([name]);
       const text = `Run ${run.number} acted on ${name} being "${value}", but another run acted on "${fact}".`;
       this.#world.report('takes another branch', text);
     }
-  }
-
-  /**
-   * Returns whether a run has received the loser of a race before its winner, although the recorded sequence has both
-   * pending, and then a reaction to the winner. No deploy or delay excuses that.
-   */
-  #hasIgnoredWinner(run: Run): boolean {
-    const activities = [...this.activities.values()].filter(
-      ({ name }) => !name.startsWith('changed'),
-    );
-    return activities.some((winner) => {
-      // A run records its sequence only before an effect, and replaces that of the runs before it.
-      const earlier = this.runs
-        .slice(0, run.number - 1)
-        .findLast(({ seen, committed }) =>
-          seen.slice(0, committed).some(([name]) => name === winner.name),
-        );
-      const isIgnored = (recorded: Run, loser: Activity): boolean =>
-        indexIn(run, loser) < indexIn(run, winner) &&
-        listReactions(recorded, [winner, loser], activities).some(
-          (each) => indexIn(recorded, each) < Infinity,
-        );
-      return earlier !== undefined && activities.some((loser) => isIgnored(earlier, loser));
-    });
   }
 
   /**

@@ -3,14 +3,21 @@ import { createHash } from 'node:crypto';
 import { type HandlerConsumer, type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
 import { ADMIN_TOKEN } from '@rrmq/test-support/simulated-node';
 import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
-import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
+import { Process, Simulation, watchForFreeze } from '../../e2e/simulator/simulation.ts';
 import type { SimulatedTransport } from '../../e2e/simulator/transport.ts';
 import { createLimiter } from './interpreter.ts';
 import type { Disturbance } from './oracle.ts';
 import { Random } from './random.ts';
-import { type Fault, LEASE_MS, type Scenario, type Situation } from './scenario.ts';
+import {
+  type Fault,
+  LEASE_MS,
+  type Scenario,
+  type Situation,
+  hasClusterFaults,
+} from './scenario.ts';
 import {
   type ChildBody,
+  type Tally,
   Trial,
   type TrialHost,
   type TrialWorker,
@@ -26,6 +33,8 @@ export interface Report {
   /** When each fault happened. */
   readonly faultTimes: readonly number[];
   readonly runs: number;
+  /** How many jobs have each kind of race, and how many have met each documented limit. */
+  readonly tallies: Readonly<Partial<Record<Tally, number>>>;
 }
 
 interface Worker extends TrialWorker {
@@ -65,6 +74,8 @@ export async function play(scenario: Scenario): Promise<Report> {
     .on('unhandledRejection', onRejection)
     .removeAllListeners('warning')
     .on('warning', onWarning);
+  // Watching every promise slows a simulation down.
+  const stopWatching = hasClusterFaults(scenario.seed) ? watchForFreeze() : undefined;
   try {
     return await simulation.run(async () => {
       cluster = await SimulatedCluster.start(simulation);
@@ -74,6 +85,7 @@ export async function play(scenario: Scenario): Promise<Report> {
   } catch (cause) {
     throw new Error(`The simulation of seed ${scenario.seed} failed.`, { cause });
   } finally {
+    stopWatching?.();
     await cluster?.close();
     process.off('unhandledRejection', onRejection);
   }
@@ -119,9 +131,10 @@ class Playthrough implements TrialHost {
     // Each attempt of a job with refused steps waits twice as long, and the idle polls of that time are costly.
     const mayBeRefused =
       change === 'renames' || change === 'reorders' || (change !== undefined && strictSteps);
+    const attempts = (isSlow ? scenario.staysSlow : mayBeRefused) ? 5 : 8;
     const settings = {
       leaseMs: scenario.leaseMs,
-      maxFailures: mayBeRefused && !isSlow ? 5 : 8,
+      maxFailures: scenario.hasOneAttempt ? 1 : attempts,
       backoff: { initialMs: 100, maxMs: 100 },
       retention: { maxMessages: 100 },
     };
@@ -137,7 +150,11 @@ class Playthrough implements TrialHost {
     await this.#awaitJobs();
     await this.#stopWorkers();
     this.#cluster.node.close();
+    const tallies: Partial<Record<Tally, number>> = {};
+    for (const each of this.#trials.flatMap((trial) => [...trial.tallies]))
+      tallies[each] = (tallies[each] ?? 0) + 1;
     return {
+      tallies,
       violations: this.#trials.flatMap(({ violation }) => violation ?? []),
       log: this.#log,
       traceHash: createHash('sha1')
@@ -242,7 +259,7 @@ class Playthrough implements TrialHost {
     const { state, result, death, history = [] } = await job.topic.message(job.id);
     trial.checkHistory(history);
     if (state === 'completed') await trial.checkCompleted(result);
-    else if (state === 'dead') trial.checkDead(JSON.stringify(death));
+    else if (state === 'dead') trial.checkDead(JSON.stringify(death), history);
     else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
     if (state === 'completed' || this.scenario.redrive === undefined || redriven.has(trial)) {
       trial.isFinished = true;

@@ -52,12 +52,15 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
     const parts = Object.entries(counts).map(([name, count]) => `${name}: ${count}`);
     return `${parts.join(', ')}, seconds: ${Math.round(process.uptime())}`;
   };
+  const tallies = new Map<string, number>();
   let explained = 0;
   const onEvent = (seed: number, event: TaskEvent): void => {
     if (event.kind === 'simulation') {
       counts.simulations++;
       counts.faults += event.faults;
       counts.runs += event.runs;
+      for (const [name, count] of Object.entries(event.tallies))
+        tallies.set(name, (tallies.get(name) ?? 0) + count);
       if (campaign.showsHashes) print(`Trace of seed ${seed}: ${event.traceHash}`);
     } else if (event.kind === 'failure') {
       counts.failures++;
@@ -82,6 +85,8 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
   const progress = setInterval(() => print(`So far, ${describeCounts()}`), PROGRESS_MS);
   await Promise.all(Array.from({ length: campaign.processes }, work));
   clearInterval(progress);
+  for (const name of [...tallies.keys()].toSorted())
+    print(`Jobs that ${name}: ${tallies.get(name)}`);
   print(`In total, ${describeCounts()}`);
   return counts.failures === 0;
 }

@@ -35,9 +35,11 @@ function printStep({ name, maxFailures, failures, pace, sharedLimiter, body }: S
 }
 
 function printParallel(statement: Extract<Statement, { kind: 'parallel' }>): string {
-  const { name, combinator, branches, limit, joins, ifFirst, otherwise } = statement;
+  const { name, combinator, records, branches, limit, joins, ifFirst, otherwise } = statement;
   const list = `[\n${branches.map((branch) => `${indent(printHelper(branch))},\n`).join('')}]`;
-  const combined = `await Promise.${combinator}(${name})`;
+  const combined = records
+    ? `await job.race(/* ${records} */ '${name}', ${name})`
+    : `await Promise.${combinator}(${name})`;
   return [
     ...(limit === undefined ? [] : [`const limit = pLimit(${limit});`]),
     `const ${name} = ${list};`,

@@ -45,7 +45,8 @@ export const OUTER = 'outer';
 
 export const isOuterStep = (name: string): boolean => name.startsWith(OUTER);
 
-export type Change = 'adds' | 'removes' | 'renames' | 'reorders';
+/** `records` changes no step, but replaces `Promise.race` with `job.race`. */
+export type Change = 'adds' | 'removes' | 'renames' | 'reorders' | 'records';
 
 type Combinator = 'all' | 'allSettled' | 'race' | 'any';
 
@@ -57,6 +58,8 @@ export type Statement =
       readonly kind: 'parallel';
       readonly name: string;
       readonly combinator: Combinator;
+      /** When a `race` uses `job.race`. */
+      readonly records?: 'always' | 'after the deploy' | undefined;
       readonly branches: readonly Block[];
       /** The size of the limiter that `limited` statements in the branches share. */
       readonly limit: number | undefined;
@@ -102,3 +105,12 @@ export type Statement =
 
 export const isConcurrent = (block: Block): boolean =>
   /"kind":"(?:parallel|timeout|helper)"/.test(JSON.stringify(block));
+
+export const hasRace = (block: Block): boolean =>
+  /"combinator":"(?:race|any)"|"kind":"timeout"/.test(JSON.stringify(block));
+
+export const hasNativeRace = (block: Block): boolean =>
+  /"combinator":"(?:race|any)"(?!,"records":"always")|"kind":"timeout"/.test(JSON.stringify(block));
+
+export const hasRecordedRace = (block: Block): boolean =>
+  JSON.stringify(block).includes('"records"');

@@ -57,10 +57,14 @@ export interface Scenario {
   readonly leaseMs: number;
   readonly options: Readonly<Record<'concurrency' | 'idleMs' | 'drainMs', number>>;
   readonly strictSteps: boolean;
+  /** Whether the first failure of a job makes it a dead letter. */
+  readonly hasOneAttempt: boolean;
   readonly change: Change | undefined;
   readonly sharedLimiter: Features['sharedLimiter'];
   /** Whether ordinary work and step functions sometimes take minutes. */
   readonly isSlow: boolean;
+  /** Whether ordinary work can be slow on a retry too. */
+  readonly staysSlow: boolean;
   /** Where an operator redrives the dead letters, after repairing the cause of all failures. */
   readonly redrive: 'same-topic' | 'other-topic' | undefined;
 }
@@ -104,14 +108,22 @@ function troubleCluster(scenario: Scenario): Scenario {
   return { ...scenario, faults, leaseMs: hasLongLease ? LONG_LEASE_MS : LEASE_MS };
 }
 
+/** The seeds that have found bugs lie in this range. They get no `job.race`, single attempt or lasting slowness, which would hide those bugs. */
+const KEPT_SEEDS = { min: 20_000, max: 2_000_000 };
+
 /** Returns the scenario for a seed. Each has only a few unusual features, so that one failure does not hide another. */
 export function generateScenario(seed: number): Scenario {
   const random = new Random('scenario', seed);
   const rarely = <Item>(chance: number, items: readonly Item[]): Item | undefined =>
     random.chance(chance) ? random.pick(items) : undefined;
   const redrive = rarely(0.15, ['same-topic', 'same-topic', 'other-topic'] as const);
+  const extra = new Random('extra', seed);
+  const mayHave = (chance: number): boolean =>
+    extra.chance(chance) && (seed < KEPT_SEEDS.min || seed >= KEPT_SEEDS.max);
+  const changed = rarely(0.2, ['adds', 'adds', 'removes', 'renames', 'reorders'] as const);
   const features = {
-    change: rarely(0.2, ['adds', 'adds', 'removes', 'renames', 'reorders'] as const),
+    change: changed ?? (mayHave(0.05) ? ('records' as const) : undefined),
+    recordsRaces: mayHave(0.5),
     sharedLimiter: rarely(0.15, ['around', 'inside'] as const),
     changesWaits: seed % 4 === 0,
     failsOften: redrive !== undefined,
@@ -151,6 +163,8 @@ export function generateScenario(seed: number): Scenario {
     change,
     sharedLimiter,
     isSlow,
+    staysSlow: mayHave(0.5),
+    hasOneAttempt: mayHave(0.15),
     redrive,
   };
   return hasClusterFaults(seed) ? troubleCluster(scenario) : scenario;

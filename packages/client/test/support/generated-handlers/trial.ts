@@ -18,7 +18,14 @@ import {
   type ViolationKind,
 } from './oracle.ts';
 import { findDifference, readShown } from './output.ts';
-import { type Arrival, type Program, isConcurrent } from './program.ts';
+import {
+  type Arrival,
+  type Program,
+  hasNativeRace,
+  hasRace,
+  hasRecordedRace,
+  isConcurrent,
+} from './program.ts';
 import { Random } from './random.ts';
 import type { Scenario, Situation } from './scenario.ts';
 import { PAYLOAD_SCHEMA, Sender, listEarlySignals } from './signals.ts';
@@ -31,6 +38,15 @@ export interface Violation {
   /** What had happened to the job by then. */
   readonly situations: readonly Situation[];
 }
+
+export type Tally =
+  | 'have a native race'
+  | 'have a native race, and meet a deploy or slow work without strict steps'
+  | 'use job.race'
+  | 'take another branch of a native race'
+  | 'take another branch without a native race'
+  | 'die of changed steps or slow work, with a race and without strict steps'
+  | 'die of changed steps or slow work, without a race or strict steps';
 
 export interface ChildBody {
   readonly trial: number;
@@ -95,6 +111,7 @@ export class Trial {
   /** The first violation. The job's handlers do nothing after it. */
   violation: Violation | undefined;
   readonly situations = new Set<Situation>();
+  readonly tallies = new Set<Tally>();
   /** Where the job is. A redrive changes this. */
   job: { readonly topic: Topic<number>; readonly id: string } | undefined;
   isFinished = false;
@@ -125,8 +142,8 @@ export class Trial {
   #throws = 0;
   /** The message with which the engine has last refused a run. */
   #refusal = '';
-  /** The number of the first run in which a step had to wait for the limiter around it. */
-  #firstQueuedRun = Infinity;
+  /** The winner that each `job.race` has returned. */
+  readonly #winners = new Map<string, number>();
 
   constructor(host: TrialHost, index: number, program: Program) {
     [this.#host, this.index, this.program] = [host, index, program];
@@ -134,10 +151,12 @@ export class Trial {
       disturbances: host.disturbances,
       drainMs: host.scenario.options.drainMs,
       mayGiveUp: () => this.#mayGiveUp,
-      mayGuess: (run) => this.#mayGuess || this.#hasLookalike(run),
+      excusesBranch: () => this.#excuseBranch(),
       durationOf: (name) => this.#durationOf(name),
       report: (kind, text) => this.report(kind, text),
     });
+    if (hasNativeRace(program.body)) this.tallies.add('have a native race');
+    if (hasRecordedRace(program.body)) this.tallies.add('use job.race');
     this.#sender = new Sender({
       seed: program.seed,
       signal: async (name, payload, options) =>
@@ -177,7 +196,9 @@ export class Trial {
     if (this.violation !== undefined) throw new Reject('The job has broken a rule.');
     if (worker.process.hasExited) return never();
     const run = this.oracle.start(worker, delivery.signal);
-    [run.failures, run.isDeployed] = [delivery.failures, worker.isDeployed];
+    run.failures = delivery.failures;
+    if (this.#mayGuess && hasNativeRace(this.program.body))
+      this.tallies.add('have a native race, and meet a deploy or slow work without strict steps');
     this.#checkFailures(delivery);
     const release = (): void => void this.#holders.delete(run);
     if (this.program.holdsResource) {
@@ -235,29 +256,41 @@ export class Trial {
   }
 
   /** Checks a dead letter. Its handler must have thrown, unless the engine has refused the changes of a deploy. */
-  checkDead(death: string): void {
+  checkDead(death: string, history: readonly { readonly kind: string }[]): void {
     const { scenario, situations } = this.#host;
     const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
     this.oracle.confirmErrors();
+    // `checkHistory` decides whether the lease was allowed to expire.
+    if (scenario.hasOneAttempt && history.at(-1)?.kind === 'lease-expired') return;
     // A worker that was frozen can start its stale delivery after the run that decides the job.
     const lastStartMs = this.oracle.runs.at(-2)?.replacedMs ?? 0;
     const ended = this.oracle.runs.filter(({ endedMs }) => endedMs >= lastStartMs);
     if (ended.some(({ outcome }) => outcome?.startsWith('threw'))) return;
-    // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
-    if (scenario.sharedLimiter === 'around' && this.oracle.runs.at(-1)?.wasRefused === true) return;
+    const { body } = this.program;
     // A run that has given up on a competing step may start no step while a later removed step is missing too. It may end,
     // unless the removed step looks like the winner of a race.
     const removed = [...this.oracle.activities.keys()].filter((name) => name.startsWith('changed'));
     const isDoubtful =
       scenario.change === 'removes' &&
       removed.length > 1 &&
-      isConcurrent(this.program.body) &&
       (this.#refusal.includes('It then called') ||
         removed.some((name) => this.oracle.hasWonRace(name)));
-    if (!(isChanged || isDoubtful || scenario.strictSteps) || !situations.has('a deploy'))
+    const hasChanged = situations.has('a deploy') && scenario.change !== 'records';
+    const hasNoCure = scenario.hasOneAttempt || scenario.staysSlow;
+    const isExplained =
+      // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
+      scenario.sharedLimiter === 'around' ||
+      (this.#wasSlow && hasNoCure) ||
+      (hasChanged && (isChanged || isDoubtful || scenario.strictSteps || scenario.hasOneAttempt));
+    const mayBeRefused = scenario.strictSteps || isConcurrent(body);
+    if (!isExplained || !mayBeRefused || !this.oracle.runs.some(({ wasRefused }) => wasRefused))
       this.report(
         'ends wrongly',
         `The job is a dead letter, but its last run did not throw. ${death} ${this.#refusal}`,
+      );
+    else if (!scenario.strictSteps)
+      this.tallies.add(
+        `die of changed steps or slow work, ${hasRace(body) ? 'with a race and without' : 'without a race or'} strict steps`,
       );
   }
 
@@ -322,31 +355,17 @@ export class Trial {
   /** Whether the engine may get calls for which no order of results is certainly right, and is allowed to continue. */
   get #mayGuess(): boolean {
     const { scenario, situations } = this.#host;
-    const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
-    return !scenario.strictSteps && (this.#wasSlow || (isChanged && situations.has('a deploy')));
+    const hasChanged = situations.has('a deploy') && scenario.change !== 'records';
+    return !scenario.strictSteps && (this.#wasSlow || hasChanged);
   }
 
-  /** Returns whether a deploy's steps ran beside a new call, which looks added, or instant work, which looks removed. */
-  #hasLookalike(run: Run): boolean {
-    const { scenario, situations } = this.#host;
-    // A call is still new if the run that made it was refused, or handed its job back, before it had an effect.
-    const isVoid = (each: Run): boolean =>
-      each === run || each.wasRefused || (each.isDeployed && each.committed === 0);
-    const isNew = ([name]: Run['seen'][number]): boolean => {
-      const { calls = [], executions = [] } = this.oracle.activities.get(name) ?? {};
-      const caller = calls.find((call) => call.atMs < call.run.endedMs)?.run;
-      // A function that no earlier run has finished may not be recorded.
-      const isUnrecorded =
-        executions.length > 0 && executions.every((each) => isVoid(each.run) || !each.outcome);
-      return (
-        !name.startsWith('changed') && ((caller !== undefined && isVoid(caller)) || isUnrecorded)
-      );
-    };
-    return (
-      !scenario.strictSteps &&
-      situations.has('a deploy') &&
-      (run.hasInstantWork || run.seen.some(isNew))
-    );
+  /** Counts a changed branch that is a documented limit. The first error of `Promise.all` also depends on the order. */
+  #excuseBranch(): boolean {
+    const { body } = this.program;
+    if (!this.#mayGuess || !isConcurrent(body)) return false;
+    this.#log('takes another branch within the documented limits');
+    this.tallies.add(`take another branch ${hasNativeRace(body) ? 'of' : 'without'} a native race`);
+    return true;
   }
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
@@ -414,18 +433,12 @@ export class Trial {
   /** Resolves after ordinary work, which takes another time in each run. */
   #io(run: Run, worker: TrialWorker, name: string, mayBeSlow: boolean): Promise<void> {
     const random = new Random('io', this.program.seed, name, run.number);
-    // Without strict steps, work that is slow again on a retry cannot be told from a deploy.
-    const isPersistent = run.failures > 0 && !this.#host.scenario.strictSteps;
+    const { scenario } = this.#host;
+    const hasRecovered = run.failures > 0 && !scenario.strictSteps && !scenario.staysSlow;
     const isSlow =
-      mayBeSlow &&
-      !isPersistent &&
-      this.#host.scenario.isSlow &&
-      random.chance(run.number > 1 ? 0.4 : 0.1);
+      mayBeSlow && !hasRecovered && scenario.isSlow && random.chance(run.number > 1 ? 0.4 : 0.1);
     if (isSlow) this.situations.add('slow ordinary work');
-    else if (random.chance(0.25)) {
-      run.hasInstantWork = true;
-      return Promise.resolve();
-    }
+    else if (random.chance(0.25)) return Promise.resolve();
     return this.#delay(worker, pickMs(random, isSlow ? SLOW_MS : IO_MS));
   }
 
@@ -479,7 +492,7 @@ export class Trial {
 
   /** Runs a task with a permit, which is also given back when `job.signal` aborts. */
   #share<Result>(run: Run, worker: TrialWorker, task: () => Promise<Result>): Promise<Result> {
-    const [{ signal }, askedMs] = [run, performance.now()];
+    const { signal } = run;
     const isAround = this.#host.scenario.sharedLimiter === 'around';
     if (isAround) this.oracle.excusedUntilMs = Infinity;
     const cancel = worker.process.after(WAIT_MS[1], () => {
@@ -489,7 +502,6 @@ export class Trial {
       () =>
         new Promise<Result>((resolve, reject) => {
           cancel();
-          if (isAround) this.#noteAdmission(run, performance.now() > askedMs);
           signal.throwIfAborted();
           const abort = (): void => reject(signal.reason);
           signal.addEventListener('abort', abort);
@@ -500,10 +512,16 @@ export class Trial {
     );
   }
 
-  /** Notes a permit. To the engine, a wait for it is ordinary work, which a later run can skip like a cache hit. */
-  #noteAdmission(run: Run, hasWaited: boolean): void {
-    if (hasWaited) this.#firstQueuedRun = Math.min(this.#firstQueuedRun, run.number);
-    else run.hasInstantWork ||= run.number > this.#firstQueuedRun;
+  /** Checks that `job.race` never changes its winner. With strict steps, the winner counts only once a run has acted on it. */
+  #checkWinner(run: Run, worker: TrialWorker, name: string, winner: number): void {
+    if (!this.#isLive(run, worker) || this.#host.scenario.strictSteps) return;
+    const recorded = this.#winners.get(name) ?? winner;
+    this.#winners.set(name, recorded);
+    if (winner !== recorded)
+      this.report(
+        'changes the winner of job.race',
+        `Branch ${winner} of ${name} has won after branch ${recorded}.`,
+      );
   }
 
   #jobOf(delivery: Delivery<number>, run: Run, worker: TrialWorker): Job {
@@ -580,6 +598,20 @@ export class Trial {
         return track([call, 'wait', timeoutMs ?? Infinity], () =>
           delivery.waitForSignal(name, { timeoutMs }),
         );
+      },
+      race: async (name, branches) => {
+        // A winner that fails is identified by its error.
+        const outcomes = branches.map((branch, index) =>
+          branch.catch((error: unknown) => Promise.reject(new Error(`${index}`, { cause: error }))),
+        );
+        const winner = await delivery.race(name, outcomes).catch(async (error: Error) => error);
+        if (!(winner instanceof Error)) {
+          this.#checkWinner(run, worker, name, Number(winner.key));
+          return String(winner.value);
+        }
+        if (!/^\d$/.test(winner.message)) throw winner;
+        this.#checkWinner(run, worker, name, Number(winner.message));
+        throw winner.cause;
       },
       progress: (name) => delivery.progress(name),
       signals: (queue, arrivals, done) => {
