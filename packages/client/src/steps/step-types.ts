@@ -13,7 +13,7 @@ export type Recorded<Value> = unknown extends Value
       : Value extends string | number | boolean
         ? Value
         : Value extends readonly unknown[]
-          ? { [Index in keyof Value]: Recorded<Value[Index]> }
+          ? { [Index in keyof Value]: RecordedItem<Value[Index]> }
           : Value extends object
             ? {
                 [
@@ -25,6 +25,9 @@ export type Recorded<Value> = unknown extends Value
                 ]: Recorded<Value[Name]>;
               }
             : Value;
+
+/** JSON stores `undefined` in an array as `null`. */
+type RecordedItem<Item> = Item extends void ? null : Recorded<Item>;
 
 /** The type of the results of a topic's jobs. */
 export type ResultOf<Target> = Target extends { waitFor(id: string): Promise<infer Result> }

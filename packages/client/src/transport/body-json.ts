@@ -2,7 +2,8 @@ import { asSentence, hasCode, RrmqError } from '../common/error.ts';
 
 /**
  * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or
- * `{}`, so such values are rejected here. As usual, `undefined` properties and symbol keys are omitted.
+ * `{}`, so such values are rejected here. As usual, `undefined` properties and symbol keys are omitted, and
+ * `undefined` in an array becomes `null`.
  */
 
 /** Values nested deeper than this are checked on the slow path, which detects circular references. */
@@ -13,6 +14,8 @@ interface JsonRules {
   readonly unlimitedFields?: ReadonlySet<string>;
   /** Whether to reject a `Buffer`, whose `toJSON` method would turn it into an object. */
   readonly refusesBuffers?: boolean;
+  /** Whether to reject `undefined` in an array. */
+  readonly refusesUndefined?: boolean;
 }
 
 /**
@@ -118,7 +121,10 @@ const UNLIMITED_FIELDS: ReadonlySet<string> = new Set([
  * @throws {RrmqError} `invalid-body`
  */
 export function encodeOptions(options: unknown): string {
-  return encodeJson('options', options, { unlimitedFields: UNLIMITED_FIELDS });
+  return encodeJson('options', options, {
+    unlimitedFields: UNLIMITED_FIELDS,
+    refusesUndefined: true,
+  });
 }
 
 /**
@@ -141,8 +147,9 @@ export function encodeJson(name: string, value: unknown, rules?: JsonRules): str
     const path = holder === undefined ? name : holder + stepTo(this, key);
     if (rules?.refusesBuffers === true && isBinary(this[key]))
       throw notJson(`${path} is binary data. Encode it as base64`);
-    const isLeftOut = serialized === undefined && holder !== undefined && !Array.isArray(this);
-    const loss = isLeftOut ? undefined : describeLoss(this[key], serialized);
+    const isRequired = holder === undefined || (rules?.refusesUndefined && Array.isArray(this));
+    if (serialized === undefined && !isRequired) return undefined;
+    const loss = describeLoss(this[key], serialized);
     if (loss !== undefined) throw notJson(`${path} is ${loss}`);
     if (typeof serialized === 'object' && serialized !== null) paths.set(serialized, path);
     return serialized;

@@ -134,12 +134,67 @@ describe('onCompleted', () => {
   });
 });
 
-it('a handler that ends with Promise.all over void calls does not fail its waiting caller', async () => {
-  jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const topic = await createTopic();
-  await using _ = topic.consume(({ body }) => [undefined, body ?? [undefined]], QUIET);
-  expect(await topic.publishAndWait(null)).toBeUndefined();
-  await expect(topic.publishAndWait('data')).rejects.toMatchObject({ code: 'result-dropped' });
+describe('undefined in an array', () => {
+  const list = [undefined, { holes: Array(1) }, 'data'];
+  const stored = [null, { holes: [null] }, 'data'];
+
+  it('becomes null in a body, a follow-up message and a result', async () => {
+    const [topic, next] = [await createTopic(), await createTopic()];
+    await using _ = topic.consume((job) => {
+      job.publish(next, list);
+      return [job.body, list];
+    });
+    expect(await topic.publishAndWait(list)).toEqual([stored, stored]);
+    await next.publishMany([{ body: list }]);
+    expect(await next.receive({ max: 2 })).toMatchObject([{ body: stored }, { body: stored }]);
+  });
+
+  it('becomes null in progress, output and signals', async () => {
+    const topic = await createTopic();
+    const { id } = await topic.publish(1);
+    await topic.signal(id, 'go', list);
+    await using _ = topic.consume(async (job) => {
+      job.emit(list);
+      await job.progress(list);
+      return [await job.waitForSignal('go'), (await topic.message(id)).progress];
+    });
+    expect(await topic.waitFor(id)).toEqual([stored, stored]);
+    expect((await topic.output(id).next()).value).toMatchObject({ value: stored });
+  });
+
+  it('becomes null in the result of a step or a child, on the first run and on a resume', async () => {
+    const [topic, child] = [await createTopic(), await createTopic()];
+    const seen: null[][] = [];
+    const sendAll = jest.fn(() => Promise.all([Promise.resolve(), Promise.resolve()]));
+    child.consume(sendAll);
+    await using _ = topic.consume(async (job) => {
+      seen.push(await job.step('step', sendAll), (await job.call('child', child, 1)) as null[]);
+      if (seen.length === 2) throw new Snooze(0);
+    });
+    await topic.publishAndWait(1);
+    expect(seen).toEqual(Array.from({ length: 4 }, () => [null, null]));
+    expect(sendAll).toHaveBeenCalledTimes(2);
+  });
+
+  it('becomes null in the body and the result of a flow step', async () => {
+    const topic = await createTopic();
+    await using _ = topic.consume(async (job) => [job.body, undefined, await job.results()]);
+    const { id } = await client.flows.publish([
+      { name: 'first', topic, body: list },
+      { name: 'second', topic, body: 2, after: ['first'] },
+    ]);
+    await client.flows.wait(id);
+    expect(await client.flows.step(id, 'second')).toMatchObject({
+      result: [2, null, { first: [stored, null, {}] }],
+    });
+  });
+
+  it('is refused in the options of a request', async () => {
+    const topic = await createTopic();
+    await expect(topic.deadLetters.redrive({ ids: [undefined as never] })).rejects.toMatchObject({
+      code: 'invalid-body',
+    });
+  });
 });
 
 describe('onFailed', () => {

@@ -36,7 +36,7 @@ describe('without a database', () => {
     const session = await postgres.pool.connect();
     for (const end of ['ROLLBACK', 'COMMIT']) {
       await session.query('BEGIN');
-      await enqueue(session, 'jobs', end);
+      await enqueue(session, 'jobs', [end, undefined]);
       await session.query(end);
     }
     session.release();
@@ -46,6 +46,9 @@ describe('without a database', () => {
       (await client.topic('jobs').receive({ max: 10, waitMs: 100 })).at(0),
     );
     await relay.stop();
-    expect([first.body, (await client.topics.get('jobs')).stats.published]).toEqual(['COMMIT', 1]);
+    expect([first.body, (await client.topics.get('jobs')).stats.published]).toEqual([
+      ['COMMIT', null],
+      1,
+    ]);
   });
 });
