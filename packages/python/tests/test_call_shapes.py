@@ -1,8 +1,10 @@
 """Calls in the form of Celery or another queue either work, or show the right call."""
 
+import enum
 import functools
 import inspect
 import re
+import uuid
 from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any
@@ -89,6 +91,27 @@ def test_a_job_needs_no_body_and_a_decorator_can_supply_arguments(topic: rrmq.To
     topic.start(handle)
     assert topic.publish_and_wait(name="cleanup") == ["cleanup", None]
     assert topic.wait_for(topic.publish().id) == [None, None]
+
+
+def test_a_mapping_with_a_helper_function_runs_its_handlers_after_one_warning(
+    topic: rrmq.Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    handlers: Any = {"welcome": lambda job: "sent", "helper": task}
+    topic.start(handlers)
+    assert topic.publish_and_wait(name="welcome") == "sent"
+    assert caplog.text.count("def task(job)") == 1
+
+
+def test_an_id_can_be_bytes_and_the_name_of_a_signal_can_be_an_enum_or_a_uuid(topic: rrmq.Topic) -> None:
+    class Signal(enum.Enum):
+        APPROVAL = "approval"
+
+    untyped: Any = topic
+    id, order = topic.publish().id.encode(), uuid.uuid4()
+    assert untyped.signal(id, Signal.APPROVAL, 1) and untyped.signal(id, order, 2)
+    topic.start(lambda job: [job.wait_for_signal("approval"), job.wait_for_signal(str(order))])
+    assert untyped.wait_for(id) == [1, 2]
+    assert list(untyped.output(id)) == []
 
 
 def test_the_advice_for_task_id_and_max_retries_keeps_their_meaning(topic: rrmq.Topic) -> None:

@@ -80,12 +80,12 @@ class AsyncTopic(BaseTopic[Body, Result]):
         code is "result-dropped". A client waits for up to 128 results at once, and further waits take turns.
         """
         refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
-        check_id(id, "wait_for(receipt.id)")
+        id = check_id(id, "wait_for(receipt.id)")
         return self._load_result(await await_on(self._wait_for(id, timeout)))
 
     async def message(self, id: str) -> StoredMessage[Body, Result]:
         """Returns a job in any state, or raises `RrmqError` with the code "unknown-message"."""
-        check_id(id, "message(receipt.id)")
+        id = check_id(id, "message(receipt.id)")
         return await await_on(self._jobs.get(id))
 
     async def steps(self, id: str) -> list[dict[str, Any]]:
@@ -105,7 +105,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
     async def cancel(self, id: str, *, free_dedup_id: bool = False) -> None:
         """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message"."""
-        check_id(id, "cancel(receipt.id)")
+        id = check_id(id, "cancel(receipt.id)")
         await await_on(self._jobs.cancel(id, free_dedup_id))
 
     async def signal(
@@ -115,7 +115,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
         With `append`, the signal is queued for `job.signals`, and only a repeated `dedup_id` is a duplicate.
         """
-        check_id(id, "signal(receipt.id, name, payload)")
+        id = check_id(id, "signal(receipt.id, name, payload)")
         return await await_on(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
     def output(self, id: str, **options: Unpack[OutputOptions]) -> AsyncGenerator[OutputEvent, None]:
@@ -124,7 +124,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
         The reader reads ahead, so a slow loop loses nothing. It uses one connection, which
         leaving the loop releases within two seconds. If you keep the iterator, call its `aclose` method.
         """
-        check_id(id, "output(receipt.id)")
+        id = check_id(id, "output(receipt.id)")
         return OutputReader(self._sender, self.name, id, options).read_async()
 
     def start(

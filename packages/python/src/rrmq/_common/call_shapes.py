@@ -4,6 +4,8 @@ import inspect
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from .log import log
+
 # The default body of a job, which handlers receive as `None`.
 NO_BODY: Any = None
 
@@ -65,22 +67,35 @@ def refuse_extra(extra: tuple[object, ...], usage: str) -> None:
 
 
 def check_id(id: object, usage: str) -> str:
-    if not isinstance(id, str) or not id:
+    """Returns a job's ID as a string. A store such as Redis returns it as bytes."""
+    if not isinstance(id, str | bytes) or not id:
         raise TypeError(f"Expected a job's ID, as in {usage}, but got {id!r}.")
-    return id
+    return id if isinstance(id, str) else id.decode()
+
+
+def _find_problem(function: object) -> str | None:
+    # A decorator can supply arguments, so the function that it wraps does not count.
+    if inspect.isfunction(function) and "__signature__" not in vars(function):
+        try:
+            inspect.signature(function, follow_wrapped=False).bind(None)
+        except TypeError:
+            return (
+                f"A handler takes the job as its only argument, as in def {function.__name__}(job). "
+                "Read the data from job.body."
+            )
+    return None
 
 
 def check_takes_job(handler: object) -> None:
-    """Refuses a function that no job could call, such as a task that takes its data as arguments."""
-    for function in handler.values() if isinstance(handler, Mapping) and not callable(handler) else [handler]:
+    """Refuses a worker if no job could call any of its functions, and warns if that is true of only some."""
+    functions = (
+        list(handler.values()) if isinstance(handler, Mapping) and not callable(handler) else [handler]
+    )
+    for function in functions:
         if isinstance(function, str):
             raise TypeError(f"Expected a function, as in {START_USAGE}, but got {function!r}.")
-        # A decorator can supply arguments, so the function that it wraps does not count.
-        if inspect.isfunction(function) and "__signature__" not in vars(function):
-            try:
-                inspect.signature(function, follow_wrapped=False).bind(None)
-            except TypeError:
-                raise TypeError(
-                    f"A handler takes the job as its only argument, as in def {function.__name__}(job). "
-                    "Read the data from job.body."
-                ) from None
+    problems = [problem for function in functions if (problem := _find_problem(function))]
+    if problems and len(problems) == len(functions):
+        raise TypeError(problems[0])
+    if problems:
+        log.warning("Jobs for %d of the worker's handlers will fail. %s", len(problems), problems[0])

@@ -78,7 +78,8 @@ def _check_size(data: bytes, bytes_max: int | None) -> bytes:
 
 
 def encode_signal(name: str, payload: object, append: bool, dedup_id: str | None) -> bytes:
-    if not isinstance(name, str):
+    # JSON also turns an enum member or a UUID into a string.
+    if not to_json(name).startswith(b'"'):
         raise TypeError(f"Expected a signal's name, as in signal(id, name, payload), but got {name!r}.")
     fields: Json = {"name": name, "payload": payload, **({"append": True} if append else {})}
     if dedup_id is not None:
