@@ -1,4 +1,4 @@
-import { Inject } from '@nestjs/common';
+import { Inject, Logger } from '@nestjs/common';
 import {
   type HandleOptions,
   type Handler,
@@ -57,11 +57,15 @@ export const wrongCall = (reason: string): RrmqError =>
 /** Every definition and handle has this key, whichever copy of the SDK created it. */
 const SCHEMA = Symbol.for('rrmq.topic-schema');
 
-export function getTopicName(topic: TopicReference): string {
+/** Refuses an object from which the client cannot create a handle, such as the options of a Bull queue. */
+export function checkTopic(topic: TopicReference): void {
   if (typeof topic === 'object' && topic !== null && !Reflect.has(topic, SCHEMA))
     throw wrongCall(
       "Pass each topic as a name or as a definition from defineTopic(), as in registerTopics('emails') and @Processor('emails', { concurrency: 5 }).",
     );
+}
+
+export function getTopicName(topic: TopicReference): string {
   const name = typeof topic === 'string' ? topic : topic?.name;
   if (typeof name === 'string') return name;
   throw new TypeError(
@@ -115,11 +119,13 @@ export function Processor(
   topic: TopicReference,
   options: ProcessorOptions = {},
 ): ClassDecorator & MethodDecorator {
-  if (typeof options !== 'object' || options === null)
-    throw wrongCall(
-      "@Processor() expects an object with options, as in @Processor('emails', { name: 'welcome', concurrency: 5 }).",
-    );
-  return addRole({ decorator: 'Processor', topic, options });
+  checkTopic(topic);
+  if (typeof options === 'object' && options !== null)
+    return addRole({ decorator: 'Processor', topic, options });
+  new Logger('Processor').warn(
+    "@Processor() ignores a second argument that is not an object. Pass options, as in @Processor('emails', { name: 'welcome', concurrency: 5 }).",
+  );
+  return addRole({ decorator: 'Processor', topic, options: {} });
 }
 
 /**

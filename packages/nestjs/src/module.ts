@@ -1,7 +1,7 @@
 import { type DynamicModule, Module, type Type } from '@nestjs/common';
 import { DiscoveryModule, DiscoveryService, ModulesContainer } from '@nestjs/core';
 import { RrmqConsumers } from './consumers.ts';
-import { RRMQ_CLIENT, type TopicReference, getTopicToken } from './decorators.ts';
+import { RRMQ_CLIENT, type TopicReference, checkTopic, getTopicToken } from './decorators.ts';
 import { RrmqLifecycle } from './lifecycle.ts';
 import {
   ConfigurableModuleClass,
@@ -26,6 +26,7 @@ export class RrmqModule {
 
   /** Makes topics available to `@InjectTopic` in the importing module, and creates the missing ones at startup. */
   static registerTopics(...topics: readonly TopicReference[]): DynamicModule {
+    for (const topic of topics) checkTopic(topic);
     const providers = topics.map((topic) => ({
       provide: getTopicToken(topic),
       inject: [RrmqLifecycle],

@@ -1,7 +1,9 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, MetadataScanner, ModuleRef } from '@nestjs/core';
 import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
-import { type Role, decoratedClasses, readRoles, wrongCall } from './decorators.ts';
+import { isObservable } from 'rxjs';
+import { type Role, decoratedClasses, readRoles } from './decorators.ts';
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number];
 type Method = (job: object, ...rest: unknown[]) => unknown;
@@ -55,9 +57,6 @@ function warnOfHiddenProcessors(
   }
 }
 
-/** Matches a method whose second parameter is Bull's callback. The SDK sees only a wrapper, so it cannot check this. */
-const TAKES_CALLBACK = /^[^(]*\([^()]*,\s*(?:done|cb|callback)\s*,?\s*\)/;
-
 function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
   const methods = new MetadataScanner().getAllMethodNames(prototype);
   const candidates = [
@@ -69,12 +68,7 @@ function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
     const { name } = prototype.constructor;
     const owner = isSingleton(wrapper) ? (wrapper.instance as Methods) : prototype;
     if (typeof owner[method] !== 'function') throw createMissingMethodError(name);
-    const isProcessor = roles.some(({ decorator }) => decorator === 'Processor');
-    if (isProcessor && TAKES_CALLBACK.test(String(owner[method])))
-      throw wrongCall(
-        `${name}.${method} must return or throw instead of calling a callback, as in async ${method}(job).`,
-      );
-    const found = { label: `${name}.${method}`, call: createCaller(wrapper, name, method) };
+    const found = { label: `${name}.${method}`, call: createCaller(wrapper, name, method, roles) };
     return roles.map((role) => ({ ...role, ...found }));
   });
 }
@@ -84,10 +78,30 @@ const createMissingMethodError = (name: string): TypeError =>
     `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
   );
 
-function createCaller(wrapper: Wrapper, name: string, method: string): Method {
+/** The SDK waits as long before it acks the first job of a handler that may expect a callback. */
+const CALLBACK_WAIT_MS = 1000;
+
+function createCaller(
+  wrapper: Wrapper,
+  name: string,
+  method: string,
+  roles: readonly Role[],
+): Method {
+  const timeouts = roles.map(({ options }) => (options.jobTimeoutMs ?? Infinity) / 2);
+  let waited: Promise<void> | undefined;
   const call = (instance: Methods, ...args: Parameters<Method>): unknown => {
     if (typeof instance[method] !== 'function') throw createMissingMethodError(name);
-    return instance[method](...args);
+    const result = instance[method](...args);
+    const isAsync =
+      typeof (result as PromiseLike<unknown> | null)?.then === 'function' || isObservable(result);
+    // The SDK sees only a wrapper, so it cannot warn of a method in the form of Bull's `(job, done)`.
+    if (isAsync || instance[method].length <= args.length) return result;
+    if (waited === undefined)
+      new Logger(name).warn(
+        `${name}.${method} has a second parameter and returned no promise. It gets no callback, and its job is acked when it returns. If it starts asynchronous work, return a promise.`,
+      );
+    waited ??= delay(Math.min(CALLBACK_WAIT_MS, ...timeouts));
+    return waited.then(() => result);
   };
   const { host } = wrapper;
   if (host === undefined || isSingleton(wrapper))

@@ -402,18 +402,42 @@ describe('the NestJS module', () => {
     await expect(start([Empty])).rejects.toThrow('Empty has @Processor() but no process() method.');
   });
 
-  @Processor('callbacks')
-  class WithCallback {
-    process(_: unknown, done: () => void): void {
-      done();
+  it('runs methods with a second parameter, and warns once of the one that returns no promise', async () => {
+    using warn = jest.spyOn(Logger.prototype, 'warn').mockImplementation(() => undefined);
+    const topic = defineTopic('callbacks', { settings });
+    @Injectable()
+    class Worker {
+      @InjectClient() readonly client!: RrmqClient;
+
+      @Processor(topic, { name: 'async' })
+      async shared(_: unknown, callback?: () => string): Promise<string> {
+        return callback?.() ?? 'async';
+      }
+
+      @Processor(topic, { name: 'sync' })
+      immediate(_: unknown, done?: () => string): string {
+        return done?.() ?? 'sync';
+      }
     }
-  }
+    const app = await start([Worker]);
+    const handle = app.get(Worker).client.topic(topic);
+    for (const name of ['async', 'sync', 'sync'])
+      expect(await handle.publishAndWait([undefined], { name })).toBe(name);
+    await app.close();
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('Worker.immediate has a second')]]);
+  });
+
+  it('warns of options that are not an object, and injects a topic by any object with its name', () => {
+    using warn = jest.spyOn(Logger.prototype, 'warn').mockImplementation(() => undefined);
+    Processor('a', false as never);
+    InjectTopic({ name: 'a' } as never);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("{ name: 'welcome', concurrency")]]);
+  });
 
   it.each<[string, () => unknown]>([
     ["registerTopics('emails')", () => RrmqModule.registerTopics({ name: 'a' } as never)],
-    ["{ name: 'welcome', concurrency: 5 }", () => Processor('a', 'welcome' as never)],
+    ["@Processor('emails', {", () => Processor({ name: 'a' } as never)],
     ['forRoot({ urls:', () => start([], { urls: undefined, connection: {} } as never)],
-    ['async process(job)', () => start([WithCallback])],
   ])("refuses a call in the form of Nest's Bull modules, and shows %s", async (text, call) => {
     await expect(Promise.resolve().then(call)).rejects.toMatchObject({
       code: 'invalid-parameter',
