@@ -20,7 +20,7 @@ import type { ConsumeOptions, ConsumerParts, HandleOptions } from './consuming/c
 import type { Delivery } from './consuming/jobs/delivery.ts';
 import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
 import type { SettleRequest } from './consuming/settling/manual-settling.ts';
-import type { Handlers } from './consuming/named-handlers.ts';
+import type { HandlerMethods, Handlers } from './consuming/named-handlers.ts';
 import { noteWait } from './consuming/jobs/handler-context.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
 import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './admin/job-filter.ts';
@@ -43,15 +43,9 @@ import { type StoredMessage, storedMessage } from './messages/stored-message.ts'
 import { type OutputEvent, type OutputOptions, announceNotice } from './waiting/output-reader.ts';
 import { Moves } from './admin/moves.ts';
 import { bindMethods } from './common/bound-methods.ts';
-import {
-  checkBodyFirst,
-  isIteration,
-  isObject,
-  withBody,
-  wrongCall,
-} from './common/call-shapes.ts';
+import { selectOptions, wrongCall } from './common/call-shapes.ts';
 import { invalidCall } from './common/error.ts';
-import { checkOptions } from './common/option-check.ts';
+import { checkOptions, isObject } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import { type CallOptions, roundDelay } from './common/options.ts';
 import { type PublishOptions, notAnArray } from './publishing/publishing.ts';
@@ -178,8 +172,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     this.deadLetters = new DeadLetters(name, parts.api);
     this.moves = new Moves(name, parts.api);
     this.#results = new JobResults(name, parts.api, parts.waits, result);
-    for (const each of [this, this.deadLetters, this.moves])
-      bindMethods(each, { enumerable: true });
+    for (const each of [this, this.deadLetters, this.moves]) bindMethods(each);
   }
 
   /** Used internally to create the topic. */
@@ -205,13 +198,9 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * has `ordered` set, all messages are published in call order.
    */
   publish(body: Input, options?: PublishOptions): Promise<PublishReceipt>;
-  publish(
-    body: unknown = null,
-    given: PublishOptions = {},
-    extra?: unknown,
-  ): Promise<PublishReceipt> {
+  publish(body: unknown, given?: PublishOptions, extra?: unknown): Promise<PublishReceipt> {
     try {
-      const options = selectOptions('publish', body, given, extra);
+      const options = selectOptions('publish', '', OPTIONS.publish, [body, given, extra]);
       this.#producer ??= new TopicProducer(this.name, this.#schema, this.#parts.publishing);
       return this.#producer.publish(body, options);
     } catch (error) {
@@ -233,12 +222,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   ): Promise<PublishReceipt[]> {
     try {
       if (!Array.isArray(messages)) throw notAnArray();
-      // Unlike `map`, `Array.from` also visits the holes of a sparse array.
-      const complete = Array.from(messages as readonly NewMessage[], (each) =>
-        withBody('A message', each, OPTIONS.message),
-      );
+      for (const each of messages as readonly NewMessage[])
+        if (each?.body === undefined) checkOptions('A message', each, OPTIONS.message);
       this.#producer ??= new TopicProducer(this.name, this.#schema, this.#parts.publishing);
-      return this.#producer.publishMany(complete, options);
+      return this.#producer.publishMany(messages, options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -250,12 +237,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * message is published, the time limit is that of `publish`.
    */
   publishAndWait(body: Input, options?: PublishOptions): Promise<Result>;
-  async publishAndWait(
-    body: unknown = null,
-    given: PublishOptions = {},
-    extra?: unknown,
-  ): Promise<Result> {
-    const options = selectOptions('publishAndWait', body, given, extra);
+  async publishAndWait(body: unknown, given?: PublishOptions, extra?: unknown): Promise<Result> {
+    const options = selectOptions('publishAndWait', '', OPTIONS.publish, [body, given, extra]);
     checkOptions('publishAndWait()', options, OPTIONS.publish);
     noteWait(this.name);
     const prepare = (isDeferred: boolean): Publish => {
@@ -278,10 +261,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * if the topic has no retention. A client can wait for thousands of jobs at once, because long waits share a few
    * connections.
    */
-  waitFor(ref: JobRef, options?: CallOptions): Promise<Result>;
-  async waitFor(ref: JobRef, options: CallOptions = {}, extra?: unknown): Promise<Result> {
-    if (typeof options === 'number' && !isIteration(ref, options, extra))
-      throw wrongCall('waitFor', 'its timeout as an option', 'id, { timeoutMs: 5000 }');
+  async waitFor(ref: JobRef, options: CallOptions = {}): Promise<Result> {
     checkOptions('waitFor()', options, OPTIONS.read);
     noteWait(this.name);
     return this.#results.waitFor(encodeRef(ref), options);
@@ -298,7 +278,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     payload: unknown = null,
     options: SignalOptions = {},
   ): Promise<{ duplicate: boolean }> {
-    if (typeof name !== 'string') throw wrongCall('signal', 'a name', 'id, name, payload');
+    // The name may be an object that JSON turns into a string, such as a database ID.
+    if (JSON.stringify(name)?.[0] !== '"') throw wrongCall('signal', 'a name', 'id, name, payload');
     checkOptions('signal()', options, OPTIONS.signal);
     // Earlier releases reject the field even if it is `false`.
     const append = options.append === false ? undefined : options.append;
@@ -417,10 +398,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * Starts a consumer that calls `handler` for each message. The message is acked when the handler resolves, and
    * retried later if it throws. If the topic has retention, the handler's return value is stored as the result.
    *
-   * To run one handler per job name, pass an object of handlers. A job with any other name fails its attempt.
+   * To run one handler per job name, pass an object of handlers or an instance of a class. A job with any other name fails its attempt.
    */
-  consume(
-    handler: Handler<Body, Result> | Handlers<Body, Result>,
+  consume<Name extends string = never>(
+    handler: Handler<Body, Result> | Handlers<Body, Result> | HandlerMethods<Name, Body, Result>,
     options?: HandleOptions<Body>,
   ): HandlerConsumer<Body>;
   consume(...args: ConsumeArguments<Body>): Consumer<Body> | HandlerConsumer<Body> {
@@ -592,16 +573,4 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   #locate(ref: JobRef): { topic: string; id: string } {
     return { topic: this.name, id: encodeRef(ref) };
   }
-}
-
-/** Checks the arguments of a publish, and returns its options. */
-function selectOptions(
-  method: string,
-  body: unknown,
-  options: PublishOptions,
-  extra: unknown,
-): PublishOptions {
-  if (isIteration(body, options, extra)) return {};
-  checkBodyFirst(method, '', OPTIONS.publish, [body, options, extra]);
-  return options;
 }

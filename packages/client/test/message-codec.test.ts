@@ -116,7 +116,7 @@ describe('A body', () => {
   cyclic.self = [cyclic];
 
   it.each<[unknown, string]>([
-    [undefined, 'body is undefined'],
+    [{ toJSON: () => undefined }, 'body is undefined'],
     [() => 1, 'body is a function'],
     [Number.NaN, 'body is NaN'],
     [Promise.resolve(1), 'body is a Promise. Await it first.'],

@@ -9,7 +9,7 @@ import {
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { explainOutdated, requestWith, requireFeature } from '../transport/feature-support.ts';
 import type { Waits } from '../waiting/waits.ts';
-import { withBody, wrongCall } from '../common/call-shapes.ts';
+import { wrongCall } from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { type JobRef, encodeRef } from '../common/job-ref.ts';
 import { encodeJson } from '../transport/body-json.ts';
@@ -188,8 +188,7 @@ export class FlowsClient {
     name: string,
     options: CallOptions = {},
   ): Promise<FlowStepInfo<Result>> {
-    if (typeof name !== 'string' || name === '')
-      throw wrongCall('flows.step', 'the name of a step', 'id, name');
+    if ((name ?? '') === '') throw wrongCall('flows.step', 'the name of a step', 'id, name');
     checkOptions('flows.step()', options, OPTIONS.read);
     const request = { name: 'getFlowStep', params: { id: encodeRef(ref), step: name } } as const;
     // The result is not checked against the `Result` type at runtime.
@@ -215,8 +214,7 @@ export class FlowsClient {
   }
 }
 
-function encodeStep(tracer: MessageTracer, given: FlowStep, index: number): AddressedMessage {
-  const step = withBody('A flow step', given, OPTIONS.step);
+function encodeStep(tracer: MessageTracer, step: FlowStep, index: number): AddressedMessage {
   checkOptions('A flow step', step, OPTIONS.step);
   const { name, after, runAnyway } = step;
   const path = `steps[${index}]`;

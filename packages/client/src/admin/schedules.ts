@@ -7,7 +7,7 @@ import {
   type PreconditionOptions,
   preconditionHeaders,
 } from './preconditions.ts';
-import { isObject, withBody, wrongCall } from '../common/call-shapes.ts';
+import { wrongCall } from '../common/call-shapes.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
 import {
   type NewMessage,
@@ -20,7 +20,7 @@ import {
   timeOf,
   withoutUndefined,
 } from '../messages/message-codec.ts';
-import { checkOptions } from '../common/option-check.ts';
+import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type CallOptions, roundDelay } from '../common/options.ts';
 import type { InputOf } from '../publishing/addressed-message.ts';
@@ -103,8 +103,9 @@ export class SchedulesClient {
         'name, { topic, cron, timeZone, message: { body } }',
       );
     checkOptions('schedules.put()', options, OPTIONS.putSchedule);
-    const complete = withBody('The message of a schedule', defined, OPTIONS.message);
-    const { body: content, contentType, backoff, name: _, delayMs, ...fields } = complete;
+    if (defined.body === undefined)
+      checkOptions('The message of a schedule', defined, OPTIONS.message);
+    const { body: content, contentType, backoff, name: _, delayMs, ...fields } = defined;
     const given = withoutUndefined({
       ...fields,
       attributes: attributesOf(defined),

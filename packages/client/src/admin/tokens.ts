@@ -63,7 +63,7 @@ export class TokensClient {
    * token does not exist.
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
-    if (typeof id !== 'string' || id === '') throw wrongCall('tokens.delete', 'an ID', 'token.id');
+    if ((id ?? '') === '') throw wrongCall('tokens.delete', 'an ID', 'token.id');
     checkOptions('tokens.delete()', options, OPTIONS.remove);
     const request = { name: 'deleteToken', params: { id } } as const;
     try {

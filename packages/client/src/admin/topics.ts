@@ -28,8 +28,8 @@ import {
 } from './preconditions.ts';
 import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from '../common/error.ts';
 import { forgetRetention } from '../waiting/job-results.ts';
-import { isObject, wrongCall } from '../common/call-shapes.ts';
-import { checkOptions } from '../common/option-check.ts';
+import { wrongCall } from '../common/call-shapes.ts';
+import { checkOptions, isObject, warnOnce } from '../common/option-check.ts';
 import { OPTIONS, SETTING_NAMES } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';
@@ -175,7 +175,7 @@ export class TopicsClient {
       throw invalidCall('invalid-parameter', 'Pass several topics to topics.ensure() as an array.');
     checkOptions('topics.ensure()', settings, OPTIONS.ensureTopics);
     // `map` passes an index and an array.
-    if (isObject(settings)) checkOptions('topics.ensure()', options, OPTIONS.ensureCall);
+    if (isObject(settings)) checkOptions('topics.ensure()', options, OPTIONS.write);
     const { signal = settings.signal, timeoutMs = settings.timeoutMs } = options;
     const call = { signal, timeoutMs };
     const given = Object.fromEntries(
@@ -264,8 +264,6 @@ export class TopicsClient {
     changes: WithTargets<TopicPatch>,
     options: ChangeTopicOptions = {},
   ): Promise<TopicInfo> {
-    if (!isObject(changes))
-      throw wrongCall('topics.update', 'the settings to change', 'name, { maxFailures: 3 }');
     checkOptions('topics.update()', options, OPTIONS.changeTopic);
     forgetRetention(this.#api, topicName(topic));
     const patch = resolveTargets<TopicPatch>(changes);
@@ -351,8 +349,10 @@ export class TopicsClient {
     source: TopicTarget,
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
-    if (options === null || [source, options].some((each) => typeof each === 'function'))
+    if (options === null || typeof source === 'function')
       throw wrongCall('topics.subscribe', 'two topics', 'topic, source, { filter }');
+    if (typeof options === 'function')
+      warnOnce('topics.subscribe() ignores a function. To select messages, pass { filter }.');
     const { signal, timeoutMs, ifMatch, ifNoneMatch, deadLetterTo, ...rest } = options;
     const body =
       deadLetterTo === undefined ? rest : { ...rest, deadLetterTo: topicName(deadLetterTo) };

@@ -1,56 +1,56 @@
-/** Lets methods be destructured or passed as callbacks. */
+/** Lets methods be destructured or passed as callbacks, while they stay ordinary methods of their class. */
 
-export type Methods = Record<string | symbol, (...args: unknown[]) => unknown>;
+type Method = (...args: unknown[]) => unknown;
+type Prototype = Record<string, Method | undefined>;
 
-const methodNames = new WeakMap<object, readonly string[]>();
+/** An instance, with the bound form of each method that has been read from it. */
+export type Binding = readonly [owner: object, methods: Map<Method, Method>];
+type FindBinding = (value: object) => Binding | undefined;
 
-function listMethods(prototype: object): readonly string[] {
-  let names = methodNames.get(prototype);
-  if (names === undefined) {
-    names = Object.entries(Object.getOwnPropertyDescriptors(prototype))
-      .filter(([name, { value }]) => name !== 'constructor' && typeof value === 'function')
-      .map(([name]) => name);
-    methodNames.set(prototype, names);
-  }
-  return names;
+/** Names a hidden function that returns the binding. A private field would not be visible through an application's proxy. */
+const BINDING = '#binding';
+
+/** For each prototype, the proxy that stands between it and its instances. */
+const binders = new WeakMap<object, object>();
+
+/** Binds the methods of an instance, and keeps the binding in a hidden property. */
+export function bindMethods<Instance extends object>(instance: Instance): Instance {
+  let binding: Binding | undefined;
+  Object.defineProperty(instance, BINDING, { value: () => (binding ??= [instance, new Map()]) });
+  return bindOnRead(instance, (value: { [BINDING]?: () => Binding }) => value[BINDING]?.());
 }
 
 /**
- * Binds the methods of an object. Each call looks its method up, because a spy can patch the prototype later. Enumerable
- * methods are several times faster to add, which matters for a handle that is created for each publish.
+ * Binds each method of an instance when it is read. Own properties would hide later changes to the prototype, and Sinon
+ * and `node:test` cannot mock a getter. `findBinding` must serve every instance of the class.
  */
-export function bindMethods<Instance extends object>(
+export function bindOnRead<Instance extends object>(
   instance: Instance,
-  { enumerable = false } = {},
+  findBinding: FindBinding,
 ): Instance {
-  const prototype = Object.getPrototypeOf(instance) as Methods;
-  for (const name of listMethods(prototype)) {
-    const value = (...args: unknown[]): unknown => prototype[name]?.apply(instance, args);
-    if (enumerable) (instance as Methods)[name] = value;
-    else Object.defineProperty(instance, name, { value, writable: true, configurable: true });
-  }
-  return instance;
+  const prototype = Object.getPrototypeOf(instance) as Prototype;
+  const binder = binders.get(prototype) ?? createBinder(prototype, findBinding);
+  return Object.setPrototypeOf(instance, binder) as Instance;
 }
 
-/**
- * Makes a class bind each method when it is first read, so that creating an instance costs nothing extra. The methods
- * move to a proxy behind the prototype, because Sinon and `node:test` cannot mock a method that is a getter.
- * `cacheOf` returns where an instance keeps its bound methods, or `undefined` for any other value.
- */
-export function bindMethodsLazily(
-  prototype: object,
-  cacheOf: (value: object) => Methods | undefined,
-): void {
-  const methods: Methods = {};
-  for (const name of listMethods(prototype)) {
-    Object.defineProperty(methods, name, { ...Object.getOwnPropertyDescriptor(prototype, name) });
-    Reflect.deleteProperty(prototype, name);
-  }
-  const get = (_: Methods, name: string | symbol, receiver: object): unknown => {
-    const method = Object.hasOwn(methods, name) ? methods[name] : undefined;
-    if (method === undefined) return Reflect.get(methods, name, receiver);
-    const cache = cacheOf(receiver);
-    return cache === undefined ? method : (cache[name] ??= method.bind(receiver));
+function createBinder(prototype: Prototype, findBinding: FindBinding): object {
+  const get = (_: Prototype, name: string | symbol, receiver: object): unknown => {
+    const method = Reflect.get(prototype, name, receiver) as Method;
+    if (typeof method !== 'function' || typeof name !== 'string' || name in Object.prototype)
+      return method;
+    const [owner, methods] = findBinding(receiver) ?? [];
+    if (methods?.has(method) === false) {
+      // A wrapper calls the method that it saved, on any instance. A callback also reaches a spy that is added later.
+      const apply = (target: Method, self: object, args: unknown[]): unknown =>
+        self === owner || Object.prototype.isPrototypeOf.call(prototype, self)
+          ? target.apply(findBinding(self)?.[0] ?? owner, args)
+          : prototype[name]?.apply(owner, args);
+      // Unlike `bind`, a proxy keeps the properties of a spy.
+      methods.set(method, new Proxy(method, { apply }));
+    }
+    return methods?.get(method) ?? method;
   };
-  Object.setPrototypeOf(prototype, new Proxy(methods, { get }));
+  const binder = new Proxy(prototype, { get, getPrototypeOf: () => prototype });
+  binders.set(prototype, binder);
+  return binder;
 }

@@ -19,12 +19,7 @@ export interface OptionRules {
    * `selection` also warns of each filter that is present but `undefined`.
    */
   readonly policy?: 'strict' | 'selection';
-  /**
-   * Which values are ignored with a warning in place of the options. By default, that is a number, which `map` passes
-   * as the index, or `false`. With `any`, the method also suits `then` and `process.on`. With `none`, a number is a mistake.
-   */
-  readonly ignores?: 'any' | 'none';
-  /** Options of this method that must not be dropped, in addition to `SIGNIFICANT`. */
+  /** The only options of this method that must not be misspelled. Default: the message options and `SIGNIFICANT`. */
   readonly significant?: readonly string[];
   /** Replaces the error code `invalid-parameter` for a method whose options are the body of its request. */
   readonly code?: 'invalid-body';
@@ -127,6 +122,7 @@ const ADVICE: readonly (readonly [names: string, option: string, advice: string]
 /** Maximum number of different warnings. More can only come from data that is passed as options by mistake. */
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
+const UNKNOWN_OPTION = 'RRMQ_UNKNOWN_OPTION';
 
 /**
  * Checks the options passed to `method`. Properties that are `undefined` are ignored.
@@ -134,9 +130,16 @@ const warned = new Set<string>();
  */
 export function checkOptions(method: string, options: object, rules: OptionRules): void {
   const { known, policy } = rules;
-  const isObject = typeof options === 'object' && options !== null && !Array.isArray(options);
-  if (!isObject || (policy !== undefined && describeType(options) !== 'object'))
-    return checkOtherValue(method, options, rules);
+  const hasFields = typeof options === 'object' && options !== null && !Array.isArray(options);
+  if (policy === undefined ? !hasFields : describeType(options) !== 'object') {
+    if (known['body'] && policy === undefined)
+      throw invalidCall('invalid-body', `${method} must be an object, such as { body }.`);
+    const problem = `${method} expects an object with options, but received a value of type ${describeType(options)}.`;
+    const advice = `Pass { ${Object.keys(known).join(', ')} }.`;
+    if (policy !== undefined || options === null)
+      throw invalidCall('invalid-parameter', `${problem} ${advice}`);
+    return warnOnce(`${problem} The argument is ignored. ${advice}`);
+  }
   for (const name in options) {
     if (known[name] !== true) checkUnknown(method, options, name, rules);
     else if (policy !== undefined && name !== 'dryRun') checkType(options, name, rules.code);
@@ -153,16 +156,6 @@ function checkBackoff(backoff: unknown): void {
       'invalid-body',
       'Set retry delays with backoff: { initialMs, maxMs }. For a fixed delay, make the two equal.',
     );
-}
-
-function checkOtherValue(method: string, value: unknown, rules: OptionRules): void {
-  const { known, policy, ignores } = rules;
-  const problem = `${method} expects an object with options, but received a value of type ${describeType(value)}.`;
-  const isIgnored =
-    ignores === 'any' || value === false || (typeof value === 'number' && ignores !== 'none');
-  if (isIgnored && value !== null && policy === undefined)
-    return warnOnce(problem, `${problem} The argument is ignored.`);
-  throw invalidCall('invalid-parameter', `${problem} Pass { ${Object.keys(known).join(', ')} }.`);
 }
 
 /** The type of each option that could widen a destructive call, or turn a dry run into a real one. */
@@ -186,6 +179,12 @@ export const describeType = (value: unknown): string =>
     ? Object.prototype.toString.call(value).slice(8, -1).toLowerCase()
     : typeof value;
 
+/** Returns whether a value is an object with fields, unlike an instance of a built-in class such as `Array` or `Promise`. */
+export function isObject(value: unknown): value is object {
+  const tag = Object.prototype.toString.call(value).slice(8, -1);
+  return typeof value === 'object' && value !== null && (tag === 'Object' || !(tag in globalThis));
+}
+
 function checkType(options: object, name: string, code?: OptionRules['code']): void {
   const value: unknown = Reflect.get(options, name);
   const [types, actual] = [TYPES[name], describeType(value)];
@@ -200,7 +199,7 @@ function warnOfUndefinedFilters(method: string, options: object): void {
   for (const name of FILTER_NAMES) {
     if (!(name in options) || Reflect.get(options, name) !== undefined) continue;
     const problem = `The filter "${name}" of ${method} is undefined, so it does not limit the selection.`;
-    warnOnce(problem, `${problem} Omit the filter if you intend this.`, 'RRMQ_UNDEFINED_FILTER');
+    warnOnce(`${problem} Omit the filter if you intend this.`, 'RRMQ_UNDEFINED_FILTER');
   }
 }
 
@@ -227,7 +226,7 @@ function checkUnknown(method: string, options: object, name: string, rules: Opti
       code,
       `${problem} Its options are ${Object.keys(rules.known).join(', ')}.${advice}`,
     );
-  warnOnce(problem, `${problem} The option is ignored.${advice}`);
+  warnOnce(`${problem} The option is ignored.${advice}`, UNKNOWN_OPTION, problem);
 }
 
 export const NO_DRY_RUN_ADVICE = 'This method does not support a dry run, so nothing was done.';
@@ -251,13 +250,13 @@ export function explainUnknown(
     isFatal:
       meant === undefined
         ? unsupported !== undefined
-        : meant in publishOptions ||
-          SIGNIFICANT.has(meant) ||
-          rules.significant?.includes(meant) === true,
+        : (rules.significant?.some(resembles) ??
+          (meant in publishOptions || SIGNIFICANT.has(meant))),
   };
 }
 
-function warnOnce(problem: string, text: string, code = 'RRMQ_UNKNOWN_OPTION'): void {
+/** Emits a process warning, unless there has been one for the same problem. */
+export function warnOnce(text: string, code = UNKNOWN_OPTION, problem = text): void {
   if (warned.has(problem) || warned.size >= WARNINGS_MAX) return;
   warned.add(problem);
   emitWarning(text, code);

@@ -105,7 +105,7 @@ const DEFINED_SETTINGS: Unsupported = [
 
 /** `options.test.ts` checks that these names match the types of the options. */
 export const OPTIONS = {
-  read: { known: CALL, ignores: 'any' },
+  read: { known: CALL },
   write: { known: CALL, unsupported: [NO_DRY_RUN] },
   conditionalWrite: { known: { ...CALL, ifMatch: true }, unsupported: [NO_DRY_RUN] },
   remove: { known: CALL, unsupported: [NO_DRY_RUN], policy: 'strict' },
@@ -151,7 +151,6 @@ export const OPTIONS = {
       ['settings', 'Pass the settings without nesting them, as in ensure(name, { maxFailures }).'],
     ],
   },
-  ensureCall: { known: CALL, unsupported: [NO_DRY_RUN, SETTINGS] },
   defineTopic: {
     known: { schema: true, result: true, jobs: true, settings: true },
     unsupported: [
@@ -189,7 +188,7 @@ export const OPTIONS = {
     },
     unsupported: [NO_DRY_RUN, [MESSAGE_NAMES, 'Set message options on each step.']],
   },
-  listFlows: { known: { ...CALL, state: true, key: true }, ignores: 'none' },
+  listFlows: { known: { ...CALL, state: true, key: true } },
   stepPolicy: { known: { maxFailures: true, backoff: true, timeoutMs: true }, policy: 'strict' },
   stepBackoff: { known: { initialMs: true, maxMs: true, jitter: true }, policy: 'strict' },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
@@ -202,8 +201,8 @@ export const OPTIONS = {
   cancel: { known: { ...CALL, dryRun: true, freeDedupId: true }, policy: 'strict' },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
   observe: { known: { ...CALL, topic: true } },
-  ack: { known: { result: true, droppedResult: true, publish: true }, ignores: 'any' },
-  release: { known: { delayMs: true }, ignores: 'none' },
+  ack: { known: { result: true, droppedResult: true, publish: true } },
+  release: { known: { delayMs: true } },
   publishMany: {
     known: CALL,
     unsupported: [...JOB_OPTIONS, [MESSAGE_NAMES, 'Set message options on each message.']],
@@ -215,7 +214,6 @@ export const OPTIONS = {
   receive: {
     known: { ...CALL, max: true, waitMs: true, leaseMs: true, sameKey: true, ahead: true },
     unsupported: [SELECTION, NO_DRY_RUN],
-    ignores: 'none',
   },
   loop: { known: CONSUME, unsupported: CONSUMER_OPTIONS },
   handle: {
@@ -238,13 +236,11 @@ export const OPTIONS = {
   nack: {
     known: { delayMs: true, reason: true },
     unsupported: [['requeue', 'nack() retries the message. To dead-letter it, call reject().']],
-    ignores: 'none',
   },
-  stop: { known: { timeoutMs: true }, ignores: 'any' },
+  stop: { known: { timeoutMs: true } },
   peek: {
     known: { ...FILTER, state: true, after: true, order: true, limit: true, cursor: true },
     neverSuggested: 'key',
-    ignores: 'none',
   },
   searchJobs: {
     known: { ...FILTER, topic: true, state: true, only: true, exact: true },
@@ -273,5 +269,5 @@ export const OPTIONS = {
   restore: { known: { ...CALL, paused: true, onTokensRestored: true }, unsupported: [NO_DRY_RUN] },
   listSchedules: { known: { ...CALL, topic: true } },
   clusterStatus: { known: { ...CALL, from: true } },
-  transfer: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN], ignores: 'none' },
+  transfer: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
 } as const satisfies Record<string, OptionRules>;

@@ -1,5 +1,5 @@
 import { bindMethods } from '../common/bound-methods.ts';
-import { checkOptions } from '../common/option-check.ts';
+import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { Validator } from '../common/schema.ts';
 import type { JobParts } from '../handlers/job.ts';
@@ -12,7 +12,7 @@ import {
 } from './consuming.ts';
 import { createReporter } from './jobs/error-reporting.ts';
 import { ManualReceiver } from './manual-receiver.ts';
-import { type Handlers, areHandlers, checkConsumeCall, dispatchByName } from './named-handlers.ts';
+import { type Handlers, dispatchByName, findHandlers, isCallable } from './named-handlers.ts';
 import type { Consumer } from './receiving/consumer.ts';
 import type { Handler, HandlerConsumer } from './running/handler-consumer.ts';
 import { applyMiddleware } from './running/middleware.ts';
@@ -23,6 +23,7 @@ import {
   invalidMessageReporter,
   tracingHandler,
   validatingHandler,
+  watchForCallback,
   wrapLoops,
 } from './topic-consumer.ts';
 
@@ -54,18 +55,18 @@ function consume<Body>(
   schemas: Schemas<Body>,
   args: ConsumeArguments<Body>,
 ): Consumer<Body> | HandlerConsumer<Body> {
-  checkConsumeCall(args);
-  const [first = {}, second] = args;
+  const [first, options = {}] = args;
   const { topic } = shared;
   const { schema } = schemas;
   const parts = { ...shared, schema };
-  if (typeof first === 'function' || areHandlers(first, second)) {
-    const options = second === undefined ? {} : second;
+  const found = isCallable<Body>(first) ? first : findHandlers<Body>(args);
+  if (found !== undefined) {
     checkOptions('consume()', options, OPTIONS.handle);
-    const validate = (handler: Handler<Body>): Handler<Body> =>
-      validating(topic, handler, schemas, options);
-    const inner =
-      typeof first === 'function' ? validate(first) : dispatchByName(topic, first, validate);
+    const wrap = (handler: Handler<Body>): Handler<Body> =>
+      validating(topic, watchForCallback(handler, topic, options), schemas, options);
+    const inner = Array.isArray(found)
+      ? dispatchByName(topic, new Map(found.map(([name, each]) => [name, wrap(each.bind(first))])))
+      : wrap(found);
     const handler = tracingHandler(
       applyMiddleware(inner, options.middleware),
       topic,
@@ -73,9 +74,10 @@ function consume<Body>(
     );
     return bindMethods(startHandlerConsumer<Body>(parts, handler, options));
   }
-  checkOptions('consume() without a handler', first, OPTIONS.loop);
-  const report = invalidMessageReporter<Body>(topic, first);
-  return wrapLoops(bindMethods(startLoopConsumer<Body>(parts, first)), {
+  const loop = (isObject(first) ? first : {}) as ConsumeOptions<Body>;
+  checkOptions('consume() without a handler', loop, OPTIONS.loop);
+  const report = invalidMessageReporter<Body>(topic, loop);
+  return wrapLoops(bindMethods(startLoopConsumer<Body>(parts, loop)), {
     topic,
     server: parts.api.server,
     admit: schema && ((delivery) => admit(delivery, schema, report)),

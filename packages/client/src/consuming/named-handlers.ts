@@ -1,9 +1,10 @@
-import { isObject, wrongCall } from '../common/call-shapes.ts';
+/** Finds the handlers among the arguments of `consume`, and selects one by the name of a job. */
+import { wrongCall } from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { describeUnknownName } from '../common/named-jobs.ts';
+import { describeType, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { emitWarning } from '../platform/runtime.ts';
-import type { ConsumeOptions } from './consuming.ts';
 import type { Handler } from './running/handler-consumer.ts';
 
 /** One handler for each job name. */
@@ -11,84 +12,88 @@ export type Handlers<Body = unknown, Result = unknown> = Readonly<
   Record<string, Handler<Body, Result>>
 >;
 
+/** An instance whose public members are handlers. The symbol excludes functions, which would match any list of no names. */
+export type HandlerMethods<Name extends string, Body, Result> = Readonly<
+  Record<Name, Handler<Body, Result>> & { [Symbol.hasInstance]?: never }
+>;
+
+const isFunction = (value: unknown): boolean => typeof value === 'function';
+const isLoopOption = (name: string): boolean => Object.hasOwn(OPTIONS.loop.known, name);
+
+/** Returns whether a value is a function other than a class, whose `prototype` is read-only from the start. */
+export const isCallable = <Body>(value: unknown): value is Handler<Body> =>
+  isFunction(value) &&
+  (Object.getOwnPropertyDescriptor(value, 'prototype')?.writable !== false ||
+    Object.isFrozen(value));
+
+/** Returns the members that `Object.entries` omits, such as the methods of a class. It calls no getter. */
+function listHidden(owner: object): [string, unknown][] {
+  if (!isObject(owner) && !isFunction(owner)) return [];
+  const base: object = isFunction(owner) ? Function.prototype : Object.prototype;
+  const members = new Map<string, unknown>();
+  for (let level: object | null = owner; level !== null; level = Reflect.getPrototypeOf(level))
+    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(level)))
+      if (!(name in base) && !members.has(name))
+        members.set(name, isFunction(value) ? Reflect.get(owner, name) : undefined);
+  for (const name of Object.keys(owner)) members.delete(name);
+  return [...members];
+}
+
 /**
- * Matches a function whose second parameter is a completion callback. The number of parameters cannot tell, because
- * BullMQ's `(job, token) => …` works. A minified handler is not recognized, and fails when it calls the callback.
+ * Returns the handlers in the first argument of `consume`, or `undefined` if the call starts a `for await` loop. A job can
+ * have the name of a loop's option only if options follow.
+ * @throws {RrmqError} `invalid-parameter` if a handler would never run.
  */
-const TAKES_CALLBACK = /^[^(]*\([^()]*,\s*(?:done|cb|callback)\s*,?\s*\)/;
-
-/** Matches pg-boss's `([job]) => …`, which always fails because a job is not iterable. */
-const TAKES_BATCH = /^[^(=]*\(\s*\[/;
-
-/** Refuses the arguments of Bull's `process`, BullMQ's `Worker` and pg-boss's `work`, with which no job would complete. */
-export function checkConsumeCall(args: readonly unknown[]): void {
-  const [first = {}, second, extra] = args;
-  const isFunction = typeof first === 'function';
-  const isLoop = isObject(first) && !areHandlers(first as Handlers, second as object | undefined);
-  if (
-    !(isFunction || isObject(first)) ||
-    (isLoop && second !== undefined) ||
-    (typeof second === 'number' && !Array.isArray(extra)) ||
-    [second, extra].some((each) => typeof each === 'function')
-  )
+export function findHandlers<Body>(
+  args: readonly unknown[],
+): [string, Handler<Body>][] | undefined {
+  const [first, second] = args;
+  const isOwner = Object(first) === first;
+  const owner = isOwner && !Array.isArray(first) ? (first as object) : {};
+  const own = owner instanceof Map ? [...(owner as Map<string, unknown>)] : Object.entries(owner);
+  const hidden = listHidden(owner);
+  const handlers = [...own, ...hidden].filter(([, value]) => isFunction(value));
+  const deciding = own.some(([, value]) => isFunction(value)) ? own : [...own, ...hidden];
+  const hasOption = deciding.some(([name]) => isLoopOption(name));
+  if (handlers.length > 0 && (!hasOption || (second !== undefined && !isFunction(second)))) {
+    // An instance or a module has other members too, but in an object literal they are a mistake.
+    const isLiteral = describeType(owner) === 'object' && owner.constructor?.name === 'Object';
+    const [other] = own.find(([, value]) => isLiteral && !isFunction(value)) ?? [];
+    if (other === undefined) return handlers as [string, Handler<Body>][];
+    throw invalidCall(
+      'invalid-parameter',
+      `consume() expects a function for each job name, but ${JSON.stringify(other)} is not one. Pass options as the second argument.`,
+    );
+  }
+  if (isFunction(first))
+    throw wrongCall('consume', 'an instance instead of a class', 'new Emails()');
+  if ((isOwner && !isObject(first)) || args.some(isFunction))
     throw wrongCall(
       'consume',
       'the handler first',
       'handler, { concurrency: 5 }) or consume({ welcome: handler }',
     );
-  const handlers: unknown[] = isFunction ? [first] : Object.values(first as object);
-  for (const handler of isLoop ? [] : handlers) {
-    if (typeof handler !== 'function') continue;
-    const source = Function.prototype.toString.call(handler);
-    if ((handler.length > 1 && TAKES_CALLBACK.test(source)) || TAKES_BATCH.test(source))
-      throw wrongCall(
-        'consume',
-        'a handler that takes one job, and returns or throws instead of calling a callback',
-        'async (job) => result',
-      );
-  }
-  // This can be a missing handler, but also the absent options of a loop.
-  if (args.length > 0 && args[0] === undefined)
+  if (
+    (args.length > 0 && !isOwner) ||
+    second !== undefined ||
+    hidden.some(([name]) => !isLoopOption(name)) ||
+    (!hasOption && own.some(([, value]) => value === undefined))
+  )
     emitWarning(
-      'consume() received undefined instead of a handler, so jobs run only if you iterate over its result. Omit the argument if you intend this.',
+      'consume() found no handler, so jobs run only if you iterate over its result. A getter is not a handler. If your handlers have a member with the name of an option, such as signal or onError, pass {} as the second argument.',
       'RRMQ_NO_HANDLER',
     );
+  return undefined;
 }
 
-/** Tells handlers from the options of a `for await` loop. A job can have the name of an option only if `options` follows. */
-export function areHandlers<Body>(
-  first: Handlers<Body> | ConsumeOptions<Body>,
-  options: object | undefined,
-): first is Handlers<Body> {
-  const entries = Object.entries(first);
-  return (
-    (options !== undefined ||
-      entries.every(([name]) => !Object.hasOwn(OPTIONS.loop.known, name))) &&
-    entries.some(([, value]) => typeof value === 'function')
-  );
-}
-
-/**
- * Returns a handler that calls the wrapped handler for the job's name. An unknown name is an ordinary failure, because a
- * newer worker may know the name when the job is retried.
- */
+/** Returns a handler that selects one by the job's name. An unknown name only fails the attempt, because a newer worker may know it. */
 export function dispatchByName<Body>(
   topic: string,
-  handlers: Handlers<Body>,
-  wrap: (handler: Handler<Body>) => Handler<Body>,
+  handlers: ReadonlyMap<string, Handler<Body>>,
 ): Handler<Body> {
-  const entries = Object.entries(handlers);
-  if (entries.length === 0 || entries.some(([, handler]) => typeof handler !== 'function'))
-    throw invalidCall(
-      'invalid-parameter',
-      'consume() expects a function for each job name. Pass options as the second argument.',
-    );
-  const wrapped = new Map<string | undefined, Handler<Body>>(
-    entries.map(([name, handler]) => [name, wrap(handler.bind(handlers))]),
-  );
   return (job) => {
-    const handler = wrapped.get(job.name);
+    const handler = job.name === undefined ? undefined : handlers.get(job.name);
     if (handler !== undefined) return handler(job);
-    throw new Error(describeUnknownName(topic, job.name, Object.keys(handlers)));
+    throw new Error(describeUnknownName(topic, job.name, [...handlers.keys()]));
   };
 }

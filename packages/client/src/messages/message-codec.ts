@@ -138,7 +138,7 @@ export interface ReceivedText {
 }
 
 /**
- * Encodes one message. Any body that is not binary is serialized as JSON. Error messages refer to the body as `name`.
+ * Encodes one message. Any body that is not binary is serialized as JSON, and `undefined` as `null`. Errors call the body `name`.
  * @throws {RrmqError} `invalid-body` if serializing would lose data.
  */
 export function encodeMessage(body: unknown, fields: MessageFields, name = 'body'): MessagesText {
@@ -148,7 +148,7 @@ export function encodeMessage(body: unknown, fields: MessageFields, name = 'body
     // Copy the bytes, because the caller may modify the original buffer before the request is sent.
     return { text, detached: [{ bytes: copyBytes(given), isJson: false }] };
   }
-  const json = encodeJson(name, body);
+  const json = encodeJson(name, body ?? null);
   const rest = encodeFields(fields, undefined);
   if (json.length < LARGE_BODY) return { text: `{"body":${json}${rest}}`, detached: NO_DETACHED };
   const detached = [{ bytes: encodeUtf8(json), isJson: true }];
@@ -161,7 +161,7 @@ export function encodeMessage(body: unknown, fields: MessageFields, name = 'body
  */
 export function contentOf(body: unknown, contentType: string | undefined) {
   const bytes = bytesOf(body);
-  if (bytes === undefined) return { body: JSON.parse(encodeJson('body', body)) as unknown };
+  if (bytes === undefined) return { body: JSON.parse(encodeJson('body', body ?? null)) as unknown };
   return withoutUndefined({ bodyBase64: encodeBase64(bytes), contentType });
 }
 
@@ -176,7 +176,8 @@ export function asReceived(
   name: string,
 ): { readonly sent: unknown; readonly received: unknown } {
   const bytes = bytesOf(body);
-  const sent: unknown = bytes === undefined ? JSON.parse(encodeJson(name, body)) : copyBytes(bytes);
+  const sent: unknown =
+    bytes === undefined ? JSON.parse(encodeJson(name, body ?? null)) : copyBytes(bytes);
   const isJsonText = bytes !== undefined && contentType === JSON_TYPE;
   return { sent, received: isJsonText ? parseJson(decodeUtf8(bytes)) : sent };
 }

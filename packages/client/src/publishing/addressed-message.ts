@@ -39,10 +39,9 @@ export interface AddressedMessage {
 export function encodeAddressed(
   tracer: Pick<MessageTracer, 'traced'> & { readonly api: Pick<MessageTracer['api'], 'server'> },
   target: TopicTarget,
-  given: NewMessage,
+  message: NewMessage,
   name: string,
 ): AddressedMessage {
-  const message = given.body === undefined ? { ...given, body: null } : given;
   const isHandle = typeof target === 'object' && target !== null;
   const topic = isHandle ? target.name : target;
   const nameProblem = topicNameProblem(topic);

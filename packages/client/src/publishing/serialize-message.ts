@@ -1,5 +1,5 @@
 import type { MessageFields } from '../messages/message-codec.ts';
-import { checkBodyFirst, checkTarget } from '../common/call-shapes.ts';
+import { checkTarget, selectOptions } from '../common/call-shapes.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type TopicTarget, encodeAddressed } from './addressed-message.ts';
@@ -9,10 +9,10 @@ import { withTraceContext } from './publishing.ts';
 export async function serializeMessage(
   target: TopicTarget,
   body: unknown,
-  fields: MessageFields,
+  given: MessageFields,
 ): Promise<string> {
-  checkTarget('enqueue', 'transaction, ', target, body ?? null);
-  checkBodyFirst('enqueue', 'transaction, topic, ', OPTIONS.stage, [body, fields]);
+  checkTarget('enqueue', 'transaction, ', target, body);
+  const fields = selectOptions('enqueue', 'transaction, topic, ', OPTIONS.stage, [body, given]);
   checkOptions('A message', fields, OPTIONS.stage);
   const tracer = { api: { server: {} }, traced: withTraceContext };
   const { members, validation } = encodeAddressed(tracer, target, { ...fields, body }, 'message');

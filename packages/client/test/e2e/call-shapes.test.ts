@@ -32,6 +32,14 @@ const DATA = { to: 'ada@example.com', orderId: 42 };
 const CRON = '0 9 * * *';
 const handler = (): void => undefined;
 
+class Emails {
+  readonly subject = 'Welcome';
+
+  welcome(): string {
+    return this.subject;
+  }
+}
+
 type Method = (...args: unknown[]) => unknown;
 
 /** Types methods as properties, because the linter assumes that a method needs its object. */
@@ -88,20 +96,20 @@ const SCHEDULE = 'schedules.put(name, { topic, cron, timeZone, message: { body }
 const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.publish', ['welcome', DATA], `publish(${NAME_FIRST}`],
   ['topic.publish', ['welcome', { userId: 7 }], NAME_FIRST],
-  ['topic.publish', ['welcome', { name: 'Ada', email: 'a@b' }], NAME_FIRST],
-  ['topic.publish', ['send mail', { ...DATA, priority: 1 }], NAME_FIRST],
+  ['topic.publish', ['welcome', { name: 'Ada', email: 'a@b' }], ['welcome']],
+  ['topic.publish', ['send mail', { ...DATA, priority: 1 }], ['send mail']],
   ['topic.publish', ['welcome', { metadata: {} }], NAME_FIRST],
   ['topic.publish', ['welcome', DATA, { attempts: 3 }], NAME_FIRST],
-  ['topic.publish', ['welcome', {}, { delay: 3 }], NAME_FIRST],
-  ['topic.publish', ['welcome', undefined, { delay: 3 }], NAME_FIRST],
-  ['topic.publish', ['welcome', 'text', { delay: 3 }], NAME_FIRST],
-  ['topic.publish', ['welcome', 'text'], NAME_FIRST],
-  ['topic.publish', ['welcome', 42], NAME_FIRST],
-  ['topic.publish', ['welcome', null], NAME_FIRST],
-  ['topic.publish', ['welcome', [1]], NAME_FIRST],
-  ['topic.publish', ['welcome', Buffer.from('a')], NAME_FIRST],
-  ['topic.publish', [DATA, 'welcome'], NAME_FIRST],
-  ['topic.publish', [DATA, handler], NAME_FIRST],
+  ['topic.publish', ['welcome', {}, { delay: 3 }], ['welcome']],
+  ['topic.publish', ['welcome', undefined, { delay: 3 }], ['welcome']],
+  ['topic.publish', ['welcome', 'text', { delay: 3 }], ['welcome']],
+  ['topic.publish', ['welcome', 'text'], ['welcome']],
+  ['topic.publish', ['welcome', 42], ['welcome']],
+  ['topic.publish', ['welcome', null], ['welcome']],
+  ['topic.publish', ['welcome', [1]], ['welcome']],
+  ['topic.publish', ['welcome', Buffer.from('a')], ['welcome']],
+  ['topic.publish', [DATA, 'welcome'], [DATA]],
+  ['topic.publish', [DATA, handler], [DATA]],
   ['topic.publish', ['text', { delay: 5 }], 'Did you mean "delayMs"'],
   ['topic.publish', [DATA, { backoff: 5000 }], 'backoff: { initialMs, maxMs }'],
   ['topic.publish', [DATA, { backoff: { type: 'fixed', delay: 5 } }], 'make the two equal'],
@@ -123,7 +131,6 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.publishAndWait', ['welcome', DATA], `publishAndWait(${NAME_FIRST}`],
   ['topic.publishMany', [[{ name: 'welcome', data: DATA, opts: {} }]], '{ body: data }'],
   ['topic.publishMany', [[{ body: 1 }, DATA]], '{ body: data }'],
-  ['topic.waitFor', ['1-1', 5000], 'waitFor(id, { timeoutMs: 5000 })'],
   ['topic.publishMany', [[1, 2]], '{ body }'],
   ['topic.publishMany', ['welcome', [DATA]], '[{ body }]'],
   ['topic.publishMany', [[{ name: 'cleanup' }, { body: 1 }]], [null, 1]],
@@ -133,16 +140,11 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.consume', [5, handler], HANDLER_FIRST],
   ['topic.consume', [{ concurrency: 2 }, handler], HANDLER_FIRST],
   ['topic.consume', [{ onError: handler }, handler], HANDLER_FIRST],
-  ['topic.consume', ['./processor.js'], HANDLER_FIRST],
   ['topic.consume', [new URL('file:///processor.js')], HANDLER_FIRST],
-  ['topic.consume', [undefined, { concurrency: 2 }], HANDLER_FIRST],
-  ['topic.consume', [handler, 5], HANDLER_FIRST],
-  ['topic.consume', [(_: unknown, done: () => void) => done()], 'consume(async (job) => result)'],
-  ['topic.consume', [async ([job]: unknown[]) => job], 'a handler that takes one job'],
-  ['named.consume', [{ welcome: (_: unknown, cb: () => void) => cb() }], 'a callback'],
-  ['topic.receive', [10], 'Pass { signal, timeoutMs, max'],
-  ['topic.peek', ['dead'], 'state'],
-  ['topic.peek', [['waiting'], 0, 10], 'state'],
+  ['topic.consume', [Promise.resolve({ welcome: handler })], HANDLER_FIRST],
+  ['topic.consume', [[handler]], HANDLER_FIRST],
+  ['topic.consume', [Emails], 'consume(new Emails())'],
+  ['topic.consume', [{ welcome: handler, concurrency: 2 }], '"concurrency" is not one'],
   ['topic.cancel', [undefined], 'Pass an ID'],
   ['topic.cancel', [''], 'Pass an ID'],
   ['topic.cancelKey', [undefined], "cancelKey('user-7')"],
@@ -151,13 +153,9 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.signal', ['1-1', DATA], 'signal(id, name, payload)'],
   ['topic.settle', [{ ack: 'token' }], 'settle({ ack: [token] })'],
   ['topic.deadLetters.redrive', ['1-1'], 'ids'],
-  ['topics.pause', [TOPIC, 'receiving'], 'only }'],
-  ['topics.update', [TOPIC], 'topics.update(name, { maxFailures: 3 })'],
   ['topics.subscribe', [TOPIC, handler], 'topics.subscribe(topic, source, { filter })'],
   ['topics.ensure', [TOPIC, { settings: {} }], 'ensure(name, { maxFailures })'],
-  ['topics.ensure', [TOPIC, { deadLetter: 'a' }], '"copyDeadTo"'],
   ['topics.ensure', [TOPIC, { retentionMinutes: 1 }], '"retention"'],
-  ['topics.ensure', [TOPIC, {}, { maxFailures: 1 }], 'second argument'],
   ['topics.ensure', [TOPIC, { colour: 'red' }], []],
   ['topics.ensure', [TOPIC, 0, [TOPIC]], []],
   ['jobs.delete', ['1-1'], 'ids'],
@@ -183,13 +181,33 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['job.ack', ['a result of then()'], []],
   ['job.sleep', [5000], "job.sleep('cool-down', 5000)"],
   ['job.step', [handler], 'step(name, () => work())'],
-  ['job.emit', ['token', DATA], 'job.emit({ type, data })'],
   ['job.update', [DATA], 'body'],
-  ['job.release', [5000], 'Pass { delayMs }'],
-  ['job.nack', [5000], 'Pass { delayMs, reason }'],
+];
+
+/** Each row has a method, its arguments and a part of its warning. A warning appears once, so no other test may cause it. */
+const SUSPICIOUS: [string, unknown[], string][] = [
+  ['topic.publish', ['user-1', { name: 'welcome', tags: ['trial'] }], 'no option "tags"'],
+  ['topic.publish', ['user-1', 0], `publish(${NAME_FIRST}`],
+  ['topic.consume', [handler, 5], 'Pass { prefetch'],
+  ['topic.receive', [10], 'Pass { signal, timeoutMs, max'],
+  ['topic.peek', ['dead'], 'state'],
+  ['topic.peek', [['waiting'], 0, 10], 'state'],
+  ['topics.pause', [TOPIC, 'receiving'], 'only }'],
+  ['topics.ensure', [TOPIC, { deadLetter: 'a' }], '"copyDeadTo"'],
+  ['topics.ensure', [TOPIC, {}, { maxFailures: 1 }], 'no option "maxFailures"'],
+  ['job.publish', [TOPIC, 'user-1', ''], `job.publish(topic, ${NAME_FIRST}`],
+  ['job.emit', ['token', DATA], 'job.emit({ type, data })'],
+  ['job.nack', [0], 'Pass { delayMs, reason }'],
 ];
 
 describe('a call', () => {
+  it.each(SUSPICIOUS)('of %s with %j works after one warning', async (path, args, text) => {
+    const { calls } = jest.spyOn(process, 'emitWarning').mock;
+    const outcomes = [await run(path, args), await run(path, args)];
+    expect(outcomes).toMatchObject([{ error: undefined }, { error: undefined }]);
+    expect(calls.map(([warning]) => warning)).toEqual([expect.stringContaining(text)]);
+  });
+
   it.each(CALLS)('of %s with %j works or shows the right call', async (path, args, expected) => {
     const { error, bodies } = await run(path, args);
     const refusal = error instanceof RrmqError && error.outcome === 'none' ? error.message : error;
@@ -200,13 +218,56 @@ describe('a call', () => {
     );
   });
 
-  it('of consume warns about an undefined handler, but not about a loop', async () => {
+  class WithHook extends Emails {
+    onError(): void {}
+  }
+
+  class WithGetter {
+    get welcome(): () => void {
+      return handler;
+    }
+  }
+
+  class Options {
+    readonly prefetch = 1;
+
+    onError(): void {}
+  }
+
+  it.each<[string, unknown[], number]>([
+    ['no argument', [], 0],
+    ['options that are an instance', [new Options()], 0],
+    ['an option that is undefined', [{ prefetch: 1, concurrency: undefined }], 0],
+    ['an undefined handler', [undefined], 1],
+    ['an undefined handler and options', [undefined, { concurrency: 2 }], 1],
+    ['an undefined handler for a name', [{ welcome: undefined }], 1],
+    ['the path of a module', ['./processor.js'], 1],
+    ['handlers that have a method named like an option', [new WithHook()], 1],
+    ['a handler that is a getter', [new WithGetter()], 1],
+  ])(
+    'of consume with %s starts a loop, and warns if that may be a mistake',
+    async (_, args, count) => {
+      const topic = client.topic(await createTopic());
+      const { calls } = jest.spyOn(process, 'emitWarning').mock;
+      await using consumer = topic.consume(...(args as []));
+      expect(Symbol.asyncIterator in consumer).toBe(true);
+      expect(calls.filter((each) => JSON.stringify(each).includes('RRMQ_NO_HANDLER'))).toHaveLength(
+        count,
+      );
+    },
+  );
+
+  it.each<[string, unknown[]]>([
+    ['an instance', [new Emails()]],
+    ['an instance that inherits them', [new WithHook(), {}]],
+    ['a proxy', [new Proxy(new Emails(), {})]],
+    ['a Map', [new Map([['welcome', () => 'Welcome']])]],
+  ])('of consume runs the methods of %s, and no method of Object', async (_label, args) => {
     const topic = client.topic(await createTopic());
-    const { calls } = jest.spyOn(process, 'emitWarning').mock;
-    await topic.consume().stop();
-    expect(calls).toEqual([]);
-    await topic.consume(undefined).stop();
-    expect(calls).toMatchObject([[expect.any(String), { code: 'RRMQ_NO_HANDLER' }]]);
+    await using _ = topic.consume(...(args as [typeof handler]));
+    expect(await topic.publishAndWait(1, { name: 'welcome' })).toBe('Welcome');
+    for (const name of ['toString', 'constructor', 'subject'])
+      await expect(topic.publishAndWait(1, { name })).rejects.toThrow('the unknown name');
   });
 
   it('of any method with missing or misplaced arguments throws only RRMQ errors, and deletes nothing', async () => {
@@ -218,7 +279,7 @@ describe('a call', () => {
     const roots = { ...Object.fromEntries(Object.entries(own)), own, topic, deadLetters, moves };
     // These calls would wait, or affect the whole test.
     const skipped =
-      /^(?:constructor|close|consume|receive|publishAndWait|save|restore|finalizeUpgrade)$/;
+      /^(?:constructor|close|consume|receive|publishAndWait|save|restore|finalizeUpgrade|transferLeadership)$/;
     const values = [undefined, null, 7, [null]];
     const lists = values.flatMap((each) => [[each], ['a', each], ['a', 'b', each]]);
     const failures: string[] = [];
@@ -235,6 +296,19 @@ describe('a call', () => {
 });
 
 describe('a handler', () => {
+  it('can be a typed method of an instance', async () => {
+    class Lengths {
+      readonly #offset = 1;
+
+      measure({ body }: Delivery<string>): number {
+        return body.length + this.#offset;
+      }
+    }
+    const topic = client.topic<string, number>(await createTopic());
+    await using _ = topic.consume(new Lengths(), { concurrency: 2 });
+    expect(await topic.publishAndWait('tea', { name: 'measure' })).toBe(4);
+  });
+
   it.each<[string, (job: Bound<Delivery>) => unknown]>([
     ['takes a second argument', (job, token?: string) => token ?? job.body],
     [
@@ -287,6 +361,20 @@ describe('a handler', () => {
     await expect(topic.publishAndWait(1)).rejects.toThrow('Out of tea');
   });
 
+  it('that may expect a callback causes one warning, and its first job is not acked at once', async () => {
+    const topic = client.topic(await createTopic());
+    const { calls } = jest.spyOn(process, 'emitWarning').mock;
+    const events: string[] = [];
+    await using _ = topic.consume(
+      (_job, done?: () => void) => void setTimeout(() => events.push(typeof done), 100),
+      { onCompleted: () => events.push('acked') },
+    );
+    await topic.publishAndWait(1);
+    expect(events[0]).toBe('undefined');
+    await topic.publishAndWait(2);
+    expect(calls).toMatchObject([[expect.any(String), { code: 'RRMQ_CALLBACK_HANDLER' }]]);
+  });
+
   it('can call a child without a body', async () => {
     const [parent, child] = [client.topic(await createTopic()), client.topic(await createTopic())];
     child.consume(({ body }) => [body]);
@@ -295,11 +383,42 @@ describe('a handler', () => {
   });
 });
 
-it("A handle's methods can be mocked", async () => {
-  const topic = client.topic(await createTopic());
-  const { mock: spy } = mock.method(topic, 'publish');
-  await topic.publish(1);
-  expect(spy.callCount()).toBe(1);
+describe('a handle', () => {
+  it('can have its methods mocked', async () => {
+    const topic = client.topic(await createTopic());
+    const { mock: spy } = mock.method(topic, 'publish');
+    await topic.publish(1);
+    expect(spy.callCount()).toBe(1);
+  });
+
+  it('equals another handle of its topic, and can be cloned', () => {
+    expect(client.topic('a')).toStrictEqual(client.topic('a'));
+    expect(client.topic('a')).not.toEqual(client.topic('b'));
+    expect(structuredClone(client.topic('a')).name).toBe('a');
+  });
+
+  it('shows a spy on its prototype, which also sees a destructured method', async () => {
+    const topic: Bound<Topic> = client.topic(await createTopic());
+    const { publish } = topic;
+    jest.spyOn(Object.getPrototypeOf(topic) as Topic, 'publish');
+    await Promise.all([publish(1), topic.publish(2)]);
+    expect(topic.publish).toHaveBeenCalledTimes(2);
+  });
+
+  it('keeps its topic when a wrapper calls the saved method of another handle', async () => {
+    const first: Bound<Topic> = client.topic(await createTopic());
+    const second = client.topic(await createTopic());
+    const { publish } = first;
+    jest.spyOn(Object.getPrototypeOf(first) as Topic, 'publish').mockImplementation(function (
+      this: Topic,
+      body,
+    ) {
+      return publish.call(this, [body]);
+    });
+    await Promise.all([first.publish(1), second.publish(2)]);
+    expect(await readyBodies(client, first.name)).toEqual([[1]]);
+    expect(await readyBodies(client, second.name)).toEqual([[2]]);
+  });
 });
 
 it('A schedule needs no message', async () => {

@@ -1,16 +1,10 @@
-import { type Methods, bindMethodsLazily } from '../../common/bound-methods.ts';
-import {
-  checkBodyFirst,
-  checkTarget,
-  isIteration,
-  isObject,
-  wrongCall,
-} from '../../common/call-shapes.ts';
+import { type Binding, bindOnRead } from '../../common/bound-methods.ts';
+import { checkTarget, selectOptions, wrongCall } from '../../common/call-shapes.ts';
 import { invalidCall } from '../../common/error.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { encodeResult } from '../../messages/json-value.ts';
 import type { MessageFields } from '../../messages/message-codec.ts';
-import { checkOptions, describeType } from '../../common/option-check.ts';
+import { checkOptions, describeType, isObject, warnOnce } from '../../common/option-check.ts';
 import { OPTIONS } from '../../common/option-names.ts';
 import { type CallOptions, roundDelay } from '../../common/options.ts';
 import type { InputOf, TopicTarget } from '../../publishing/addressed-message.ts';
@@ -137,11 +131,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** The fields of the topic's `backoff` that the message overrides, if any. */
   readonly backoff: ReceivedMessage['backoff'];
   readonly #record: DeliveryRecord;
-  #bound: Methods | undefined;
-
-  static {
-    bindMethodsLazily(this.prototype, (job) => (#bound in job ? (job.#bound ??= {}) : undefined));
-  }
+  #binding: Binding | undefined;
 
   /** Used internally by the wrappers of a handler, which receive only the public job. */
   static recordOf(delivery: Delivery): DeliveryRecord {
@@ -174,6 +164,8 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.maxFailures = message.maxFailures;
     this.backoff = message.backoff;
     this.#record = record;
+    // The hidden property that `bindMethods` defines would triple the time to create a job.
+    bindOnRead(this, (job) => (#binding in job ? (job.#binding ??= [job, new Map()]) : undefined));
   }
 
   /** The job's name, which is its attribute `name`. */
@@ -252,13 +244,17 @@ export class Delivery<Body = unknown, Result = unknown> {
   call(
     name: string,
     topic: TopicTarget,
-    ...[body = null, options = {}, extra]: [unknown?, MessageFields?, unknown?]
+    ...[body, given, extra]: [unknown?, MessageFields?, unknown?]
   ): Promise<unknown> {
     // A job cannot be suspended inside a step function.
     if (this.#record.execution?.isInStepFunction === true) noteWait();
     return this.#addStep(name, 'call', (parts) => {
       checkTarget('job.call', 'stepName, ', topic, body);
-      checkBodyFirst('job.call', 'stepName, topic, ', OPTIONS.child, [body, options, extra]);
+      const options = selectOptions('job.call', 'stepName, topic, ', OPTIONS.child, [
+        body,
+        given,
+        extra,
+      ]);
       return callOperation(parts, topic, body, options);
     });
   }
@@ -331,9 +327,9 @@ export class Delivery<Body = unknown, Result = unknown> {
   emit(value: unknown, second?: unknown, extra?: unknown): void {
     if (value === undefined || this.#record.isSettled) return;
     if (typeof value === 'string' && isObject(second) && extra === undefined)
-      this.#record.check(() => {
-        throw wrongCall('job.emit', 'one value', '{ type, data }');
-      });
+      warnOnce(
+        'job.emit() ignores its second argument. Pass one value, as in job.emit({ type, data }).',
+      );
     this.#record.emit(value);
   }
 
@@ -367,18 +363,10 @@ export class Delivery<Body = unknown, Result = unknown> {
     body: InputOf<Target>,
     options?: MessageFields,
   ): void;
-  publish(
-    topic: TopicTarget,
-    body: unknown = null,
-    given: MessageFields = {},
-    extra?: unknown,
-  ): void {
+  publish(topic: TopicTarget, body: unknown, given?: MessageFields, extra?: unknown): void {
     this.#record.check(() => {
       checkTarget('job.publish', '', topic, body);
-      const isCallback = isIteration(body, given, extra);
-      if (!isCallback)
-        checkBodyFirst('job.publish', 'topic, ', OPTIONS.stage, [body, given, extra]);
-      const options = isCallback ? {} : given;
+      const options = selectOptions('job.publish', 'topic, ', OPTIONS.stage, [body, given, extra]);
       checkOptions('job.publish()', options, OPTIONS.stage);
       const tooLate = 'A follow-up message must be staged before the delivery is settled.';
       if (this.#record.isSettled) throw invalidCall('settled-otherwise', tooLate);
