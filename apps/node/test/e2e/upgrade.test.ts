@@ -10,7 +10,7 @@ import { buildRelease, hasCommit } from '@rrmq/test-support/release';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
-import { runLibraryHandlers } from '../support/library-handlers.ts';
+import { runCalls, runLibraryHandlers } from '../support/library-handlers.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
 
 /**
@@ -197,17 +197,52 @@ const RETURNED_VALUES_CORRECTION = [
   'cheerio',
 ];
 
+/** `publish('welcome', data)` has this form, and would lose its data. */
+const TEXT_CORRECTION = 'a text and an object with no known option';
+/** An instance whose only members are methods is now a set of handlers. */
+const INSTANCE_CORRECTION = 'a loop whose options are an instance with a method and no option';
+/** Release 72be65ad gave each handle its own enumerable methods, which broke comparisons, clones and other spies. */
+const OWN_METHODS_CORRECTION = [
+  'a spy of node:test on the instance, with a destructured method',
+  'a spread handle',
+];
+
+/** `corrections` names the programs that worked with the earlier SDK, and fail now. */
+const callsOf = (
+  earlier: () => string,
+  corrections = [TEXT_CORRECTION, INSTANCE_CORRECTION],
+): void => {
+  it('programs that worked still work, except for named corrections', async () => {
+    const [current = {}, previous = {}] = await runCalls([THIS_RELEASE, earlier()]);
+    const failed = Object.entries(current).filter(([, outcome]) => outcome !== 'works');
+    const known = [TEXT_CORRECTION, INSTANCE_CORRECTION, ...OWN_METHODS_CORRECTION];
+    expect(Object.keys(current).length).toBeGreaterThan(70);
+    expect(failed.filter(([name]) => !known.includes(name))).toEqual([]);
+    const broken = failed.map(([name]) => name).filter((name) => previous[name] === 'works');
+    expect(broken.toSorted()).toEqual(corrections.toSorted());
+  });
+};
+
+describeRelease('72be65ad', 'RRMQ_TEST_UPGRADE', (earlier) => {
+  callsOf(earlier, [INSTANCE_CORRECTION, ...OWN_METHODS_CORRECTION]);
+});
 describeRelease('94a51927', 'RRMQ_TEST_UPGRADE', (earlier) => {
+  callsOf(earlier);
   heldUpgradeFrom(16)(earlier);
   workersOf(earlier, 16, RETURNED_VALUES_CORRECTION);
 });
 describeRelease('6a8e3122', 'RRMQ_TEST_LONG', (earlier) => {
+  callsOf(earlier);
   heldUpgradeFrom(12)(earlier);
   workersOf(earlier, 12, []);
 });
-describeRelease('1c222295', 'RRMQ_TEST_LONG', heldUpgradeFrom(10));
+describeRelease('1c222295', 'RRMQ_TEST_LONG', (earlier) => {
+  callsOf(earlier);
+  heldUpgradeFrom(10)(earlier);
+});
 
 describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
+  callsOf(earlier);
   it('a rolling upgrade with kill -9 raises the version, loses nothing and fails no call', async () => {
     await using run = await startUnderLoad(earlier());
     await run.lead(1);
@@ -251,6 +286,7 @@ describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
 });
 
 describeRelease('2769256', 'RRMQ_TEST_LONG', (earlier) => {
+  callsOf(earlier);
   it('a held upgrade can be rolled back by replacing each node', async () => {
     await using run = await startUnderLoad(earlier());
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);

@@ -1,4 +1,4 @@
-/** Runs the handlers in `e2e/libraries`, which use popular libraries, with the SDKs of several releases. */
+/** Runs the handlers and calls in `e2e/libraries`, which use popular libraries, with the SDKs of several releases. */
 import { execFile } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,23 +15,43 @@ export type Outcomes = Record<string, { state: string; runs: number; effects: nu
 /** Longer than the handlers need on an overloaded machine. */
 const RUN_MS_MAX = 240_000;
 
-/** Installs the libraries in a temporary folder, and returns the outcomes for each directory in `releases`. */
-export async function runLibraryHandlers(releases: readonly string[]): Promise<Outcomes[]> {
-  using folder = new TempFolder();
-  cpSync(join(THIS_RELEASE, 'apps/node/test/e2e/libraries'), folder.path, { recursive: true });
-  const options = { cwd: folder.path, env: environmentForPnpm(), timeout: RUN_MS_MAX };
+/** Installs the libraries in `folder`, and returns a function that runs a script there and parses its output. */
+async function installLibraries(folder: string): Promise<(...args: string[]) => Promise<unknown>> {
+  cpSync(join(THIS_RELEASE, 'apps/node/test/e2e/libraries'), folder, { recursive: true });
+  const options = { cwd: folder, env: environmentForPnpm(), timeout: RUN_MS_MAX };
   const manifest = readFileSync(join(THIS_RELEASE, 'package.json'), 'utf8');
   const { packageManager } = JSON.parse(manifest) as { packageManager: string };
   const install = ['install', '--frozen-lockfile', '--prefer-offline', '--ignore-scripts'];
   await promisify(execFile)('npx', ['-y', '--prefer-offline', packageManager, ...install], options);
+  return async (...args) => {
+    const { stdout } = await promisify(execFile)(process.execPath, args, { ...options, env: {} });
+    return JSON.parse(stdout) as unknown;
+  };
+}
 
+/** Returns the outcomes of the handlers for each directory in `releases`. */
+export async function runLibraryHandlers(releases: readonly string[]): Promise<Outcomes[]> {
+  using folder = new TempFolder();
+  const run = await installLibraries(folder.path);
   await using postgres = await startPostgres();
   await using cluster = await TestCluster.start(1);
+  const socketFolder = postgres.pool.options.host ?? '';
   const outcomes: Outcomes[] = [];
-  for (const release of releases) {
-    const args = ['main.mjs', release, cluster.url(0), postgres.pool.options.host ?? ''];
-    const { stdout } = await promisify(execFile)(process.execPath, args, { ...options, env: {} });
-    outcomes.push(JSON.parse(stdout) as Outcomes);
-  }
+  for (const release of releases)
+    outcomes.push((await run('main.mjs', release, cluster.url(0), socketFolder)) as Outcomes);
+  return outcomes;
+}
+
+/** For each program in `calls.mjs`, either "works" or its error. */
+type CallOutcomes = Record<string, string>;
+
+/** Returns the outcomes of the programs in `calls.mjs` for each directory in `releases`. */
+export async function runCalls(releases: readonly string[]): Promise<CallOutcomes[]> {
+  using folder = new TempFolder();
+  const run = await installLibraries(folder.path);
+  await using cluster = await TestCluster.start(1);
+  const outcomes: CallOutcomes[] = [];
+  for (const release of releases)
+    outcomes.push((await run('run-calls.mjs', release, cluster.url(0))) as CallOutcomes);
   return outcomes;
 }
