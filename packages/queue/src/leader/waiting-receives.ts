@@ -309,10 +309,11 @@ export class WaitingReceives {
 
   /**
    * Confirms leadership with a quorum, which is required before reporting that a topic is empty or refuses a receive. A
-   * wait that may still end with a delivery needs no confirmation yet, because its command will prove leadership.
+   * wait that may still end with a delivery needs no confirmation yet, because its command will prove leadership. The same
+   * applies to a waiter with unapplied settlements, which a confirmation would allow to end without them.
    */
   #confirm(waiter: Waiter): void {
-    if (waiter.confirmed || waiter.confirming) return;
+    if (waiter.confirmed || waiter.confirming || waiter.settled === undefined) return;
     const { overdue, topic } = waiter.waitList;
     const isRefused = this.#queueRefusal(topic) !== undefined;
     if (!isRefused && (!overdue.has(waiter) || this.#renews(waiter))) return;

@@ -346,6 +346,20 @@ describe('settlements inside a receive', () => {
     expect(receive.outcome).toEqual({ kind: 'empty', settled: [{ ok: true, already: false }] });
   });
 
+  test('are applied before the response, even if the wait times out during a leadership transfer', async () => {
+    const world = await MachineWorld.start();
+    world.publish(['a']);
+    world.settle();
+    const receive = world.receive({ settle: [ack(world.lease())], waitMs: 10 });
+    world.offered[0]?.refuse('transferring');
+    world.pass(10);
+    world.answerReads();
+    expect(receive.outcome).toBeUndefined();
+    world.pass(10);
+    world.settle();
+    expect(receive.outcome).toEqual({ kind: 'empty', settled: [{ ok: true, already: false }] });
+  });
+
   test('can be as many as a command allows', async () => {
     const world = await MachineWorld.start();
     world.publish(['a', 'b']);
