@@ -321,7 +321,8 @@ export class WaitingReceives {
     waiter.confirming = true;
     this.#options.group.read((outcome) => {
       waiter.confirming = false;
-      if (waiter.state === 'over') return;
+      // If a command was proposed in the meantime, it may lease messages, so only its outcome can end the wait.
+      if (waiter.state !== 'waiting') return;
       if (outcome.kind === 'refused') return this.#refused(waiter, outcome.reason);
       waiter.confirmed = true;
       const code = this.#queueRefusal(waiter.waitList.topic);

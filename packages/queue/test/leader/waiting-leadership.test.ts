@@ -86,6 +86,18 @@ describe('when leadership changes', () => {
     }
   });
 
+  test('an in-flight receive gets its messages although its earlier read is refused', async () => {
+    const world = await MachineWorld.start();
+    const receive = world.receive({ waitMs: 0 });
+    const messages = [{ contentType: '', body: 'a' }];
+    world.run({ kind: 'publish', topic: 't', producer: undefined, messages });
+    const later = world.loseLead();
+    world.answerReads({ kind: 'refused', reason: 'not-leader' });
+    expect(receive.outcome).toBeUndefined();
+    later.commit();
+    expect(bodiesOf(receive)).toEqual(['a']);
+  });
+
   test('an in-flight receive has an unknown outcome if none is reported within a second', async () => {
     const world = await MachineWorld.start();
     world.publish(['a']);
