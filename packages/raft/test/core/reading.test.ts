@@ -57,7 +57,28 @@ describe('reads', () => {
     network.release();
     expect(network.sentOf('heartbeat', 1)).toHaveLength(before);
     expect(idsOf(network, 1)).toEqual([]);
+    network.hold(isReply);
     network.tick(50);
+    expect(network.sentOf('heartbeat', 1)).toHaveLength(before + 2);
+    expect(idsOf(network, 1)).toEqual([]);
+    network.release();
+    expect(idsOf(network, 1)).toEqual([1]);
+  });
+
+  it.each([
+    { kind: 'an active', isPassive: false },
+    { kind: 'a passive', isPassive: true },
+  ])('late replies to an earlier round do not confirm $kind read in its own round', (read) => {
+    const network = led();
+    network.hold(isReply);
+    network.tick(50);
+    const early = network.held.filter(({ to }) => to === 1);
+    network.node(1).read(1, read.isPassive);
+    network.tick(50);
+    expect(network.held.length).toBeGreaterThan(early.length);
+    for (const rpc of early) network.deliver(rpc);
+    expect(idsOf(network, 1)).toEqual([]);
+    network.release();
     expect(idsOf(network, 1)).toEqual([1]);
   });
 
