@@ -81,6 +81,30 @@ describeRules('the data of jobs', (start) => {
     expect(t.stats().jobData?.live).toBeLessThan(4 * TEXT.length);
   });
 
+  it('is the same whether a signal was queued before it was read, or went straight to its wait', async () => {
+    const append = (t: Script) =>
+      t.run({
+        kind: 'signal',
+        ...JOB,
+        sequence: 1,
+        name: 'q',
+        payload: Buffer.from(TEXT),
+        append: true,
+      });
+    const read = (t: Script) => t.record('job', [{ kind: 'signal', name: 'q#1', queue: 'q' }]);
+    const sizes = [];
+    for (const actions of [
+      [append, read],
+      [read, append],
+    ]) {
+      const t = await withLeasedJob(start)();
+      for (const act of actions) expect(act(t)).toMatchObject({ ok: true });
+      expect(sizesOf(t)).toEqual({ live: 1 });
+      sizes.push(t.stats().jobData);
+    }
+    expect(sizes[0]).toEqual(sizes[1]);
+  });
+
   it('never fills a topic', async () => {
     const t = await startJob({ limits: { maxBytes: 100, overflow: 'drop-oldest' } });
     t.publish('a', 'b');
