@@ -215,6 +215,24 @@ export const UNIQUE_PATHS = [
   'dead-letter-copied',
 ] as const;
 
+/** Additional code paths that are counted only for seeds with long polls. */
+export const LONG_POLL_PATHS = [
+  'poll-delivered',
+  'poll-empty',
+  'poll-refused',
+  'poll-moved',
+  'poll-unknown',
+  'poll-settled',
+  'poll-renewed',
+  'poll-cancelled',
+  /** The command of a waiting request was proposed right behind a publish. */
+  'poll-behind-publish',
+  /** A message was leased for a request that had been cancelled, and the node released it. */
+  'poll-lease-released',
+  /** A former leader delivered or released messages after the next leader had committed its command. */
+  'poll-outlived-leader',
+] as const;
+
 export type RarePath = (
   | typeof RARE_PATHS
   | typeof WORKFLOW_PATHS
@@ -223,6 +241,7 @@ export type RarePath = (
   | typeof DURABLE_PATHS
   | typeof CHAT_PATHS
   | typeof UNIQUE_PATHS
+  | typeof LONG_POLL_PATHS
 )[number];
 
 /** The most recent sample of a node. */
@@ -245,7 +264,9 @@ export class Coverage {
     hasDurableJobs = false,
     hasChats = false,
     hasUniqueJobs = false,
+    hasLongPolls = false,
   } = {}) {
+    if (hasLongPolls) for (const path of LONG_POLL_PATHS) this.counts.set(path, 0);
     if (hasUniqueJobs) for (const path of UNIQUE_PATHS) this.counts.set(path, 0);
     if (hasChats) for (const path of CHAT_PATHS) this.counts.set(path, 0);
     if (hasDurableJobs) for (const path of DURABLE_PATHS) this.counts.set(path, 0);

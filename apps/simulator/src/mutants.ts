@@ -10,6 +10,7 @@ import { JOB_MUTANTS } from './mutants/jobs.ts';
 import { KEY_MUTANTS } from './mutants/keys.ts';
 import { LEASING_MUTANTS } from './mutants/leasing.ts';
 import { LOG_MUTANTS } from './mutants/log.ts';
+import { LONG_POLL_MUTANTS } from './mutants/long-polls.ts';
 import { MEMBERSHIP_MUTANTS } from './mutants/membership.ts';
 import { MOVE_MUTANTS } from './mutants/moves.ts';
 import type { Mutant } from './mutants/mutant.ts';
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBERSHIP_MUTANTS,
   ...FOUNDING_MUTANTS,
   ...READ_MUTANTS,
+  ...LONG_POLL_MUTANTS,
   ...SNAPSHOT_MUTANTS,
   ...KEY_MUTANTS,
   ...LOG_MUTANTS,

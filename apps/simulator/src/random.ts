@@ -21,6 +21,10 @@ export function pickWeighted<T extends { readonly weight: number }>(
   return items.at(-1) ?? nothingToPick();
 }
 
+/** Returns a secret for lease tokens. */
+export const newSecret = (random: SimRandom): Uint8Array =>
+  Uint8Array.from({ length: 16 }, () => random.between(0, 255));
+
 function nothingToPick(): never {
   throw new RangeError('cannot pick from an empty list');
 }

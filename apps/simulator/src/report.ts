@@ -13,6 +13,11 @@ export class InvariantViolated extends Error {
   override readonly name = 'InvariantViolated';
 }
 
+/** Thrown when a read misses an entry that was committed before the read started. */
+export class ReadStale extends Error {
+  override readonly name = 'ReadStale';
+}
+
 /** Wraps the error that made a seed fail. */
 export class SeedFailed extends Error {
   override readonly name = 'SeedFailed';

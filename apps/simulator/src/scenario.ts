@@ -26,12 +26,14 @@ import { UPGRADES } from './faults/upgrades.ts';
 import { BEFORE_MOVES, NEW, OLD_RELEASES } from './releases.ts';
 import { runFounding } from './founding/story.ts';
 import type { Calls } from './linearizability/lease-history.ts';
+import { LongPollServer } from './long-poll-server.ts';
 import { CATCH_UP_MS, followOneLeader, converged, waitForLeader, waitFor } from './recovery.ts';
 import { InvariantViolated, type Report, SeedFailed } from './report.ts';
 import {
   hasChats,
   hasDurableJobs,
   hasJobs,
+  hasLongPolls,
   hasMoves,
   hasUniqueJobs,
   isWorkflowSeed,
@@ -103,6 +105,7 @@ class Scenario {
   readonly #nemesis: Nemesis;
   readonly #faults: FaultSchedule;
   readonly #clients: Client[] = [];
+  readonly #servers = new WeakMap<Boot, LongPollServer>();
   readonly #fail = (error: unknown): void => this.#cluster.fail(error);
   readonly #coverage: Coverage;
   readonly #audit: Audit;
@@ -125,6 +128,7 @@ class Scenario {
       hasDurableJobs: hasDurableJobs(seed),
       hasChats: hasChats(seed),
       hasUniqueJobs: hasUniqueJobs(seed),
+      hasLongPolls: hasLongPolls(seed),
     });
     this.#audit = new Audit(this.#fail, this.#coverage);
     this.#log = log;
@@ -186,7 +190,14 @@ class Scenario {
           release: rollout.release,
           onOpened: (packed: PackedRows) => this.#checkPacked(id, packed),
         }),
-      onBooted: (boot) => startBackgroundTasks(boot, this.#fail),
+      onBooted: (boot) => {
+        startBackgroundTasks(boot, this.#fail);
+        if (hasLongPolls(this.#seed)) this.#serveLongPolls(boot);
+      },
+      onReceived: ({ kind, from }) => {
+        const sender = kind === 'heartbeat' ? this.#cluster.bootOf(from) : undefined;
+        if (sender !== undefined) this.#servers.get(sender)?.heartbeatArrived();
+      },
       onExecuted: (id, machine, entry) => {
         rollout.applied(this.#cluster, id, machine, this.#coverage);
         this.#audit.applied(machine, entry);
@@ -216,9 +227,14 @@ class Scenario {
     this.#fail(new InvariantViolated(text));
   }
 
+  #serveLongPolls(boot: Boot): void {
+    const { calls } = this.#workload;
+    this.#servers.set(boot, new LongPollServer(boot, { ...this.#world, calls }));
+  }
+
   #addClient(name: string, calls?: Calls): Client {
-    const world = { cluster: this.#cluster, audit: this.#audit, log: this.#log, calls };
-    const client = new Client(name, world);
+    const servers = hasLongPolls(this.#seed) ? this.#servers : undefined;
+    const client = new Client(name, { ...this.#world, log: this.#log, calls, servers });
     this.#clients.push(client);
     return client;
   }

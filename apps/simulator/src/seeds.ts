@@ -25,6 +25,16 @@ export const hasUniqueJobs = (seed: number): boolean => isWorkflowSeed(seed) && 
 /** Whether the nodes of a seed keep compacting their stores. */
 export const hasCompactions = (seed: number): boolean => seed % 32 === 18 || seed % 32 === 19;
 
+/** Remainders of a division by 32. They avoid the seeds that were recorded for other mutants and for regression cases. */
+const LONG_POLL_REMAINDERS = {
+  regular: [20, 22, 24, 25, 26, 28, 29, 30],
+  workflow: [17, 26, 30, 31],
+};
+
+/** Whether the nodes of a seed serve long polls, which the consumers then use for most of their receives. */
+export const hasLongPolls = (seed: number): boolean =>
+  LONG_POLL_REMAINDERS[isWorkflowSeed(seed) ? 'workflow' : 'regular'].includes(seed % 32);
+
 /** Returns the nth workflow seed, counting from 1. A number that is already a workflow seed is returned unchanged. */
 export const workflowSeed = (number: number): number =>
   isWorkflowSeed(number) ? number : WORKFLOW_SEEDS_ABOVE + number;

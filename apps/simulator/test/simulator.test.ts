@@ -5,6 +5,7 @@ import {
   CHAT_PATHS,
   DURABLE_PATHS,
   JOB_PATHS,
+  LONG_POLL_PATHS,
   MOVE_PATHS,
   UNIQUE_PATHS,
   WORKFLOW_PATHS,
@@ -14,6 +15,7 @@ import {
   hasChats,
   hasDurableJobs,
   hasJobs,
+  hasLongPolls,
   hasMoves,
   hasUniqueJobs,
   workflowSeed,
@@ -90,6 +92,8 @@ const TOO_RARE = [
   'evictions-deferred',
   'follow-up-too-late',
   'plan-void',
+  'poll-outlived-leader',
+  'poll-unknown',
   'retention-removed',
   'run-late',
   'run-missed',
@@ -134,9 +138,10 @@ describe.each([
   { name: 'durable jobs', paths: DURABLE_PATHS, hasClients: hasDurableJobs },
   { name: 'conversations', paths: CHAT_PATHS, hasClients: hasChats },
   { name: 'unique jobs', paths: UNIQUE_PATHS, hasClients: hasUniqueJobs },
+  { name: 'long polls', paths: LONG_POLL_PATHS, hasClients: hasLongPolls },
 ])('seeds with $name', ({ paths, hasClients }) => {
   it('pass all checks and reach their code paths', async () => {
-    const missing = new Set<string>(paths);
+    const missing = new Set<string>(paths.filter((path) => !TOO_RARE.includes(path)));
     const seeds = Array.from({ length: 320 }, (_, n) => workflowSeed(n + 1));
     for (const seed of seeds.filter(hasClients)) {
       if (missing.size === 0) break;

@@ -7,6 +7,7 @@ import {
   hasChats,
   hasDurableJobs,
   hasJobs,
+  hasLongPolls,
   hasMoves,
   hasUniqueJobs,
   workflowSeed,
@@ -178,6 +179,7 @@ class MutantCampaign implements Disposable {
     needsDurableJobs,
     needsChats,
     needsUniqueJobs,
+    needsLongPolls,
   }: Mutant): Generator<number> {
     const { from, seeds, short } = this.#flags;
     const known = from === undefined && !short ? knownSeeds()[name] : undefined;
@@ -188,6 +190,7 @@ class MutantCampaign implements Disposable {
       if (needsDurableJobs && !hasDurableJobs(seed)) continue;
       if (needsChats && !hasChats(seed)) continue;
       if (needsUniqueJobs && !hasUniqueJobs(seed)) continue;
+      if (needsLongPolls && !hasLongPolls(seed)) continue;
       left -= 1;
       if (seed !== known) yield seed;
     }

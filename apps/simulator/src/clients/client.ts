@@ -2,6 +2,8 @@ import {
   type Command,
   type PlainCommand,
   type QueueResult,
+  type ReceiveOutcome,
+  type ReceiveRequest,
   commandEffect,
   encodeCommand,
 } from '@rrmq/queue';
@@ -10,6 +12,7 @@ import type { SimRandom } from '@rrmq/raft/testing';
 import type { Audit } from '../audit/audit.ts';
 import type { Boot, Cluster } from '../cluster.ts';
 import type { Calls } from '../linearizability/lease-history.ts';
+import type { LongPollServer } from '../long-poll-server.ts';
 import { maybePick } from '../random.ts';
 import { InvariantViolated } from '../report.ts';
 import type { Log } from '../timeline.ts';
@@ -30,6 +33,8 @@ export interface ClientWorld {
   readonly log: Log | undefined;
   /** Records requests and responses for the linearizability search. */
   readonly calls: Calls | undefined;
+  /** The long-poll server of each process, or `undefined` if the seed has no long polls. */
+  readonly servers: WeakMap<Boot, LongPollServer> | undefined;
 }
 
 /** A simulated client's connection to the cluster. Every result that it receives is checked against the log. */
@@ -46,6 +51,10 @@ export class Client {
     this.name = name;
     this.#world = world;
     this.random = world.cluster.random.fork();
+  }
+
+  get hasLongPolls(): boolean {
+    return this.#world.servers !== undefined;
   }
 
   /** Counts a new request. Returns false if the client has stopped and must not send the request. */
@@ -98,7 +107,48 @@ export class Client {
       finish(outcome);
     };
     // A paused process does not read the request until it resumes.
-    target.process.run(() => target.node.propose(bytes, respond, commandEffect(command)));
+    target.process.run(() => {
+      target.node.propose(bytes, respond, commandEffect(command));
+      this.#world.servers?.get(target)?.proposed(command);
+    });
+  }
+
+  /**
+   * Sends a long poll, and calls `done` exactly once. The client closes the connection after `cancelMs`, or if the node
+   * stays silent for too long. The outcome is then unknown.
+   */
+  poll(request: ReceiveRequest, cancelMs: number, done: (outcome: ReceiveOutcome) => void): void {
+    const target = this.target();
+    const server = target && this.#world.servers?.get(target);
+    if (server === undefined) {
+      this.later(() => done({ kind: 'group-refused', reason: 'not-leader' }));
+      return;
+    }
+
+    const { world } = this.#world.cluster;
+    const cancelAtMs = world.now() + cancelMs;
+    let isFinished = false;
+    let stopTimer: (() => void) | undefined;
+    const finish = (outcome: ReceiveOutcome): void => {
+      if (isFinished) return;
+      isFinished = true;
+      stopTimer?.();
+      done(outcome);
+    };
+    const startTimer = (waitMs: number): void => {
+      stopTimer?.();
+      stopTimer = world.after(Math.min(waitMs + TIMEOUT_MS, cancelAtMs - world.now()), () => {
+        close();
+        finish({ kind: 'unknown' });
+      });
+    };
+    const renew: ReceiveRequest['renew'] = (settled) => {
+      const waitMs = isFinished || this.isStopped ? undefined : request.renew?.(settled);
+      if (waitMs !== undefined) startTimer(waitMs);
+      return waitMs;
+    };
+    startTimer(request.waitMs);
+    const close = server.receive({ ...request, renew: request.renew && renew }, finish);
   }
 
   /** Returns a topic's number and last sequence from one node's local state, which may be stale. */

@@ -1,7 +1,15 @@
 import { has } from '@rrmq/contract/features';
-import type { Command, Delivery, QueueResult, Receive, Settlement } from '@rrmq/queue';
+import type {
+  Command,
+  Delivery,
+  QueueResult,
+  Receive,
+  ReceiveOutcome,
+  ReceiveRequest,
+  Settlement,
+} from '@rrmq/queue';
 import type { Outcome } from '@rrmq/raft';
-import { pick, pickWeighted } from '../random.ts';
+import { newSecret, pick, pickWeighted } from '../random.ts';
 import type { Client } from './client.ts';
 import { requireResult } from './client.ts';
 import type { WorkTopic } from './work-topics.ts';
@@ -27,6 +35,19 @@ const EMPTY_RECEIVE_CHANCE = 0.05;
 const SETTLE_MESSAGE_CHANCE = 0.7;
 /** Probability that a request repeats an earlier settlement, with either the same or a different action. */
 const REPEAT_CHANCE = 0.15;
+
+/** Fraction of receives that are long polls, in the seeds that have them. */
+const LONG_POLL_CHANCE = 0.85;
+/** Waits to choose from. Periodic heartbeats confirm the empty response to a wait of ten heartbeat intervals or more. */
+const WAIT_MS = [0, 0, 0, 30, 200, 600, 1_200, Infinity] as const;
+/** Probability that a long poll is a held request, and then that the consumer extends each of its waits. */
+const HOLD_CHANCE = 0.4;
+const RENEW_CHANCE = 0.7;
+const RENEWED_WAIT_MS = [50, 600] as const;
+/** Probability that the consumer cancels a long poll that has a timeout. It cancels all others. */
+const CANCEL_CHANCE = 0.2;
+/** Maximum delays before a cancellation. With the short ones, a command is often in flight. */
+const CANCEL_MS = [5, 50, 1_500] as const;
 
 /** Weights of the settlement actions, in percent. */
 const ACTIONS = [
@@ -106,6 +127,8 @@ export class Consumer {
   #receive(topic: string): void {
     const { random } = this.#client;
     const settle = this.#settlements(topic);
+    if (this.#client.hasLongPolls && random.chance(LONG_POLL_CHANCE))
+      return this.#poll(topic, settle);
     const machine = this.#client.target()?.machine;
     const isEmpty = machine === undefined || machine.available(topic) === 0;
     if (isEmpty && settle.length === 0 && !random.chance(EMPTY_RECEIVE_CHANCE))
@@ -117,13 +140,37 @@ export class Consumer {
       settle,
       ...(random.chance(0.4) ? { leaseMs: random.between(...LEASE_MS) } : {}),
       ...this.#prefetch(),
-      ...(machine?.hasSecret === true ? {} : { secret: this.#secret() }),
+      ...(machine?.hasSecret === true ? {} : { secret: newSecret(random) }),
     };
     if (random.chance(0.4)) return this.#retry(this.#client.once(command), topic);
     // The request has no idempotency key, so if the response is lost, the new leases simply expire.
     return this.#client.propose(command, (outcome) => {
       if (outcome.kind === 'committed') this.#handleResult(topic, outcome.result);
       else this.#retrySettlements(topic, settle, outcome);
+      this.#think();
+    });
+  }
+
+  /** Receives messages through the long-poll server of a node. */
+  #poll(topic: string, settle: readonly Settlement[]): void {
+    const { random } = this.#client;
+    const waitMs = random.pick(WAIT_MS);
+    const renew = (): number | undefined =>
+      random.chance(RENEW_CHANCE) ? random.between(...RENEWED_WAIT_MS) : undefined;
+    const request: ReceiveRequest = {
+      topic,
+      max: random.between(1, this.receivedMax),
+      settle,
+      waitMs,
+      isAhead: this.#prefetch().prefetch === true,
+      ...(random.chance(0.4) ? { leaseMs: random.between(...LEASE_MS) } : {}),
+      ...(random.chance(HOLD_CHANCE) ? { renew } : {}),
+    };
+    const cancels = waitMs === Infinity || random.chance(CANCEL_CHANCE);
+    const cancelMs = cancels ? random.next() * random.pick(CANCEL_MS) : Infinity;
+    this.#client.poll(request, cancelMs, (outcome) => {
+      if (outcome.kind === 'received') this.#hold(topic, outcome.deliveries);
+      else if (outcome.kind !== 'empty') this.#retrySettlements(topic, settle, outcome);
       this.#think();
     });
   }
@@ -140,7 +187,7 @@ export class Consumer {
   #retrySettlements(
     topic: string,
     settle: readonly Settlement[],
-    outcome: Outcome<QueueResult>,
+    outcome: Outcome<QueueResult> | ReceiveOutcome,
   ): void {
     this.#client.log(topic, `receive: ${outcome.kind}`);
     if (settle.length > 0) this.#client.retry({ kind: 'settle', topic, settle }, () => undefined);
@@ -148,10 +195,13 @@ export class Consumer {
 
   #handleResult(topic: string, result: QueueResult): void {
     requireResult(`a request to ${topic}`, result, EXPECTED_ERRORS);
-    if (!result.ok || result.kind !== 'received') return;
-    const got = result.deliveries.map(({ message }) => message.sequence);
+    if (result.ok && result.kind === 'received') this.#hold(topic, result.deliveries);
+  }
+
+  #hold(topic: string, deliveries: readonly Delivery[]): void {
+    const got = deliveries.map(({ message }) => message.sequence);
     if (got.length > 0) this.#client.log(topic, `receive: ${got.join(' ')}`);
-    for (const { token } of result.deliveries) this.#held.push({ topic, token });
+    for (const { token } of deliveries) this.#held.push({ topic, token });
   }
 
   #settlements(topic: string): Settlement[] {
@@ -200,10 +250,5 @@ export class Consumer {
     const version = this.#client.target()?.machine.version ?? 0;
     const mayPrefetch = this.prefetchChance > 0 && has(version, 'prefetchFlag');
     return mayPrefetch && this.#client.random.chance(this.prefetchChance) ? { prefetch: true } : {};
-  }
-
-  #secret(): Uint8Array {
-    const { random } = this.#client;
-    return Uint8Array.from({ length: 16 }, () => random.between(0, 255));
   }
 }

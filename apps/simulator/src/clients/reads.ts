@@ -2,6 +2,7 @@ import type { SimRandom } from '@rrmq/raft/testing';
 import type { Boot, Cluster } from '../cluster.ts';
 import type { Coverage } from '../coverage.ts';
 import { maybePick } from '../random.ts';
+import { ReadStale } from '../report.ts';
 import { withTimeout } from './client.ts';
 
 /**
@@ -13,11 +14,6 @@ const PROBE_MS = 100;
 const UNCONTESTED_READ_CHANCE = 0.15;
 /** Probability that a background read goes to a random node while at most one node considers itself the leader. */
 const ANY_NODE_CHANCE = 0.4;
-
-/** Thrown when a read misses an entry that was committed before the read started. */
-class ReadStale extends Error {
-  override readonly name = 'ReadStale';
-}
 
 /** Performs linearizable reads (Raft paper, §8) on any node and checks that none of them is stale. */
 export class Reads {

@@ -11,11 +11,15 @@ import { Calls } from '../linearizability/lease-history.ts';
 import { searchLeases } from '../linearizability/lease-monitor.ts';
 import { createTopic, drainFifo, drainWork, waitFor } from '../recovery.ts';
 import { InvariantViolated } from '../report.ts';
+import { hasLongPolls } from '../seeds.ts';
 import type { Workload, WorkloadCounts, WorkloadWorld } from './workload.ts';
 
 const FIFO_CLIENTS = ['client-1', 'client-2', 'client-3', 'client-4'];
 const PRODUCERS = ['producer-1', 'producer-2'];
 const CONSUMERS = ['consumer-1', 'consumer-2', 'consumer-3'];
+/** Further consumers for seeds with long polls. They rarely pause, so that several requests wait for the same topic. */
+const POLLERS = ['poller-1', 'poller-2'];
+const POLLER_THINK_MS = 100;
 /**
  * Padding sizes to choose from. Half of the seeds use short messages. Longer messages produce log frames that span
  * several disk sectors, so a power loss can leave a frame partly written.
@@ -25,10 +29,10 @@ const PADDING_BYTES = [0, 0, 500, 2_000] as const;
 /** A workload in which clients publish, pop, lease and read. The history that they observe must be linearizable. */
 export class Queueing implements Workload {
   readonly settleMs = 2_000;
+  readonly calls = new Calls();
   readonly #world: WorkloadWorld;
   readonly #topics: readonly WorkTopic[];
   readonly #history = new History(FIFO_TOPICS);
-  readonly #calls = new Calls();
   readonly #reads: Reads;
 
   constructor(world: WorkloadWorld) {
@@ -39,13 +43,15 @@ export class Queueing implements Workload {
 
   async start(): Promise<void> {
     const { seed, cluster, addClient } = this.#world;
-    const [topics, calls] = [this.#topics, this.#calls];
+    const [topics, calls] = [this.#topics, this.calls];
     const paddingBytesMax = cluster.random.pick(PADDING_BYTES);
     const fifo = { cluster, history: this.#history, reads: this.#reads, paddingBytesMax };
+    const pollers = hasLongPolls(seed) ? POLLERS : [];
     const clients = [
       ...FIFO_CLIENTS.map((name) => new FifoClient(addClient(name), fifo)),
       ...PRODUCERS.map((name) => new Producer(addClient(name, calls), topics)),
       ...CONSUMERS.map((name) => new Consumer(addClient(name, calls), topics)),
+      ...pollers.map((name) => new Consumer(addClient(name, calls), topics, POLLER_THINK_MS)),
       new QueueAdmin(addClient('admin', calls), topics, churnsTopics(seed)),
       ...(hasCanceller(seed) ? [new Canceller(addClient('canceller', calls), topics)] : []),
     ];
@@ -72,14 +78,14 @@ export class Queueing implements Workload {
   async drain(): Promise<void> {
     const { cluster } = this.#world;
     for (const topic of FIFO_TOPICS) await drainFifo(cluster, topic, this.#history);
-    for (const { name } of this.#topics) await drainWork(cluster, name, this.#calls);
+    for (const { name } of this.#topics) await drainWork(cluster, name, this.calls);
   }
 
   finish(machine: QueueMachine): WorkloadCounts {
     this.#history.finish(machine);
     const topics = new Map(this.#topics.map(({ name, settings }) => [name, settings]));
     const { steppedMs } = this.#world.audit;
-    const { searched, violation } = searchLeases(this.#calls.requests(), topics, { steppedMs });
+    const { searched, violation } = searchLeases(this.calls.requests(), topics, { steppedMs });
     if (violation !== undefined) throw new InvariantViolated(violation);
     const { acked, popped, empty } = this.#history;
     return { acked, popped, empty, reads: this.#reads.served, searched };

@@ -10,6 +10,8 @@ import type { Report } from '../report.ts';
 export interface Workload {
   /** Time allowed for in-flight requests to finish after the clients stop. */
   readonly settleMs: number;
+  /** The history that the workload checks for linearizable leases, if it has one. */
+  readonly calls?: Calls;
   /** Starts the nodes, creates the topics and starts the clients. */
   start(): Promise<void>;
   /** Runs the cluster until it serves client requests again after the faults stop. Throws on timeout. */

@@ -1,5 +1,6 @@
 import type { NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
+import type { Rpc } from '../core/rpc.ts';
 import type { NodeEvent } from '../driver/group.ts';
 import type { RaftNodeOptions } from '../driver/options.ts';
 import type { RaftNode } from '../driver/raft-node.ts';
@@ -58,6 +59,8 @@ export interface SimClusterOptions<Result, Machine extends StateMachine<Result>>
   readonly onEvent?: (id: NodeId, event: NodeEvent) => void;
   /** Called when a node has opened its log and appears in `running`. */
   readonly onBooted?: (boot: SimBoot<Result, Machine>) => void;
+  /** Called whenever a node receives an RPC. */
+  readonly onReceived?: (rpc: Rpc) => void;
   /** Called whenever a node applies a command, including during replay after a restart. */
   readonly onExecuted?: (id: NodeId, machine: Machine, entry: AppliedCommand<Result>) => void;
   readonly onTermStarted?: (id: NodeId, machine: Machine, start: TermStart) => void;

@@ -277,7 +277,10 @@ export class SimCluster<Result, Machine extends StateMachine<Result>> {
           this.world.note(rpc.kind.length);
           this.safety.sent(rpc, core);
         },
-        received: (rpc: Rpc) => this.safety.received(rpc, site.id),
+        received: (rpc: Rpc) => {
+          this.safety.received(rpc, site.id);
+          this.#options.onReceived?.(rpc);
+        },
       };
       const node = await RaftNode.open<Result>({
         ...this.#nodeOptions(site, process),
