@@ -1,5 +1,6 @@
 import type { QueueMachine } from '@rrmq/queue';
 import { Canceller, hasCanceller } from '../clients/canceller.ts';
+import type { Client } from '../clients/client.ts';
 import { Consumer } from '../clients/consumer.ts';
 import { FIFO_TOPICS, FifoClient } from '../clients/fifo-client.ts';
 import { Producer } from '../clients/producer.ts';
@@ -9,6 +10,7 @@ import { type WorkTopic, workTopics } from '../clients/work-topics.ts';
 import { History } from '../linearizability/fifo-history.ts';
 import { Calls } from '../linearizability/lease-history.ts';
 import { searchLeases } from '../linearizability/lease-monitor.ts';
+import { pick } from '../random.ts';
 import { createTopic, drainFifo, drainWork, waitFor } from '../recovery.ts';
 import { InvariantViolated } from '../report.ts';
 import { hasLongPolls } from '../seeds.ts';
@@ -20,6 +22,8 @@ const CONSUMERS = ['consumer-1', 'consumer-2', 'consumer-3'];
 /** Further consumers for seeds with long polls. They rarely pause, so that several requests wait for the same topic. */
 const POLLERS = ['poller-1', 'poller-2'];
 const POLLER_THINK_MS = 100;
+/** Maximum delay between the long polls that probe a deposed leader. It steps down within about 200 ms. */
+const PROBE_MS = 30;
 /**
  * Padding sizes to choose from. Half of the seeds use short messages. Longer messages produce log frames that span
  * several disk sectors, so a power loss can leave a frame partly written.
@@ -63,6 +67,21 @@ export class Queueing implements Workload {
     }
     for (const client of clients) client.start();
     this.#reads.probe(reader.random, () => reader.isStopped);
+    if (hasLongPolls(seed)) this.#probeLeaders(addClient('prober', calls));
+  }
+
+  /**
+   * Sends long polls without a wait while two nodes both consider themselves the leader. The consumers rarely do,
+   * because they are still waiting for their earlier requests.
+   */
+  #probeLeaders(client: Client): void {
+    if (client.isStopped) return;
+    const leaders = this.#world.cluster.running.filter(({ core }) => core.role === 'leader');
+    if (leaders.length > 1) {
+      const topic = pick(client.random, this.#topics).name;
+      client.poll({ topic, max: 1, settle: [], waitMs: 0 }, Infinity, () => undefined);
+    }
+    client.later(() => this.#probeLeaders(client), PROBE_MS);
   }
 
   async waitUntilServing(): Promise<void> {
