@@ -90,7 +90,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
     async def steps(self, id: str) -> list[dict[str, Any]]:
         """Returns the durable steps of a job, with the fields of the HTTP API."""
-        check_id(id, "steps(receipt.id)")
+        id = check_id(id, "steps(receipt.id)")
         return await await_on(self._jobs.list_steps(id))
 
     def peek(

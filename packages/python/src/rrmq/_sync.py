@@ -92,7 +92,7 @@ class Topic(BaseTopic[Body, Result]):
 
     def steps(self, id: str) -> list[dict[str, Any]]:
         """Returns the durable steps of a job, with the fields of the HTTP API."""
-        check_id(id, "steps(receipt.id)")
+        id = check_id(id, "steps(receipt.id)")
         return run_blocking(self._jobs.list_steps(id))
 
     def peek(

@@ -229,8 +229,7 @@ export class ConsumerLeases implements DeliverySettler {
     try {
       item = record.ackOf(hasResult ? encodeResult(value) : undefined);
     } catch (error) {
-      const incidental =
-        isVoidList(value) || (!(value instanceof RawJson) && isLiveObject(value, error));
+      const incidental = !(value instanceof RawJson) && isLiveObject(value, error);
       item = this.#dropResult(error, record, incidental);
     }
     this.conclude(item, record, waiter);
@@ -339,10 +338,6 @@ export class ConsumerLeases implements DeliverySettler {
 
 const tableSizeFor = (concurrency: number): number =>
   Math.max(concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX + IDLE_RUNS_MAX;
-
-/** Recognizes the result of `Promise.all` over calls that return nothing, which holds no data to lose. */
-const isVoidList = (value: unknown): boolean =>
-  Array.isArray(value) && value.flat(2).every((item) => item === undefined);
 
 const findRecord = (item: SettleItem): JobRecord | undefined =>
   (item.kind === 'ack' ? item.recall?.(item.item) : undefined) ?? item.record;
