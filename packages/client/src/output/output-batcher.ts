@@ -2,7 +2,8 @@
 import { OUTPUT_EVENTS_MAX, OUTPUT_JOBS_MAX, type V1ReplyOf } from '@rrmq/contract';
 import type { JobParts } from '../handlers/job.ts';
 import { isBodyRefusal } from '../handlers/settle-errors.ts';
-import { type Timer, clearTimeout, setImmediate, setTimeout } from '../platform/timers.ts';
+import { coalesce } from '../platform/delay.ts';
+import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
 import type { ApiCaller, DataRequest } from '../transport/api-caller.ts';
 import { JOB_OUTPUT, explainOutdated } from '../transport/feature-support.ts';
 import { parseJson } from '../transport/reply.ts';
@@ -82,7 +83,10 @@ class OutputBatcher {
   #pause: Timer | undefined;
   /** Number of jobs that were sent since the last pause ended. */
   #sentJobs = 0;
-  #isScheduled = false;
+  readonly #schedule = coalesce(() => {
+    while (this.#maySend) void this.#sendNext();
+    if (this.#calls + this.#waiting.size === 0 && this.#pause === undefined) this.#onIdle();
+  });
   #isUrgent = false;
   #wasFull = false;
 
@@ -104,16 +108,6 @@ class OutputBatcher {
   get #maySend(): boolean {
     const isDue = this.#pause === undefined || this.#isUrgent || this.#wasFull;
     return isDue && this.#calls < CALLS_MAX && this.#waiting.size > 0;
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      while (this.#maySend) void this.#sendNext();
-      if (this.#calls + this.#waiting.size === 0 && this.#pause === undefined) this.#onIdle();
-    });
   }
 
   async #sendNext(): Promise<void> {

@@ -1,4 +1,4 @@
-import { clearTimeout, setTimeout } from './timers.ts';
+import { clearTimeout, setImmediate, setTimeout } from './timers.ts';
 
 interface DelayOptions {
   /** Ends the delay early. */
@@ -20,4 +20,17 @@ export function delay(ms: number, { signal, ref = true }: DelayOptions = {}): Pr
     if (!ref) timer.unref();
     signal?.addEventListener('abort', end);
   });
+}
+
+/** Returns a function that runs `task` at the end of the event loop iteration, once for any number of calls. */
+export function coalesce(task: () => void): () => void {
+  let isScheduled = false;
+  const run = (): void => {
+    isScheduled = false;
+    task();
+  };
+  return () => {
+    if (!isScheduled) setImmediate(run);
+    isScheduled = true;
+  };
 }

@@ -1,13 +1,8 @@
 import { MESSAGES_PER_CALL_MAX, reducedBatchSize } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { RrmqError } from '../common/error.ts';
-import {
-  type Timer,
-  clearTimeout,
-  performance,
-  setImmediate,
-  setTimeout,
-} from '../platform/timers.ts';
+import { coalesce } from '../platform/delay.ts';
+import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { type PendingPublish, countOf, rejectPublish, resolvePublish } from './pending-publish.ts';
 import {
   type BatchResult,
@@ -53,7 +48,7 @@ export class Publisher {
   readonly #blockedKeys = new Map<string, number>();
   #orders = 0;
   #reduced = { messages: MESSAGES_PER_CALL_MAX, untilMs: 0 };
-  #isScheduled = false;
+  readonly #schedule = coalesce(() => this.#start());
   #alarmMs = Infinity;
   #alarm: Timer | undefined;
 
@@ -76,15 +71,6 @@ export class Publisher {
     (publish.keys.length > 0 ? this.#keyed : this.#unkeyed).push(publish);
     if (publish.deadlineMs < this.#alarmMs) this.#setAlarm(publish.deadlineMs);
     this.#schedule();
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      this.#start();
-    });
   }
 
   /** Starts requests, as long as enough publishes are queued to justify another request. */

@@ -10,8 +10,8 @@ type Next<Body> = IteratorResult<Delivery<Body>, undefined>;
 
 /** A pending `next()` call. */
 interface Waiter<Body> {
-  resolve(next: Next<Body>): void;
-  reject(error: unknown): void;
+  readonly resolve: (next: Next<Body>) => void;
+  readonly reject: (error: unknown) => void;
 }
 
 /**
@@ -70,26 +70,10 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
     });
   }
 
-  #deliver(record: JobRecord<Body>): Promise<Next<Body>> {
+  async #deliver(record: JobRecord<Body>): Promise<Next<Body>> {
     const announced = this.#prefetcher.begin(record);
-    return announced === undefined
-      ? Promise.resolve({ done: false, value: record.job })
-      : this.#deliverWhenAnnounced(announced, record);
-  }
-
-  async #deliverWhenAnnounced(
-    announced: Promise<boolean>,
-    record: JobRecord<Body>,
-  ): Promise<Next<Body>> {
-    return (await announced) ? { done: false, value: record.job } : this.#next();
-  }
-
-  async #pass(waiter: Waiter<Body>, record: JobRecord<Body>): Promise<void> {
-    try {
-      waiter.resolve(await this.#deliver(record));
-    } catch (error) {
-      waiter.reject(error);
-    }
+    if (announced !== undefined && !(await announced)) return this.#next();
+    return { done: false, value: record.job };
   }
 
   #serve(): void {
@@ -98,7 +82,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
       if (record === undefined && this.#prefetcher.isOpen) return;
       const waiter = this.#waiters.shift();
       if (waiter === undefined) return;
-      if (record !== undefined) void this.#pass(waiter, record);
+      if (record !== undefined) this.#deliver(record).then(waiter.resolve, waiter.reject);
       else if (this.#lifecycle.error === undefined)
         waiter.resolve({ done: true, value: undefined });
       else {

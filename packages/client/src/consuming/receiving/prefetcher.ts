@@ -4,8 +4,8 @@ import type { ReplyBody } from '../../transport/reply.ts';
 import { RrmqError, hasCode } from '../../common/error.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
-import { delay } from '../../platform/delay.ts';
-import { type Timer, performance, setImmediate, setTimeout } from '../../platform/timers.ts';
+import { coalesce, delay } from '../../platform/delay.ts';
+import { type Timer, performance, setTimeout } from '../../platform/timers.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
 import type { Lifecycle } from '../lifecycle.ts';
@@ -72,7 +72,8 @@ export class Prefetcher<Body> {
   /** The receive requests in flight, each with a promise for its completion. */
   readonly #receives = new Map<Receive, Promise<void>>();
   readonly #window: ReceiveWindow;
-  #isScheduled = false;
+  /** The refill is deferred, so that the receive request can carry more settlements. */
+  readonly #scheduleRefill = coalesce(() => this.#refill());
   readonly #prefetch: PrefetchSize;
   #surplusTimer: Timer | undefined;
   #carryTimer: Timer | undefined;
@@ -228,16 +229,6 @@ export class Prefetcher<Body> {
     if (this.#surplusTimer !== undefined || this.#buffer.size === 0) return;
     this.#prefetch.startInterval(this.#buffer.size);
     this.#surplusTimer = setTimeout(() => this.#releaseSurplus(), WAITING_MS_MAX).unref();
-  }
-
-  /** Defers the refill to the end of this event loop iteration, so the receive request can carry more settlements. */
-  #scheduleRefill(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      this.#refill();
-    });
   }
 
   /** Sends receive requests while the buffer has space. Several run concurrently only if the topic has a backlog. */

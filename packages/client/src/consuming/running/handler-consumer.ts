@@ -3,12 +3,12 @@ import type { RawJson } from '../../messages/json-value.ts';
 import { checkOptions } from '../../common/option-check.ts';
 import { OPTIONS } from '../../common/option-names.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../../common/options.ts';
+import { coalesce } from '../../platform/delay.ts';
 import {
   type Timer,
   clearInterval,
   clearTimeout,
   performance,
-  setImmediate,
   setInterval,
   setTimeout,
 } from '../../platform/timers.ts';
@@ -139,7 +139,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #runs: DurableRuns;
   /** Number of running handlers that have called `stop`. */
   #stopping = 0;
-  #isScheduled = false;
+  readonly #workSoon = coalesce(() => this.#work());
   /** Callers waiting for the running handlers to finish. */
   readonly #waiting = new Set<{ readonly isFromHandler: boolean; readonly resolve: () => void }>();
   readonly #stopped: Promise<void>;
@@ -349,15 +349,6 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       else void this.#handleWhenAnnounced(announced, record);
     }
     if (this.#prefetcher.nowMs > untilMs) this.#workSoon();
-  }
-
-  #workSoon(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      this.#work();
-    });
   }
 
   #handleInTurn(record: JobRecord<Body>): void {

@@ -4,7 +4,8 @@ import { explainOutdated } from '../../transport/feature-support.ts';
 import { RrmqError, type RrmqErrorCode, hasCode } from '../../common/error.ts';
 import { type Settlement, decodeSettled } from '../../messages/message-codec.ts';
 import { wholeNumber } from '../../common/options.ts';
-import { type Timer, clearTimeout, setImmediate, setTimeout } from '../../platform/timers.ts';
+import { coalesce } from '../../platform/delay.ts';
+import { type Timer, clearTimeout, setTimeout } from '../../platform/timers.ts';
 import type { SettleItem } from '../jobs/job-record.ts';
 import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
 import {
@@ -94,7 +95,14 @@ export class Settler {
   /** Number of settlements that wait for output, a progress report or a validator before they are queued. */
   #deferred = 0;
   #supportsProgress = false;
-  #isScheduled = false;
+  readonly #sendSoon = coalesce(() => {
+    while (canSend(this.#plain) && !this.#hooks.isTaken()) void this.#sendNext(this.#plain);
+    const { isBacklogged: wasBacklogged } = this;
+    while (canSend(this.#risky)) void this.#sendNext(this.#risky);
+    if (wasBacklogged && !this.isBacklogged) this.#hooks.onDrained();
+    this.#limitWait(this.#plain);
+    this.#limitWait(this.#risky);
+  });
   readonly #idle: (() => void)[] = [];
 
   constructor(options: SettlerOptions, hooks = NO_HOOKS) {
@@ -191,17 +199,7 @@ export class Settler {
   flush(): void {
     this.#limitWait(this.#plain);
     this.#limitWait(this.#risky);
-    if (this.#isScheduled || !(canSend(this.#plain) || canSend(this.#risky))) return;
-    this.#isScheduled = true;
-    setImmediate(() => {
-      this.#isScheduled = false;
-      while (canSend(this.#plain) && !this.#hooks.isTaken()) void this.#sendNext(this.#plain);
-      const { isBacklogged: wasBacklogged } = this;
-      while (canSend(this.#risky)) void this.#sendNext(this.#risky);
-      if (wasBacklogged && !this.isBacklogged) this.#hooks.onDrained();
-      this.#limitWait(this.#plain);
-      this.#limitWait(this.#risky);
-    });
+    if (canSend(this.#plain) || canSend(this.#risky)) this.#sendSoon();
   }
 
   /** Resolves when no settlements are queued or in flight. */
