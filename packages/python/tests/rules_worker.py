@@ -403,7 +403,9 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                     each.cancel()
                 return next(each for each in tasks if each in done).result()
             case {"decide": name, "among": programs}:
-                key, value = await self.job.race(name, {key: self.run(each) for key, each in programs.items()})
+                key, value = await self.job.race(
+                    name, {key: self.run(each) for key, each in programs.items()}
+                )
                 return f"{key}={value if isinstance(value, str) else ''}"
             case {"hasCalled": name}:
                 steps = await self.client.topic(self.topic({"topic": "main"})).steps(self.job.id)

@@ -100,7 +100,7 @@ export async function startSimulatedNode(onError: (line: string) => void): Promi
   let leader: Leader | undefined = startLeader(log, onError);
   let cancelElection: (() => void) | undefined;
   return {
-    accept: (socket) => void (leader === undefined ? socket.destroy() : leader.accept(socket)),
+    accept: (socket) => (leader === undefined ? void socket.destroy() : leader.accept(socket)),
     refuse: (refusal) => (log.refusal = refusal),
     stall: (ms) => log.stall(ms),
     failOver: (gapMs) => {

@@ -152,7 +152,10 @@ const heldUpgradeFrom = (version: number) => (earlier: () => string) => {
   });
 };
 
-/** `corrections` names the handlers with real libraries that the earlier SDK did not run once and complete. */
+/**
+ * `version` selects the scenarios for the release's features. `corrections` names the handlers with real libraries that the
+ * earlier SDK did not run once and complete.
+ */
 const workersOf = (
   earlier: () => string,
   version: number,
@@ -225,6 +228,8 @@ const callsOf = (
 
 describeRelease('72be65ad', 'RRMQ_TEST_UPGRADE', (earlier) => {
   callsOf(earlier, [INSTANCE_CORRECTION, ...OWN_METHODS_CORRECTION]);
+  heldUpgradeFrom(19)(earlier);
+  workersOf(earlier, 16, []);
 });
 describeRelease('94a51927', 'RRMQ_TEST_UPGRADE', (earlier) => {
   callsOf(earlier);

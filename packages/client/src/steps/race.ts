@@ -13,7 +13,7 @@ export async function race(run: Execution, name: string, given: object): Promise
     run.add(name, 'run', () => {
       throw invalidCall(code, text);
     });
-  const entries = Object.entries(given ?? {});
+  const entries = Object.entries<unknown>({ ...given });
   if (entries.length === 0 || entries.some(([, branch]) => typeof branch === 'function'))
     return refuse('invalid-parameter', 'job.race() expects a name and an object of promises.');
   const branches = new Map(entries.map(([key, branch]) => [key, Promise.resolve(branch)]));

@@ -10,8 +10,8 @@ type Next<Body> = IteratorResult<Delivery<Body>, undefined>;
 
 /** A pending `next()` call. */
 interface Waiter<Body> {
-  readonly resolve: (next: Next<Body>) => void;
-  readonly reject: (error: unknown) => void;
+  resolve(this: void, next: Next<Body>): void;
+  reject(this: void, error: unknown): void;
 }
 
 /**

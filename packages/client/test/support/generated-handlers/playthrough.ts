@@ -256,7 +256,7 @@ class Playthrough implements TrialHost {
     const hasEnded = oracle.runs.at(-1)?.outcome !== undefined;
     if (job === undefined || !(hasEnded || isIdle || isStalled)) return;
     trial.checkedMs = performance.now();
-    const { state, result, death, history = [] } = await job.topic.message(job.id);
+    const { state, result, death, history } = await job.topic.message(job.id);
     trial.checkHistory(history);
     if (state === 'completed') await trial.checkCompleted(result);
     else if (state === 'dead') trial.checkDead(JSON.stringify(death), history);

@@ -604,7 +604,9 @@ export class Trial {
         const outcomes = branches.map((branch, index) =>
           branch.catch((error: unknown) => Promise.reject(new Error(`${index}`, { cause: error }))),
         );
-        const winner = await delivery.race(name, outcomes).catch(async (error: Error) => error);
+        const winner = await delivery
+          .race(name, Object.fromEntries(outcomes.entries()))
+          .catch(async (error: Error) => error);
         if (!(winner instanceof Error)) {
           this.#checkWinner(run, worker, name, Number(winner.key));
           return String(winner.value);

@@ -15,7 +15,8 @@ export function resumeJob(call: Call, { topic, body }: Input<'resumeJob'>): Mayb
     token: Buffer.from(token),
     ...(part && { part: part.first }),
     ...(body.leaseMs !== undefined && { leaseMs: body.leaseMs }),
-    ...(isPrefetching(call) && has(call.node.queue, 'prefetchedResumes') && { prefetch: true }),
+    ...(isPrefetching(call) &&
+      has(call.node.queue, 'prefetchedResumes') && { prefetch: true as const }),
   } as const;
   return withTopic(call, topic, () =>
     commit(call, command, 'job-resumed', ({ lease }) => {

@@ -111,7 +111,9 @@ class StepApi:
         with suppress(RrmqError):
             await self._post(encode({"name": name}), "messages", delivery.id, "signals")
 
-    async def _post(self, body: bytes, *segments: str, timeout: float | None = None, prefer: str = "") -> Json:
+    async def _post(
+        self, body: bytes, *segments: str, timeout: float | None = None, prefer: str = ""
+    ) -> Json:
         path = topic_path(self._topic, *segments)
         headers = {**self._transport.worker_header, **({"Prefer": prefer} if prefer else {})}
         response = await self._transport.request(path, body, headers=headers, timeout=timeout)

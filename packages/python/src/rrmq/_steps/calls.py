@@ -102,7 +102,7 @@ class Call:
     # The error with which an invalid call ends the run.
     misuse: Exception | None = None
     policy: StepPolicy | None = None
-    # Whether the call records the winner of a race. It is not the handler's reaction to that winner's failure.
+    # Whether the call records the winner of a race. It is no reaction to that winner's failure.
     is_race: bool = False
     # The fields of the update that records a wait, and the topic and message of a child.
     fields: Json = field(default_factory=dict)

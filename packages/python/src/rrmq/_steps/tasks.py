@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from time import monotonic, thread_time
 from inspect import isawaitable
+from time import monotonic, thread_time
 from typing import Any, NamedTuple
 
 from .._common.durations import Duration
