@@ -20,15 +20,17 @@ export async function race(run: Execution, name: string, given: object): Promise
   const first = Promise.race(
     Array.from(branches, ([key, branch]) => Promise.allSettled([branch]).then(() => key)),
   );
-  const recorded = (await run.findStep(name))?.json;
+  const step = await run.findStep(name);
+  const recorded = step?.json;
   if (recorded !== undefined && !branches.has(JSON.parse(recorded) as string))
     return refuse(
       'step-conflict',
       `The job recorded ${recorded} as the winner of the race ${JSON.stringify(name)}, but the race has no such branch. Restore that branch until the older jobs have finished.`,
     );
-  let key: unknown = await first;
+  // A recorded winner is known at once, even if its failed step has yet to run again.
+  let key: unknown = recorded ?? (await first);
   // This job passed the race while it was a native one. Strict steps would refuse the new step, but they keep the winner too.
-  if (recorded !== undefined || !run.refusesNewSteps) {
+  if (step !== undefined || !run.refusesNewSteps) {
     const work = (): Promise<string> => first;
     key = await run.add(name, 'run', () => ({
       kind: 'run',

@@ -59,8 +59,10 @@ export async function runCampaign(campaign: Campaign): Promise<boolean> {
       counts.simulations++;
       counts.faults += event.faults;
       counts.runs += event.runs;
-      for (const [name, count] of Object.entries(event.tallies))
+      for (const [name, count] of Object.entries(event.tallies)) {
         tallies.set(name, (tallies.get(name) ?? 0) + count);
+        if (/^(?:take|die) /.test(name)) print(`Seed ${seed} has jobs that ${name}.`);
+      }
       if (campaign.showsHashes) print(`Trace of seed ${seed}: ${event.traceHash}`);
     } else if (event.kind === 'failure') {
       counts.failures++;

@@ -95,7 +95,8 @@ class TaskCaller(Caller):
             text = f'The job recorded "{recorded}" as the winner of the race "{name}", but the race has no'
             text += " such branch. Restore that branch until the older jobs have finished."
             await self._refuse(name, RrmqError(text, "step-conflict"))
-        first = await settled.get()
+        # A recorded winner is known at once, even if its failed step has yet to run again.
+        first = await settled.get() if recorded is None else recorded
         if branches[first].cancelled():
             raise asyncio.CancelledError
         replies, inbox = self._create_inbox()
@@ -103,7 +104,7 @@ class TaskCaller(Caller):
         call.is_race, call.policy = True, None
         # This job passed the race while it was a native one. Strict steps would refuse the new step, but they
         # keep the winner too.
-        may_be_refused = recorded is None and self._host.settings.is_strict
+        may_be_refused = step is None and self._host.settings.is_strict
         if may_be_refused and await await_on(self._run.is_behind(call.scope)):
             return first
         return str(await self._run_step(call, replies, lambda _: first))
