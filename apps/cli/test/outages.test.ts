@@ -84,6 +84,36 @@ describe('rrmq jobs run-now', () => {
   });
 });
 
+it('durable jobs are listed by what they wait for, and a retrying step can be run now', async () => {
+  await real.client.topics.create('durable');
+  const topic = real.client.topic<string>('durable');
+  const attempts: number[] = [];
+  const policy = { maxFailures: 2, backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } };
+  const charge = ({ attempt }: { readonly attempt: number }): void => {
+    if (attempts.push(attempt) === 1) throw new Error(ERROR);
+  };
+  await using _ = topic.consume(
+    async (job) => {
+      if (job.body === 'unpaid') await job.step('charge', charge, policy);
+      await job.waitForSignal('approved');
+    },
+    { onError: () => undefined, strictSteps: true },
+  );
+  await topic.publishMany([{ body: 'paid' }, { body: 'unpaid' }]);
+  const hasCount = (filter: string, count: number) => async () =>
+    (await run(`jobs count durable ${filter}`)).out === `${count}\n` || undefined;
+  await until('two waiting jobs', hasCount('--state waiting', 2));
+  expect((await run('peek durable --waits-for approved')).out).toBe('paid\n');
+  expect(await onTerminal('peek durable --state step-retrying')).toMatch(
+    /step charge .*\n.*is down/,
+  );
+  expect(await onTerminal('dead causes durable')).toMatch(/step-retrying.*\ndurable +1 /);
+  expect((await run('jobs run-now durable')).out).toBe('0\n');
+  expect((await run('jobs run-now durable --waits-for charge')).out).toBe('1\n');
+  await until('two paid orders', hasCount('--waits-for approved', 2));
+  expect(attempts).toEqual([1, 2]);
+});
+
 describe('rrmq jobs reject', () => {
   it('needs IDs, or a state and a confirmation, and keeps the jobs as dead letters', async () => {
     const [id = ''] = await fail('refused');

@@ -20,7 +20,8 @@ export type Query = Readonly<
       | 'reason'
       | 'cause'
       | 'key'
-      | 'attribute',
+      | 'attribute'
+      | 'waitsFor',
       string | undefined
     >
   >

@@ -100,7 +100,13 @@ export const messageStates = ['ready', 'leased', 'delayed', 'dead'] as const;
 export const allMessageStates = [...messageStates, 'waiting', 'completed'] as const;
 
 /** The states that select messages. `retrying` and `scheduled` are the two parts of `delayed`. */
-export const selectableStates = [...allMessageStates, 'all', 'retrying', 'scheduled'] as const;
+export const selectableStates = [
+  ...allMessageStates,
+  'all',
+  'retrying',
+  'scheduled',
+  'step-retrying',
+] as const;
 
 export const flowStates = ['running', 'completed', 'failed', 'cancelled'] as const;
 

@@ -22,6 +22,7 @@ import {
   PRODUCER_ID_LENGTH_MAX,
   RECEIVE_WAIT_MS_MAX,
   SEARCH_BYTES_MAX,
+  STEP_NAME_BYTES_MAX,
   STREAM_CREDIT_DEFAULT,
   TOPIC_NAME_BYTES_MAX,
   V1_TIMEOUT_MS,
@@ -144,7 +145,7 @@ export const v1Parameters = {
     name: 'state',
     schema: oneOf(selectableStates),
     summary:
-      'Return only messages in this state. `retrying` selects the delayed messages that have failed, and `scheduled` selects the other delayed messages. `all` means every state except `completed`. Default: `ready`.',
+      'Return only messages in this state. `retrying` selects the delayed messages that have failed, and `scheduled` selects the other delayed messages. `step-retrying` selects the waiting jobs with a durable step that waits for its retry. `all` means every state except `completed`. Default: `ready`, or `waiting` with `waitsFor`.',
   },
   order: {
     in: 'query',
@@ -247,7 +248,7 @@ export const v1Parameters = {
     name: 'reason',
     schema: shortText(SEARCH_BYTES_MAX),
     summary:
-      'Select only messages whose last failure contains this text, ignoring case and stack frames.',
+      'Select only messages whose last failure contains this text, ignoring case and stack frames. With `waitsFor` or the state `step-retrying`, this and `cause` use the last failure of the retrying step.',
   },
   cause: {
     in: 'query',
@@ -268,6 +269,12 @@ export const v1Parameters = {
     schema: shortText(SEARCH_BYTES_MAX),
     summary: 'Select only messages with this attribute, given as an exact `name` or `name=value`.',
   },
+  waitsFor: {
+    in: 'query',
+    name: 'waitsFor',
+    schema: shortText(STEP_NAME_BYTES_MAX),
+    summary: 'Select only jobs that wait for a step or a signal with exactly this name.',
+  },
   exact: {
     in: 'query',
     name: 'exact',
@@ -280,7 +287,7 @@ export const v1Parameters = {
     name: 'state',
     schema: oneOf(selectableStates),
     summary:
-      'Select only results in this state. `retrying` and `scheduled` are the delayed messages with and without a failure. `all` means every state except `completed`. Default: every state, including `completed`.',
+      'Select only results in this state. `retrying` and `scheduled` are the delayed messages with and without a failure. `step-retrying` selects the waiting jobs with a durable step that waits for its retry. `all` means every state except `completed`. Default: every state, including `completed`.',
   },
   only: {
     in: 'query',
@@ -453,6 +460,7 @@ export const FILTER_PARAMETERS = [
   'cause',
   'messageKey',
   'attribute',
+  'waitsFor',
 ] as const;
 
 /** The type of a parameter's parsed value. */

@@ -15,13 +15,13 @@ describe('A parameter', () => {
       'GET',
       'messages?state=',
       {},
-      'The state query parameter must be one of ready, leased, delayed, dead, waiting, completed, all, retrying, scheduled.',
+      'The state query parameter must be one of ready, leased, delayed, dead, waiting, completed, all, retrying, scheduled, step-retrying.',
     ],
     [
       'GET',
       'messages?stat=dead',
       {},
-      'Unknown query parameter "stat". This endpoint accepts state, search, in, since, until, reason, cause, key, attribute, order, preview, limit, cursor, consistency, minIndex, timeoutMs.',
+      'Unknown query parameter "stat". This endpoint accepts state, search, in, since, until, reason, cause, key, attribute, waitsFor, order, preview, limit, cursor, consistency, minIndex, timeoutMs.',
     ],
     [
       'GET',

@@ -156,3 +156,29 @@ def test_a_status_poll_does_not_mistake_an_outage_for_an_unfinished_job(
     finally:
         for node in cluster.nodes:
             node.send_signal(signal.SIGCONT)
+
+
+def test_waiting_jobs_are_listed_by_what_they_wait_for(cluster: Cluster, topic: rrmq.Topic) -> None:
+    is_fixed = threading.Event()
+
+    def charge() -> None:
+        if not is_fixed.is_set():
+            raise ValueError("The provider is down.")
+
+    def fulfill(job: rrmq.Job[str]) -> None:
+        if job.body == "unpaid":
+            job.with_policy(rrmq.StepPolicy(max_failures=2, backoff_initial=3600)).step("charge", charge)
+        job.wait_for_signal("approved")
+
+    paid, unpaid = topic.publish("paid").id, topic.publish("unpaid").id
+    with topic.start(fulfill, job_timeout=600):
+        until(lambda: topic.count("waiting") == 2)
+        [job] = topic.peek(waits_for="approved")
+        assert (job.id, job.waits_for) == (paid, [rrmq.OpenStep("approved", "signal", None, None)])
+        [job] = topic.peek("step-retrying")
+        assert job.id == unpaid and "The provider is down." in str(job.waits_for[0].error)
+        assert (topic.count(waits_for="charge"), topic.count("step-retrying")) == (1, 1)
+
+        is_fixed.set()
+        cluster.api("POST", f"topics/{topic.name}/bulk", action="run-now", state="step-retrying")
+        until(lambda: topic.count(waits_for="approved") == 2)

@@ -51,6 +51,9 @@ function checkLists(machine: QueueMachine, topic: string, limit: number): void {
     retrying,
     scheduled: inState('delayed').filter((each) => !retrying.includes(each)),
     waiting: inState('waiting'),
+    'step-retrying': inState('waiting').filter(({ ownFlow = 0 }) =>
+      machine.flows.snapshot(ownFlow)?.steps.some(({ durable }) => durable?.phase === 'retrying'),
+    ),
     dead: inState('dead'),
     completed: listAll(machine, topic, { state: 'completed', limit }).toReversed(),
   };

@@ -34,6 +34,7 @@ export function addCauses(dead: RrmqCommand): void {
     .choice('--state <state>', 'Only show the causes of jobs in this state (default: see below)', [
       'dead',
       'retrying',
+      'step-retrying',
     ]);
   addFilters(addAllTopics(command))
     .description('Show the root causes of dead letters and retries, by default in all topics')
@@ -44,8 +45,8 @@ under the topic that they failed in. A job that failed because of a dependency
 or a child is counted as blocked by that cause, and continues after the cause is
 redriven and completes.
 
-A terminal also shows the causes of the jobs that wait for a retry. Piped and
-JSON output has the dead letters, or those jobs with --state retrying.
+A terminal also shows the causes of the jobs and the steps that wait for a
+retry. Piped and JSON output has the dead letters, unless you pass --state.
 
 Examples:
   $ rrmq dead causes --since 2h
@@ -57,17 +58,21 @@ Examples:
 async function showCauses(
   session: Session,
   topic: string | undefined,
-  options: FilterOptions & { readonly state?: 'dead' | 'retrying' },
+  options: FilterOptions & { readonly state?: CauseState },
 ): Promise<void> {
   const { io, client, output, call } = session;
   if (topic !== undefined) checkScope(topic, options);
   const filter = resolveFilter(io, options);
   const { state = output.isTable ? undefined : 'dead' } = options;
   // An earlier release omits retrying jobs from its causes, but refuses to count them.
-  if (state === 'retrying') await client.jobs.count({ ...call, topic, state });
-  const { retrying = NO_CAUSES, ...dead } = await client.jobs.causes({ ...call, ...filter, topic });
+  if (state !== undefined && state !== 'dead') await client.jobs.count({ ...call, topic, state });
+  const { retrying, stepRetrying, ...dead } = await client.jobs.causes({
+    ...call,
+    ...filter,
+    topic,
+  });
   const matching = isEmpty(filter) ? '' : 'matching ';
-  if (state !== 'retrying') {
+  if (state === undefined || state === 'dead') {
     await printCauses(session, dead, 'dead');
     if (dead.causes.length === 0)
       await output.note(
@@ -76,21 +81,32 @@ async function showCauses(
           : `${formatQuantity(dead.consequences, 'job')} failed because of other jobs. Run \`rrmq dead causes\` to see those.`,
       );
   }
-  if (state === 'dead') return;
-  if (state === undefined && retrying.causes.length > 0) await output.text('\n');
-  await printCauses(session, retrying, 'retrying');
-  if (state === 'retrying' && retrying.causes.length === 0)
-    await output.note(`There are no ${matching}retrying messages.`);
+  for (const [each, groups = NO_CAUSES] of [
+    ['retrying', retrying],
+    ['step-retrying', stepRetrying],
+  ] as const) {
+    if (each !== (state ?? each)) continue;
+    if (state === undefined && groups.causes.length > 0) await output.text('\n');
+    await printCauses(session, groups, each);
+    if (state === each && groups.causes.length === 0)
+      await output.note(`There are no ${matching}${each} messages.`);
+  }
 }
 
 const NO_CAUSES: Groups = { causes: [], scanned: 0, complete: true };
 
-const RETRY_COMMANDS = { dead: 'dead redrive', retrying: 'jobs run-now' };
+const RETRY_COMMANDS = {
+  dead: 'dead redrive TOPIC',
+  retrying: 'jobs run-now TOPIC',
+  'step-retrying': 'jobs run-now TOPIC --state step-retrying',
+};
+
+type CauseState = keyof typeof RETRY_COMMANDS;
 
 async function printCauses(
   { io, output }: Session,
   { causes, scanned, complete }: Groups,
-  state: 'dead' | 'retrying',
+  state: CauseState,
 ): Promise<void> {
   if (!complete) warn(io, `These counts cover only the first ${formatMessages(scanned, state)}.`);
   const time = (title: string, name: 'firstAt' | 'lastAt'): Column<Cause> => ({
@@ -119,7 +135,5 @@ async function printCauses(
     ),
   ]);
   await output.text(`${[heading, ...lines].join('\n')}\n`);
-  return output.note(
-    `To retry one group, run \`rrmq ${RETRY_COMMANDS[state]} TOPIC --cause 'REASON'\`.`,
-  );
+  return output.note(`To retry one group, run \`rrmq ${RETRY_COMMANDS[state]} --cause 'REASON'\`.`);
 }

@@ -16,7 +16,13 @@ export interface FilterOptions extends Omit<JobFilter, 'since' | 'until'> {
 }
 
 /** The values of `--state`. `retrying` and `scheduled` are the delayed messages with and without a failure. */
-export const STATE_FILTERS = [...allMessageStates, 'all', 'retrying', 'scheduled'] as const;
+export const STATE_FILTERS = [
+  ...allMessageStates,
+  'all',
+  'retrying',
+  'scheduled',
+  'step-retrying',
+] as const;
 
 export function parseText(text: string): string {
   if (text !== '') return text;
@@ -63,6 +69,11 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
       '-a, --attribute <filter>',
       'Only include messages with this attribute, given as name or name=value',
       parseText,
+    )
+    .option(
+      '--waits-for <name>',
+      'Only include jobs that wait for a step or a signal with this name (default: any job)',
+      parseText,
     );
 }
 
@@ -79,7 +90,7 @@ export function checkScope(topic: string | undefined, { allTopics }: FilterOptio
 
 /** Converts the options to the SDK's filters, and reports on standard error which instants the times mean. */
 export function resolveFilter(io: Io, options: FilterOptions): JobFilter {
-  const { search, reason, cause, key, attribute } = options;
+  const { search, reason, cause, key, attribute, waitsFor } = options;
   if (options.in !== undefined && search === undefined)
     throw usageFailure('--in can only be used with --search.', 'Add --search, or remove --in.');
   const since = options.since?.at;
@@ -90,5 +101,5 @@ export function resolveFilter(io: Io, options: FilterOptions): JobFilter {
   }
   if (since) io.stderr.write(`Since ${formatInstant(since)}\n`);
   if (until) io.stderr.write(`Until ${formatInstant(until)}\n`);
-  return defined({ search, in: options.in, since, until, reason, cause, key, attribute });
+  return defined({ search, in: options.in, since, until, reason, cause, key, attribute, waitsFor });
 }

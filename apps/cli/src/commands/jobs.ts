@@ -46,6 +46,7 @@ warns that the count is a lower bound, and JSON output has "complete": false.
 
 Examples:
   $ rrmq jobs count emails --state retrying
+  $ rrmq jobs count orders --waits-for approved
   $ rrmq jobs count --all-topics --state dead --attribute name=welcome`)
     .runConnected(count);
 }
@@ -77,8 +78,8 @@ function addRunNow(jobs: RrmqCommand): void {
     .description('End the delay of retrying or scheduled jobs')
     .choice(
       '--state <state>',
-      'Jobs to run; "delayed" includes both retrying and scheduled jobs (default: retrying, or delayed with IDs)',
-      ['retrying', 'scheduled', 'delayed'],
+      'Jobs to run; "delayed" includes both retrying and scheduled jobs, and "step-retrying" jobs wait for the retry of a step (default: retrying, delayed with IDs, or step-retrying with --waits-for)',
+      ['retrying', 'scheduled', 'delayed', 'step-retrying'],
     );
   addFilters(addAllTopics(command))
     .option('--max <n>', 'Maximum number of jobs (default: all)', parseInteger(1, 1e12))
@@ -99,6 +100,7 @@ ${ID_HELP}
 
 Examples:
   $ rrmq jobs run-now emails
+  $ rrmq jobs run-now orders --state step-retrying
   $ rrmq jobs run-now emails --attribute name=welcome --max 1
   $ rrmq jobs run-now --all-topics --reason ECONNREFUSED --rate 100
   $ rrmq jobs run-now reminders --state scheduled --key customer-7 --dry-run`)
@@ -112,10 +114,11 @@ async function runNow(
   options: RunOptions,
 ): Promise<void> {
   const { io, client } = session;
-  const { state = ids.length > 0 ? 'delayed' : 'retrying', max, rate, yes } = options;
+  const usual = ids.length > 0 ? 'delayed' : 'retrying';
+  const { waitsFor, state = waitsFor ? 'step-retrying' : usual, max, rate, yes } = options;
   const selection = select(session, topic, ids, options);
   const pace = { max, ratePerSecond: rate && Math.floor(rate) };
-  const runsEarly = state !== 'retrying' && ids.length === 0 && !yes;
+  const runsEarly = !state.endsWith('retrying') && ids.length === 0 && !yes;
   const askForAll = topic === undefined ? confirmOnTerminal(session, options) : undefined;
   const result = await runBulkCommand(session, {
     verb: 'queue',

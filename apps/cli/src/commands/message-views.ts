@@ -31,11 +31,24 @@ export const stateText = ({ state, retrying }: StoredMessage): string =>
 const runningTimeOf = ({ state, startedAt }: StoredMessage): string | undefined =>
   state === 'leased' && startedAt !== undefined ? formatSince(startedAt) : undefined;
 
+/** Names the open steps of a waiting job, such as `signal approved, step charge`. */
+function describeWaits({ waitsFor = [], waitingFor }: StoredMessage): string | undefined {
+  if (waitingFor === undefined) return undefined;
+  const names = waitsFor.map(
+    ({ kind, name }) => `${kind === 'signal' || kind === 'sleep' ? kind : 'step'} ${name}`,
+  );
+  const more = waitingFor - names.length;
+  if (names.length === 0) return formatQuantity(more, 'step');
+  return `${names.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
 export const lastReasonOf = ({ history, origin }: StoredMessage): string =>
   history.findLast((failure) => failure.reason !== '')?.reason ?? origin?.reason ?? '';
 
 /** Describes the failure that `--reason` and `--cause` select by. An earlier attempt's reason is marked as such. */
 function describeLastFailure(message: StoredMessage): string {
+  const stepError = message.waitsFor?.findLast(({ error }) => error !== undefined)?.error;
+  if (stepError !== undefined) return stepError;
   const last = message.history.at(-1);
   if (last === undefined || (last.reason !== '' && last.kind !== 'lease-expired'))
     return lastReasonOf(message);
@@ -71,8 +84,17 @@ function columnsOf(state: StateFilter, rows: readonly StoredMessage[]): Column<S
     text: ({ until }) => (until === undefined ? '-' : formatAge(Date.parse(until) - Date.now())),
     align: 'right',
   };
+  const waiting = [
+    age,
+    ...optional('waits for', describeWaits),
+    ...optional('due in', ({ waitsFor = [] }) => {
+      const [first] = waitsFor.flatMap(({ until }) => until ?? []).toSorted();
+      return first && formatAge(Date.parse(first) - Date.now());
+    }),
+    ...optional('flow', ({ flow }) => flow?.id),
+  ];
   const byState: Partial<Record<typeof state, Column<StoredMessage>[]>> = {
-    all: [stateColumn, age],
+    all: [stateColumn, age, ...optional('waits for', describeWaits)],
     leased: [
       age,
       ...optional('running', runningTimeOf),
@@ -90,7 +112,8 @@ function columnsOf(state: StateFilter, rows: readonly StoredMessage[]): Column<S
         align: 'right',
       },
     ],
-    waiting: [age, { title: 'flow', text: ({ flow }) => flow?.id ?? '-' }],
+    waiting,
+    'step-retrying': waiting,
   };
   return [
     ...optional('topic', ({ topic }) => topic),
@@ -252,7 +275,7 @@ export function typedAttributeFacts({
 }
 
 function jobFacts(message: StoredMessage): Facts {
-  const { publishedAt, startedAt, completedAt, flow, waitingFor } = message;
+  const { publishedAt, startedAt, completedAt, flow } = message;
   return [
     ['started', startedAt],
     ['completed', completedAt],
@@ -262,7 +285,7 @@ function jobFacts(message: StoredMessage): Facts {
     ['flow', flow?.id],
     ['step', flow?.step],
     ['own flow', message.ownFlow],
-    ['waiting for', waitingFor === undefined ? undefined : formatQuantity(waitingFor, 'step')],
+    ['waiting for', describeWaits(message)],
     ['progress', valueCell(message.progress)],
     ['result', valueCell(message.result)],
     ['dropped result', message.droppedResult?.reason],

@@ -67,7 +67,7 @@ export function addPeekCommand(program: RrmqCommand): void {
     .addOption(
       new DependentOption(
         '--state <state>',
-        'Show messages in this state; delayed messages are either retrying or scheduled, and "all" omits completed messages',
+        'Show messages in this state; delayed messages are either retrying or scheduled, step-retrying jobs wait for the retry of a step, and "all" omits completed messages',
       )
         .yieldsTo('--id')
         .choices(STATE_FILTERS)
@@ -84,6 +84,7 @@ export function addPeekCommand(program: RrmqCommand): void {
         'reason',
         'cause',
         'attribute',
+        'waitsFor',
         'allTopics',
         'export',
         'order',
@@ -103,6 +104,7 @@ Examples:
   $ rrmq peek orders --state all --search A-1042
   $ rrmq peek orders --state completed
   $ rrmq peek orders --key customer-7
+  $ rrmq peek orders --waits-for approved
   $ rrmq peek orders --id 7-1041
   $ rrmq peek orders --state all --export orders.jsonl`)
     .runConnected(
@@ -111,6 +113,7 @@ Examples:
           ? listMessages(session, topic, options, LISTED_DEFAULT)
           : showMessage(session, topic, options.id),
     );
+  command.options.find(({ long }) => long === '--waits-for')?.implies({ state: 'waiting' });
 }
 
 export function addShowCommand(program: RrmqCommand): void {

@@ -19,15 +19,19 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
       (state) =>
         wanted === 'all' ||
         wanted === state ||
+        (wanted === 'waiting' && state === 'step-retrying') ||
         (wanted === 'delayed' && (state === 'retrying' || state === 'scheduled')),
     );
   const possible = statesIn(chosen.state);
+  const hasDelayed = statesIn(narrowState('run-now', chosen)).some(
+    (state) => state === 'retrying' || state === 'scheduled',
+  );
+  const chosenFor = (action: string): BulkProps['chosen'] =>
+    action === 'run-now' && !hasDelayed ? { ...chosen, state: 'step-retrying' } : chosen;
   const applies = {
     redrive: possible.includes('dead'),
     replay: chosen.state === 'completed',
-    'run-now': statesIn(narrowState('run-now', chosen)).some(
-      (state) => state === 'retrying' || state === 'scheduled',
-    ),
+    'run-now': hasDelayed || possible.includes('step-retrying'),
     reject: possible.some((state) => state !== 'dead' && state !== 'completed'),
     delete: true,
   };
@@ -41,7 +45,11 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
   return (
     <div class="actions">
       {[...actions.filter((action) => applies[action]), 'download' as const].map((action) => (
-        <button key={action} disabled={isDisabled} onClick={() => setOpen({ action, chosen })}>
+        <button
+          key={action}
+          disabled={isDisabled}
+          onClick={() => setOpen({ action, chosen: chosenFor(action) })}
+        >
           {action === 'download' ? 'Download' : ACTIONS[action].label}
         </button>
       ))}

@@ -86,7 +86,7 @@ function usePreview(topic: string, action: Action, chosen: MessageSelection): Pr
   useAsyncEffect(async (signal) => {
     const operation = { topic, isDryRun: true, body: { action, ...chosen } };
     // The dry run of a purge, which checks for a cascade below, cannot select a part of the delayed messages.
-    const isPurgeable = !['retrying', 'scheduled'].includes(chosen.state);
+    const isPurgeable = !['retrying', 'scheduled', 'step-retrying'].includes(chosen.state);
     let mayUseStats =
       (chosen.search ?? chosen.ids) === undefined &&
       action !== 'redrive' &&

@@ -38,8 +38,13 @@ function parseMessage(json: string): Message {
   };
 }
 
-/** Returns the state of a message, and tells the two kinds of delayed messages apart. */
-export function stateOf({ state, retrying }: Pick<Listed, 'state' | 'retrying'>): string {
+/** Returns the state of a message, and tells those that wait for a retry from the others. */
+export function stateOf({
+  state,
+  retrying,
+  waitsFor,
+}: Pick<Listed, 'state' | 'retrying' | 'waitsFor'>): string {
+  if (waitsFor?.some(({ kind }) => kind === 'run')) return 'step-retrying';
   if (state !== 'delayed') return state;
   return retrying ? 'retrying' : 'scheduled';
 }

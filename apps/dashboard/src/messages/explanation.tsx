@@ -5,7 +5,6 @@ import { formatAge, formatCount, formatDuration, plural } from '../format.ts';
 import { flowHref, topicHref } from '../route.ts';
 import { runMsOf } from './content.ts';
 import { firstLineOf } from './reason.tsx';
-import { useBlockers } from './use-blockers.ts';
 import type { Loaded } from './use-message.ts';
 
 const DEAD_LETTER_REASONS = {
@@ -68,7 +67,7 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
     <p class={`banner ${TONES[state] ?? ''}`}>
       {explanations[state]}
       {state === 'delayed' && diagnosis?.advice && ` ${diagnosis.advice}`}
-      {state === 'waiting' && <Blockers message={message} topic={topic} />}
+      {state === 'waiting' && <Blockers message={message} />}
       {reason !== undefined && (
         <>
           {' '}
@@ -105,15 +104,15 @@ function keyConcurrencyText({ keys }: TopicBody['settings'], key: string): strin
 const NAMED_BLOCKERS_MAX = 10;
 
 /** Links to the steps that a waiting message waits for. */
-function Blockers({ message, topic }: Pick<Loaded, 'message' | 'topic'>) {
-  const steps = useBlockers(topic, [message]).get(message.id) ?? [];
-  const more = steps.length - NAMED_BLOCKERS_MAX;
+function Blockers({ message }: Pick<Loaded, 'message'>) {
+  const { waitsFor: steps = [], waitingFor = 0, ownFlow, flow } = message;
+  const more = steps.length === 0 ? 0 : waitingFor - Math.min(steps.length, NAMED_BLOCKERS_MAX);
   return (
     <>
-      {steps.slice(0, NAMED_BLOCKERS_MAX).map(({ name }, index) => (
+      {steps.slice(0, NAMED_BLOCKERS_MAX).map(({ name, kind }, index) => (
         <>
           {index === 0 ? ': ' : ', '}
-          <a href={flowHref(message.flow?.id ?? '', name)}>
+          <a href={flowHref((kind === 'dependency' ? flow?.id : ownFlow) ?? '', name)}>
             <Name text={name} />
           </a>
         </>

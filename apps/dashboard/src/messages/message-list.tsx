@@ -172,7 +172,9 @@ function scopeText(ids: readonly string[], { search, state }: Query, isAmbiguous
 
 /** Returns the states that the selected messages may be in. */
 function statesOf(messages: readonly Listed[], ids: readonly string[], topic: TopicBody): string[] {
-  if (ids.length === 0) return STATES.filter((state) => countIn(topic, state) > 0);
+  // The statistics do not count the jobs with a retrying step.
+  if (ids.length === 0)
+    return [...STATES.filter((state) => countIn(topic, state) > 0), ...messages.map(stateOf)];
   return messages.filter(({ id }) => ids.includes(id)).map(stateOf);
 }
 

@@ -1,17 +1,15 @@
 // The table of messages, with a set of columns for each state.
-import type { FlowBody } from '@rrmq/contract';
 import type { ComponentChildren } from 'preact';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatBytes, formatCount, formatDuration, plural } from '../format.ts';
-import { flowHref, messageHref } from '../route.ts';
+import { flowHref, messageHref, searchHref } from '../route.ts';
 import { type Listed, lastingId, runMsOf, stateOf } from './content.ts';
 import { Moment } from './moment.tsx';
 import { InlineProgress } from './progress.tsx';
 import { firstLineOf } from './reason.tsx';
-import { useBlockers } from './use-blockers.ts';
 
 interface Row extends Listed {
-  readonly blockers?: FlowBody['steps'] | undefined;
+  readonly topic?: string;
 }
 
 interface Column {
@@ -30,7 +28,9 @@ const SILENT_FAILURES = {
   rejected: 'Rejected',
 };
 
-function lastFailureOf({ history }: Row): string | undefined {
+function lastFailureOf({ history, waitsFor }: Row): string | undefined {
+  const stepError = waitsFor?.findLast(({ error }) => error !== undefined)?.error;
+  if (stepError !== undefined) return firstLineOf(stepError);
   const last = history.at(-1);
   return last && (firstLineOf(last.reason) || SILENT_FAILURES[last.kind]);
 }
@@ -44,13 +44,24 @@ function deathReasonOf(row: Row): string | undefined {
   return lastFailureOf(row) ?? 'Rejected';
 }
 
-const NAMED_BLOCKERS_MAX = 2;
+const NAMED_STEPS_MAX = 2;
 
-function blockersOf({ blockers = [], waitingFor = blockers.length }: Row): string {
-  const names = blockers.slice(0, NAMED_BLOCKERS_MAX).map(({ name }) => name);
-  if (names.length === 0) return plural(waitingFor, 'step');
-  const more = waitingFor - names.length;
-  return `${names.join(', ')}${more > 0 ? ` and ${formatCount(more)} more` : ''}`;
+/** Names the open steps. Each links to all jobs of the topic that wait for it. */
+function waitsOf({ topic, waitsFor = [], waitingFor }: Row): ComponentChildren {
+  const named = waitsFor.slice(0, NAMED_STEPS_MAX);
+  if (waitingFor === undefined) return undefined;
+  if (named.length === 0) return plural(waitingFor, 'step');
+  const more = waitingFor - named.length;
+  return [
+    ...named.flatMap(({ name, kind }, index) => [
+      index > 0 && ', ',
+      (kind === 'signal' || kind === 'sleep') && `${kind} `,
+      <a key={index} href={searchHref({ topic, waitsFor: name })}>
+        <bdi>{name}</bdi>
+      </a>,
+    ]),
+    more > 0 && ` and ${formatCount(more)} more`,
+  ];
 }
 
 function runTimeOf(row: Row): string | undefined {
@@ -93,7 +104,7 @@ const COLUMNS = {
         </a>
       ),
   },
-  blockers: { title: 'Waiting for', kind: 'text', cell: blockersOf },
+  waits: { title: 'Waiting for', kind: 'text', cell: waitsOf },
   progress: {
     title: 'Progress',
     kind: 'text',
@@ -117,7 +128,11 @@ const COLUMNS = {
   duration: { title: 'Duration', kind: 'number', cell: runTimeOf },
   running: { title: 'Running for', kind: 'number', cell: runTimeOf },
   published: { title: 'Published', cell: ({ publishedAt }) => moment(publishedAt) },
-  due: { title: 'Due', cell: ({ until }) => moment(until) },
+  due: {
+    title: 'Due',
+    cell: ({ until, waitsFor = [] }) =>
+      moment(until ?? waitsFor.flatMap((each) => each.until ?? []).toSorted()[0]),
+  },
   lease: { title: 'Lease expires', cell: ({ until }) => until && `in ${formatAge(until)}` },
   died: { title: 'Died', cell: ({ death }) => moment(death?.at) },
   completed: { title: 'Completed', cell: ({ completedAt }) => moment(completedAt) },
@@ -134,14 +149,14 @@ const COLUMNS = {
 
 type ColumnNames = readonly (keyof typeof COLUMNS)[];
 
-const ANY_STATE: ColumnNames = ['state', 'body', 'lastFailure', 'key', 'published'];
+const ANY_STATE: ColumnNames = ['state', 'body', 'waits', 'lastFailure', 'key', 'published'];
 const BY_STATE: Readonly<Record<string, ColumnNames>> = {
   ready: ['body', 'lastFailure', 'key', 'priority', 'published'],
   leased: ['body', 'progress', 'key', 'worker', 'running', 'attempt', 'lease'],
   delayed: ['state', 'body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
   retrying: ['body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
   scheduled: ['body', 'key', 'published', 'due'],
-  waiting: ['body', 'blockers', 'step', 'published'],
+  waiting: ['body', 'waits', 'lastFailure', 'step', 'published', 'due'],
   dead: ['body', 'reason', 'key', 'failures', 'crashes', 'died'],
   completed: ['body', 'result', 'duration', 'worker', 'completed'],
 };
@@ -170,7 +185,10 @@ const renderCell = ({ title, kind, isSelfEvident, cell }: Column, row: Row) => (
 
 /** Lists messages from several topics. */
 export function ResultTable({ messages }: { messages: readonly Listed[] }) {
-  const columns = filledColumns(['state', 'body', 'problem', 'key', 'dedupId', 'time'], messages);
+  const columns = filledColumns(
+    ['state', 'body', 'waits', 'problem', 'key', 'dedupId', 'time'],
+    messages,
+  );
   return (
     <div class="scrolls" role="region" aria-label="Job table" tabIndex={0}>
       <table class="messages stacks">
@@ -188,7 +206,7 @@ export function ResultTable({ messages }: { messages: readonly Listed[] }) {
                   <Name text={topic} /> <span class="unbroken">{lastingId(row)}</span>
                 </a>
               </th>
-              {columns.map((column) => renderCell(column, row))}
+              {columns.map((column) => renderCell(column, { ...row, topic }))}
             </tr>
           ))}
         </tbody>
@@ -198,7 +216,7 @@ export function ResultTable({ messages }: { messages: readonly Listed[] }) {
 }
 
 interface Props {
-  readonly topic: { readonly name: string; readonly isStale: boolean };
+  readonly topic: { readonly name: string };
   readonly state: string;
   readonly messages: readonly Listed[];
   readonly ids: readonly string[];
@@ -206,11 +224,7 @@ interface Props {
 }
 
 export function MessageTable({ topic, state, messages, ids, onChoose }: Props) {
-  const blockers = useBlockers(topic, state === 'waiting' ? messages : []);
-  const rows = messages.map((each) => ({
-    ...each,
-    blockers: blockers.get(each.id),
-  }));
+  const rows = messages.map((each) => ({ ...each, topic: topic.name }));
   const columns = filledColumns(BY_STATE[state] ?? ANY_STATE, rows);
   const isAll = ids.length === messages.length;
   const toggle = (id: string) =>

@@ -30,6 +30,7 @@ export interface Causes {
   readonly consequences: number;
   /** The groups of retrying jobs, or `undefined` if their reasons could not be read. */
   readonly retrying: readonly CauseGroup[] | undefined;
+  readonly stepRetrying: readonly CauseGroup[];
 }
 
 /** The root causes from the previous poll. */
@@ -71,14 +72,13 @@ async function groupFailures(cache: CauseCache, signal: AbortSignal): Promise<Ca
     topics: page.total ?? topics.length,
     groups: [...causes, ...unexplained],
     consequences: found?.consequences ?? 0,
-    retrying:
-      found &&
-      (found.retrying?.causes ?? []).map((cause) => ({
-        ...cause,
-        isPartial: !found.retrying?.complete,
-      })),
+    retrying: found && toGroups(found.retrying),
+    stepRetrying: toGroups(found?.stepRetrying),
   };
 }
+
+const toGroups = (found: RootCauses['retrying']): CauseGroup[] =>
+  found?.causes.map((cause) => ({ ...cause, isPartial: !found.complete })) ?? [];
 
 /** Reads from the connected node, which spares the leader the scan if that node is a follower. */
 async function fetchCauses(
@@ -89,7 +89,8 @@ async function fetchCauses(
   const [{ latest }, change] = [cache, changes.value];
   if (
     latest?.change === change &&
-    latest.scanned + (latest.retrying?.scanned ?? 0) > REGROUP_JOBS_MAX &&
+    latest.scanned + (latest.retrying?.scanned ?? 0) + (latest.stepRetrying?.scanned ?? 0) >
+      REGROUP_JOBS_MAX &&
     performance.now() - latest.atMs < REGROUP_MS
   )
     return latest;

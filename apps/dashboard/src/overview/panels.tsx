@@ -11,12 +11,12 @@ import { type CauseGroup, type Causes, PANEL_ITEMS } from './overview.ts';
 
 interface PanelProps {
   readonly title: string;
-  readonly state: 'dead' | 'retrying';
+  readonly state: 'dead' | 'retrying' | 'step-retrying';
   readonly groups: readonly CauseGroup[];
   /** A link to the full list, if there is one. */
   readonly more: ComponentChildren;
   /** The text to show if there are no groups. */
-  readonly allClear: string;
+  readonly allClear?: string;
   /** The button that retries all groups. */
   readonly action: ComponentChildren;
 }
@@ -60,10 +60,25 @@ interface Props extends Causes {
   readonly onChange: (change: FilterChange) => void;
 }
 
-export function RootCauses({ topics, groups, consequences, retrying, deadTotal, onChange }: Props) {
+export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dead }: Props) {
+  const { topics, groups, consequences } = dead;
+  const steps = { state: 'step-retrying' };
   return (
     <div class="columns attention">
-      {retrying && (
+      {stepRetrying.length > 0 && (
+        <Panel
+          title="Retrying steps by root cause"
+          state="step-retrying"
+          groups={stepRetrying}
+          more={<a href={searchHref({ ...steps, only: 'jobs' })}>All their jobs</a>}
+          action={
+            <button onClick={() => onChange({ action: 'run-now', query: steps })}>
+              Run retrying steps now
+            </button>
+          }
+        />
+      )}
+      {retrying && (retrying.length > 0 || stepRetrying.length === 0) && (
         <Panel
           title="Retrying jobs by root cause"
           state="retrying"

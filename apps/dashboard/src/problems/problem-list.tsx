@@ -131,7 +131,7 @@ function linksOf(problem: ClusterProblem, page: string | undefined) {
 /** Only the search page has filters, and finds the jobs that were moved to a dead-letter topic. */
 function jobsHref({ topic, state, ...filter }: NonNullable<ClusterProblem['jobs']>): string {
   const inState = state === 'all' ? {} : { state };
-  return state === 'dead' || Object.keys(filter).length > 0
+  return state === 'dead' || state === 'step-retrying' || Object.keys(filter).length > 0
     ? searchHref({ topic, ...inState, ...filter, only: 'jobs' })
     : topicHref(topic, inState);
 }

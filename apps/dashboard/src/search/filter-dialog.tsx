@@ -41,8 +41,11 @@ interface Preview {
 }
 
 function toOperation({ action, query }: FilterChange, range?: TimeRange) {
-  const { topic, search, since, until, reason, cause, key, attribute } = { ...query, ...range };
-  const filter = { since, until, reason, cause, key, attribute };
+  const { topic, search, since, until, reason, cause, key, attribute, waitsFor } = {
+    ...query,
+    ...range,
+  };
+  const filter = { since, until, reason, cause, key, attribute, waitsFor };
   const state = action === 'redrive' ? 'dead' : (query.state ?? 'all');
   return { topic, body: { action, state, search, filter } };
 }

@@ -11,6 +11,7 @@ export const TEXT_FILTERS = [
   ['topic', 'Topic'],
   ['key', 'Key'],
   ['attribute', 'Attribute'],
+  ['waitsFor', 'Waits for'],
   ['reason', 'Failure reason'],
   ['cause', 'Root cause'],
 ] as const;
@@ -22,6 +23,7 @@ const STATES = [
   'retrying',
   'scheduled',
   'waiting',
+  'step-retrying',
   'dead',
   'completed',
 ];

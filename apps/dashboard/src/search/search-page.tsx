@@ -15,12 +15,14 @@ import { useResults } from './use-results.ts';
 function offersFor(query: Query, results: readonly PeekedBody[]) {
   const states = new Set(results.filter(({ topic }) => may('manage', topic)).map(stateOf));
   // Scheduled jobs run early only if the search asks for their state.
-  const { state = 'retrying' } = query;
-  const due = { ...query, state: state === 'all' ? 'retrying' : state };
+  const { state = 'all' } = query;
+  const isForSteps = state === 'waiting' || (state === 'all' && !states.has('retrying'));
+  const due = { ...query, state: isForSteps ? 'step-retrying' : state.replace('all', 'retrying') };
   const offers: [applies: boolean, label: string, FilterChange][] = [
     [states.has('dead'), 'Redrive matching', { action: 'redrive', query }],
     [
-      states.has(due.state) || (state === 'delayed' && states.size > 0),
+      (states.has(due.state) && /retrying|scheduled/.test(due.state)) ||
+        (state === 'delayed' && states.size > 0),
       'Run matching now',
       { action: 'run-now', query: due },
     ],

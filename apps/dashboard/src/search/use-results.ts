@@ -21,8 +21,10 @@ interface Results {
 
 /** Searches all topics and returns the results as they arrive. The search pauses after each batch of results. */
 export function useResults(query: Query) {
-  const { search, state, only, topic, since, until, reason, cause, key, attribute } = query;
-  const filters = { search, state, only, topic, since, until, reason, cause, key, attribute };
+  const { search, state, only, topic, since, until, reason, cause, key, attribute, waitsFor } =
+    query;
+  const texts = { search, reason, cause, key, attribute, waitsFor };
+  const filters = { ...texts, state, only, topic, since, until };
   const results = useMemo(
     (): Results => ({ messages: new Map(), flows: new Map(), isSearching: true }),
     [JSON.stringify(filters), useStore(changes)],

@@ -4,7 +4,7 @@ import { invalidCall } from '../common/error.ts';
 
 /**
  * Selects jobs by state. `retrying` selects the delayed jobs that have failed, and `scheduled` selects the other delayed
- * jobs. `all` omits `completed`.
+ * jobs. `step-retrying` selects the waiting jobs with a step that waits for its retry. `all` omits `completed`.
  */
 export type StateFilter = V1BodyOf<'changeMessages'>['state'];
 
@@ -26,6 +26,8 @@ export interface JobFilter {
   readonly key?: string | undefined;
   /** Selects jobs with this attribute, given as `name` or `name=value`. */
   readonly attribute?: string | undefined;
+  /** Selects jobs that wait for a step or a signal with exactly this name. */
+  readonly waitsFor?: string | undefined;
 }
 
 export const FILTERS: Requirement = ['jobIndex', 'filters and operations across topics'];
@@ -35,7 +37,7 @@ export const FILTERS: Requirement = ['jobIndex', 'filters and operations across 
  * @throws {RrmqError} `invalid-parameter`
  */
 export function encodeFilter(filter: JobFilter): Record<string, string> | undefined {
-  const names = ['since', 'until', 'reason', 'cause', 'key', 'attribute'] as const;
+  const names = ['since', 'until', 'reason', 'cause', 'key', 'attribute', 'waitsFor'] as const;
   const entries = names.flatMap((name) => {
     const value = filter[name];
     if (value === undefined) return [];

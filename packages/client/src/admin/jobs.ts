@@ -54,9 +54,10 @@ export interface DeleteJobsOptions extends BulkOptions {
 export interface RunNowOptions extends BulkOptions {
   /**
    * `retrying` selects the jobs that wait for a retry, `scheduled` the other delayed jobs, and `delayed` both.
-   * Default: `retrying`, or `delayed` with `ids`.
+   * `step-retrying` selects the jobs with a step that waits for its retry. Default: `retrying`, `delayed` with `ids`, or
+   * `step-retrying` with `waitsFor`.
    */
-  readonly state?: 'retrying' | 'scheduled' | 'delayed' | undefined;
+  readonly state?: 'retrying' | 'step-retrying' | 'scheduled' | 'delayed' | undefined;
 }
 
 export interface RejectJobsOptions extends BulkOptions {
@@ -127,7 +128,8 @@ export class JobsClient {
   /** Ends the delay of each matching job. Pauses, limits and key order still apply. */
   async runNow(options: RunNowOptions = {}): Promise<BulkResult> {
     checkOptions('jobs.runNow()', options, OPTIONS.runJobsNow);
-    const { ids, state = ids === undefined ? 'retrying' : 'delayed' } = options;
+    const usual = options.ids === undefined ? 'retrying' : 'delayed';
+    const { state = options.waitsFor === undefined ? usual : 'step-retrying' } = options;
     return runBulk(this.#api, { action: 'run-now', state }, options);
   }
 

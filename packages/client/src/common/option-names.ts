@@ -40,6 +40,7 @@ const FILTER = {
   cause: true,
   key: true,
   attribute: true,
+  waitsFor: true,
 } as const;
 
 const BULK = {

@@ -16,7 +16,7 @@ import { messageIdsSchema } from './messages.ts';
 import { cascadeFields } from './cascades.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
-const { state, search, searchIn, since, until, reason, cause, messageKey, attribute } =
+const { state, search, searchIn, since, until, reason, cause, messageKey, attribute, waitsFor } =
   v1Parameters;
 
 const filterSchema = partialObject({
@@ -26,12 +26,13 @@ const filterSchema = partialObject({
   cause: [cause.schema, cause.summary],
   key: [messageKey.schema, messageKey.summary],
   attribute: [attribute.schema, attribute.summary],
+  waitsFor: [waitsFor.schema, waitsFor.summary],
 });
 
 const bulkFields = {
   action: [
     oneOf(['delete', 'reject', 'redrive', 'replay', 'run-now']),
-    '`delete` discards messages, `reject` moves them to the dead-letter queue, `redrive` republishes dead letters, `replay` publishes copies of completed messages, and `run-now` ends the delay of delayed messages.',
+    '`delete` discards messages, `reject` moves them to the dead-letter queue, `redrive` republishes dead letters, `replay` publishes copies of completed messages, and `run-now` ends the delay of delayed messages or the backoff of retrying steps.',
   ],
   state: [
     state.schema,
@@ -87,8 +88,14 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
     addIssue('state', 'must be dead when the action is redrive');
   if (action === 'replay' && body.state !== 'completed')
     addIssue('state', 'must be completed when the action is replay');
-  if (action === 'run-now' && !['delayed', 'retrying', 'scheduled'].includes(body.state))
-    addIssue('state', 'must be retrying, scheduled or delayed when the action is run-now');
+  if (
+    action === 'run-now' &&
+    !['delayed', 'retrying', 'scheduled', 'step-retrying'].includes(body.state)
+  )
+    addIssue(
+      'state',
+      'must be retrying, step-retrying, scheduled or delayed when the action is run-now',
+    );
   if (action === 'reject' && (body.state === 'dead' || body.state === 'completed'))
     addIssue('state', `cannot be ${body.state} when the action is reject`);
   if (action !== 'redrive' && action !== 'replay' && body.to !== undefined)

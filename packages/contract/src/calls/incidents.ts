@@ -29,6 +29,12 @@ const retryCauseSchema = object({
   names: deadReasonFields.names,
 });
 
+const retryCausesSchema = object({
+  causes: [z.array(retryCauseSchema), 'The 100 most frequent causes, most frequent first.'],
+  scanned: [integer, 'Number of retrying messages examined.'],
+  complete: [anyBoolean, 'False if the counts cover only some of the retrying messages.'],
+}).exactOptional();
+
 /** `GET /v1/dead/causes` */
 const rootCausesSchema = object({
   causes: [
@@ -49,13 +55,10 @@ const rootCausesSchema = object({
   scanned: [integer, 'Number of dead letters examined.'],
   complete: [anyBoolean, 'False if the counts cover only some of the dead letters.'],
   retrying: [
-    object({
-      causes: [z.array(retryCauseSchema), 'The 100 most frequent causes, most frequent first.'],
-      scanned: [integer, 'Number of retrying messages examined.'],
-      complete: [anyBoolean, 'False if the counts cover only some of the retrying messages.'],
-    }).exactOptional(),
+    retryCausesSchema,
     'The last errors of the messages that wait for a retry. Omitted if no message does.',
   ],
+  stepRetrying: [retryCausesSchema, 'The same for the jobs in the state `step-retrying`.'],
 });
 
 const diagnosisSchema = object({
@@ -112,7 +115,7 @@ export const incidentEndpoints = {
     title: 'Search all topics',
     summary: 'Finds messages and flows in every topic that your token can receive from.',
     notes:
-      'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, `retrying` and `scheduled` select no flows, and any other state selects running flows. A durable job is returned as a message.\n\nWith `cause`, the state `dead` also selects the jobs that `deadLetterTo` has moved to a dead-letter topic.',
+      'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, `retrying`, `step-retrying` and `scheduled` select no flows, and any other state selects running flows. A durable job is returned as a message.\n\nWith `cause`, the state `dead` also selects the jobs that `deadLetterTo` has moved to a dead-letter topic.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: [
@@ -141,7 +144,7 @@ export const incidentEndpoints = {
     title: 'Count messages',
     summary: 'Counts the matching messages in every topic that your token can receive from.',
     notes:
-      'A count by `topic` and `state` alone reads no messages. With any other filter, the request scans at most 200,000 messages for at most two seconds, and sets `complete` to `false` if that was not enough. With `cause`, the state `dead` also counts the jobs that `deadLetterTo` has moved to a dead-letter topic.',
+      'A count by `topic` and `state` alone reads no messages. With any other filter, or with the state `step-retrying`, the request scans at most 200,000 messages for at most two seconds, and sets `complete` to `false` if that was not enough. With `cause`, the state `dead` also counts the jobs that `deadLetterTo` has moved to a dead-letter topic.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: [
@@ -164,7 +167,7 @@ export const incidentEndpoints = {
     summary:
       'Groups the dead letters that failed by themselves by topic and reason, and counts the jobs that they block.',
     notes:
-      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can receive from. The scan alternates between topics, and stops after 200,000 dead letters or two seconds. The errors of retrying messages are listed separately in `retrying`, from a scan of up to 10,000 messages.',
+      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can receive from. The scan alternates between topics, and stops after 200,000 dead letters or two seconds. The errors of retrying messages are listed separately in `retrying` and `stepRetrying`, each from a scan of up to 10,000 messages.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: [...FILTER_PARAMETERS, 'ofTopic', 'consistency', 'minIndex', 'timeoutMs'],

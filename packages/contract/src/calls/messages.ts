@@ -170,6 +170,25 @@ export const peekedSchema = object({
     integer.exactOptional(),
     'Number of unfinished dependencies or durable steps of a waiting message.',
   ],
+  waitsFor: [
+    z
+      .array(
+        object({
+          name: [anyString, 'Name of the step or the signal.'],
+          kind: [
+            z.enum(['run', 'call', 'signal', 'sleep', 'dependency']),
+            'A `run` waits for its retry, a `call` for a child, and a `dependency` for an earlier step of the flow.',
+          ],
+          until: [timeSchema.exactOptional(), 'Time the backoff, the sleep or the timeout ends.'],
+          error: [
+            anyString.exactOptional(),
+            'Last error of the step, or the reason why the last signal was invalid.',
+          ],
+        }),
+      )
+      .exactOptional(),
+    'Up to 20 of the open steps of a waiting job, from among its first and last 100 steps. An export omits this field.',
+  ],
   progress: [z.unknown().exactOptional(), 'Latest progress that a consumer reported.'],
   startedAt: [
     timeSchema.exactOptional(),

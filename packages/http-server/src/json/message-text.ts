@@ -43,6 +43,7 @@ type MessageFields = Omit<
   | 'until'
   | 'death'
   | 'waitingFor'
+  | 'waitsFor'
   | 'ownFlow'
   | 'output'
   | 'startedAt'
@@ -58,6 +59,8 @@ interface JsonTextOptions {
   readonly workers?: {
     holderOf(topic: string, sequence: number, delivery: number): string | undefined;
   };
+  /** Omits `waitsFor`, because earlier CLIs refuse to import a field that they do not know. */
+  readonly isExport?: boolean;
   /** Safety margin that is subtracted from the lease expiry times reported to the client. Defaults to 0. */
   readonly reserveMs?: number;
   /** Whether the client supports `BYTES_CODING`. */
@@ -72,6 +75,7 @@ interface JsonTextOptions {
 export class JsonText {
   readonly #queue: QueueView;
   readonly #workers: JsonTextOptions['workers'];
+  readonly #isExport: boolean;
   readonly #json = new BodyWriter();
   readonly #reserveMs: number;
   readonly #usesBytesCoding: boolean;
@@ -85,6 +89,7 @@ export class JsonText {
     const { reserveMs = 0, usesBytesCoding = false, prefersRaw = false } = options;
     this.#queue = queue;
     this.#workers = options.workers;
+    this.#isExport = options.isExport ?? false;
     this.#reserveMs = reserveMs;
     this.#usesBytesCoding = usesBytesCoding;
     this.#trailingJsonBytesMin = prefersRaw ? RAW_BYTES_MIN : COPIED_BYTES_MIN;
@@ -159,7 +164,9 @@ export class JsonText {
     const rest = JSON.stringify(peekedFields(topicNumber, peeked, this.#queue)).slice(1, -1);
     const stored = storedText('progress', progress) + resultText(completion?.result, previewBytes);
     const holder = peeked.state === 'leased' ? this.#holderText(topicNumber, peeked) : '';
-    return `${messageText(topicNumber, message, this.#queue)},${rest}${holder}${stored}`;
+    const hasWaits = peeked.state === 'waiting' && !this.#isExport;
+    const waits = hasWaits ? fieldsText({ waitsFor: describeWaits(peeked, this.#queue) }) : '';
+    return `${messageText(topicNumber, message, this.#queue)},${rest}${waits}${holder}${stored}`;
   }
 
   #holderText(topicNumber: number, { message, deliveries }: PeekedMessage): string {
@@ -214,6 +221,19 @@ function previewOf(body: Buffer, bytesMax: number): Pick<PeekedBody, 'sizeBytes'
   if (!isUtf8(body)) return { sizeBytes: body.length };
   return { sizeBytes: body.length, preview: textStart(body, bytesMax) };
 }
+
+/** Describes the open steps. The failures of a child or a dependency are omitted, because they belong to another topic. */
+const describeWaits = (peeked: PeekedMessage, queue: QueueView): PeekedBody['waitsFor'] =>
+  queue.obstacles.openSteps(peeked).map((step) => {
+    const { kind = 'job', until, attempts } = step.durable ?? {};
+    const error = attempts?.at(-1)?.reason;
+    return {
+      name: step.queue ?? step.name,
+      kind: kind === 'job' ? 'dependency' : kind,
+      ...(until !== undefined && { until: timeText(until, queue) }),
+      ...(error !== undefined && { error }),
+    };
+  });
 
 function peekedFields(
   topicNumber: number,

@@ -12,7 +12,7 @@ from ._consuming.options import WorkerOptions
 from ._consuming.sync_worker import Job, PolicySteps, Worker, run
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages.codec import ChildOptions, Message, MessageOptions
-from ._messages.stored import Failure, StoredMessage
+from ._messages.stored import Failure, OpenStep, StoredMessage
 from ._steps.policy import StepPolicy
 from ._steps.tasks import RaceResult
 from ._sync import Client, Topic, connect
@@ -38,6 +38,7 @@ __all__ = [
     "KeyLimits",
     "Message",
     "MessageOptions",
+    "OpenStep",
     "OutputEvent",
     "OutputOptions",
     "PolicySteps",

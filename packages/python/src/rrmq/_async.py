@@ -94,12 +94,15 @@ class AsyncTopic(BaseTopic[Body, Result]):
         return await await_on(self._jobs.list_steps(id))
 
     def peek(
-        self, state: Selection = "ready", **filters: Unpack[JobFilter]
+        self, state: Selection | None = None, **filters: Unpack[JobFilter]
     ) -> AsyncGenerator[StoredMessage[Body, Result], None]:
-        """Yields jobs in publish order, without leasing them. Completed jobs come newest first."""
+        """Yields jobs in publish order, without leasing them. Completed jobs come newest first.
+
+        The default state is "ready", or "waiting" with `waits_for`.
+        """
         return self._jobs.peek_async(to_query(state, filters))
 
-    async def count(self, state: Selection = "ready", **filters: Unpack[JobFilter]) -> int:
+    async def count(self, state: Selection | None = None, **filters: Unpack[JobFilter]) -> int:
         """Returns the number of jobs that `peek` would yield. With a filter, it scans the topic."""
         return await await_on(self._jobs.count(to_query(state, filters)))
 

@@ -96,12 +96,15 @@ class Topic(BaseTopic[Body, Result]):
         return run_blocking(self._jobs.list_steps(id))
 
     def peek(
-        self, state: Selection = "ready", **filters: Unpack[JobFilter]
+        self, state: Selection | None = None, **filters: Unpack[JobFilter]
     ) -> Generator[StoredMessage[Body, Result], None, None]:
-        """Yields jobs in publish order, without leasing them. Completed jobs come newest first."""
+        """Yields jobs in publish order, without leasing them. Completed jobs come newest first.
+
+        The default state is "ready", or "waiting" with `waits_for`.
+        """
         return self._jobs.peek(to_query(state, filters))
 
-    def count(self, state: Selection = "ready", **filters: Unpack[JobFilter]) -> int:
+    def count(self, state: Selection | None = None, **filters: Unpack[JobFilter]) -> int:
         """Returns the number of jobs that `peek` would yield. With a filter, it scans the topic."""
         return run_blocking(self._jobs.count(to_query(state, filters)))
 

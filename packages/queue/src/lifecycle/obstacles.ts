@@ -2,6 +2,8 @@
 import { limitsOfKey } from '../settings/limit-settings.ts';
 import { awaitsDependency, findBlockedTopics, isConsequence } from '../state/jobs/consequences.ts';
 import type { Read } from '../state/jobs/flows-view.ts';
+import { findRetryingStep, listOpenSteps, waitsFor } from '../state/jobs/open-steps.ts';
+import { findRunNowSignals } from '../state/jobs/run-now-signals.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
 import { deliverableIn } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -23,6 +25,10 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
     awaitsDependency: (peeked) => read(() => awaitsDependency(state, peeked)),
     isConsequence: (letter) => read(() => isConsequence(state, letter)),
     blockedBy: (letter, seen) => read(() => findBlockedTopics(state, letter, seen)),
+    openSteps: (peeked) => read(() => listOpenSteps(state, peeked)),
+    retryingStep: (peeked) => read(() => findRetryingStep(state, peeked)),
+    waitsFor: (peeked, name) => read(() => waitsFor(state, peeked, name)),
+    runNowSignal: (flow) => read(() => findRunNowSignals(state.flows, flow).next),
     isRateLimited(name, now) {
       const moment = { at: Math.max(now, state.at), version: state.version };
       return inTopic(name, (topic) => deliverableIn(topic, moment) <= 0) ?? false;

@@ -1,5 +1,5 @@
 import type { JobId } from '../message/job-fields.ts';
-import type { Completion, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
+import type { Completion, FlowStep, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
 import type { OutputsView } from './output-view.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, MessageState } from '../message/message.ts';
@@ -348,8 +348,11 @@ export interface TopicRates {
 }
 
 export interface PeekRange {
-  /** `retrying` and `scheduled` are the delayed messages with and without a failure. `all` omits `completed`. */
-  readonly state: MessageState | 'all' | 'retrying' | 'scheduled';
+  /**
+   * `retrying` and `scheduled` are the delayed messages with and without a failure. `step-retrying` selects the waiting
+   * messages with a step that waits for its retry. `all` omits `completed`.
+   */
+  readonly state: MessageState | 'all' | 'retrying' | 'scheduled' | 'step-retrying';
   /** Completed messages are ordered by completion, by default `newest`. Others are ordered by sequence, by default `oldest`. */
   readonly order?: 'oldest' | 'newest' | undefined;
   /** The page starts after the message with this sequence, or after the completed message with this `cursor`. Pass 0 for the first page. */
@@ -479,6 +482,14 @@ export interface ObstaclesView {
   isConsequence(letter: PeekedMessage): boolean;
   /** Returns the topic of each dead letter that `letter` blocks, directly or not. Skips and extends `seen`. */
   blockedBy(letter: PeekedMessage, seen: Set<string>): string[];
+  /** Returns up to 20 of the steps that a waiting message waits for, in the order of the flow. */
+  openSteps(peeked: PeekedMessage): FlowStep[];
+  /** Returns a step of a waiting message that waits for its retry. */
+  retryingStep(peeked: PeekedMessage): FlowStep | undefined;
+  /** Returns whether a message waits for a step or a signal with this name. */
+  waitsFor(peeked: PeekedMessage, name: string): boolean;
+  /** Returns the name of the signal that ends the backoff of the steps in a job's `ownFlow`. */
+  runNowSignal(flow: number): string;
   /** Returns whether a topic's rate limit allows no delivery at log time `now`. */
   isRateLimited(topic: string, now: number): boolean;
   /** Returns the number of ready messages whose key is at a limit. */

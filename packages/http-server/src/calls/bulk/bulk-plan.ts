@@ -69,7 +69,8 @@ export function* planCommand(
   if (forecast.matched === 0 && next !== undefined && next.holder !== cursor.holder)
     return yield* planCommand(call, request, topic, next);
   const progress = estimateProgress(queue, holder.name, selection, cursor.through);
-  const wanted = body.state === 'retrying' || body.state === 'scheduled' ? 'delayed' : body.state;
+  const named = body.state === 'step-retrying' ? 'waiting' : body.state;
+  const wanted = named === 'retrying' || named === 'scheduled' ? 'delayed' : named;
   const ownState = messages.every((each) => each.state === wanted) ? wanted : 'all';
   return {
     ...forecast,

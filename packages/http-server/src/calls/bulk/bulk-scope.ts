@@ -15,17 +15,19 @@ import {
   filterTime,
   passes,
   readsContent,
+  withStepFailures,
 } from '../selecting/filters.ts';
 import { asParked, findDeadLetterTopics, parkedFrom } from '../selecting/parked-jobs.ts';
 import type { Scan } from '../selecting/scanning.ts';
 import { WokenJobs } from './woken-jobs.ts';
 
 export function toFilterFields({
+  state,
   search,
   in: searchIn,
   filter: { key, ...rest } = {},
 }: BulkBody): FilterFields {
-  return { search, searchIn, messageKey: key, ...rest };
+  return { state, search, searchIn, messageKey: key, ...rest };
 }
 
 export interface BulkRequest {
@@ -74,9 +76,11 @@ export function nextHolderCursor(
 export function createBulkFilter(queue: QueueView, body: BulkBody, startedAt: number): Filter {
   const filter = createFilter(toFilterFields(body), queue);
   if (startedAt === 0) return filter;
-  const selectsRetries = body.action === 'run-now' || body.state === 'retrying';
+  const selectsSteps = body.state === 'step-retrying';
+  const selectsRetries = body.action === 'run-now' || body.state === 'retrying' || selectsSteps;
   const test: Matcher = (peeked, topicNumber) => {
-    if (selectsRetries && (peeked.history.at(-1)?.at ?? 0) > startedAt) return false;
+    const { history } = selectsSteps ? withStepFailures(queue, peeked) : peeked;
+    if (selectsRetries && (history.at(-1)?.at ?? 0) > startedAt) return false;
     if (filterTime(peeked) <= startedAt) return passes(filter, peeked, topicNumber);
     if (body.state !== 'all' || peeked.message.publishedAt > startedAt) return false;
     // The operation itself may have made this step fail, which must not change whether the step is selected.
@@ -124,7 +128,7 @@ export class BulkScope {
   /** Returns whether a message counts as being in a state. A message that the operation woke counts as waiting. */
   hasState(peeked: PeekedMessage, topicNumber: number, state = this.#request.body.state): boolean {
     if (this.woken?.has({ topicNumber, sequence: peeked.message.sequence }) !== true)
-      return isInState(peeked, state);
+      return isInState(peeked, state, this.#queue.obstacles);
     return state === 'waiting' && (peeked.state === 'waiting' || peeked.state === 'ready');
   }
 

@@ -2,7 +2,7 @@
 import type { BulkBody, BulkStep, V1ReplyOf } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
-import type { ChangeMessage, QueueRefusal, QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
+import type { QueueRefusal, QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
 import { checkRepublish, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
@@ -26,7 +26,7 @@ import { readsContent } from '../selecting/filters.ts';
 import { checkIds } from './id-lists.ts';
 import { replayReply } from '../changing/replay.ts';
 import { checkRerun, checkRerunSupport } from './reruns.ts';
-import { runOthersNow } from '../changing/run-now.ts';
+import { type RunNow, runOthersNow, toRunNow } from '../changing/run-now.ts';
 import {
   type Scan,
   findTopic,
@@ -229,7 +229,9 @@ function preview(call: Call, request: BulkRequest, step: Step): Reply {
   )
     return queueError(plan.refusal, { kind: 'replay', topic: body.to ?? plan.topic.name });
   const refused =
-    plan && plan.sequences.length > 0 ? checkProposal(call, toCommand(body, plan)) : undefined;
+    plan && plan.sequences.length > 0
+      ? checkProposal(call, toCommand(call, body, plan))
+      : undefined;
   return refused ?? reply(describeStep(request, step, 0));
 }
 
@@ -249,11 +251,11 @@ function execute(call: Call, request: BulkRequest, step: Step): MaybeReply {
     (request.coversAllTopics ? plan.wouldChange : plan.sequences.length) === 0
   )
     return respond(findRepeated(call, 'published')?.count ?? 0);
-  const command = toCommand(request.body, plan);
+  const command = toCommand(call, request.body, plan);
   return propose(call, withIdempotencyKey(call, command), (result) => {
     if (!result.ok && request.coversAllTopics && TOPIC_REFUSALS.includes(result.code))
       return respond(0);
-    if (command.kind === 'change-message')
+    if (command.kind === 'change-message' || command.kind === 'signal')
       return runOthersNow(call, { first: command, result }, plan.sequences.slice(1), respond);
     if (command.kind === 'replay')
       return replayReply(call, command, result, (copies) => respond(copies?.count ?? 0));
@@ -293,11 +295,13 @@ function describeRepeated(
 }
 
 function toCommand(
-  { action, to, reason = '', freeDedupId, fromStep }: BulkBody,
+  { node: { queue } }: Call,
+  { action, state: selected, to, reason = '', freeDedupId, fromStep }: BulkBody,
   { topic: source, holder: { name: topic, number: topicNumber }, sequences, state }: BulkPlan,
-): ChangeMessage | Redrive | Remove | Replay {
+): RunNow | Redrive | Remove | Replay {
+  const [sequence = 0] = sequences;
   if (action === 'run-now')
-    return { kind: 'change-message', topic, topicNumber, sequence: sequences[0] ?? 0, delayMs: 0 };
+    return toRunNow(queue, { topic, topicNumber, sequence }, selected === 'step-retrying');
   const isParked = topicNumber !== source.number;
   const rerun = fromStep === undefined ? {} : { fromStep };
   if (action === 'redrive' && isParked)

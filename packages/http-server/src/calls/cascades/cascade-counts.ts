@@ -140,7 +140,11 @@ export function selectInState(
     messages: read(),
     includes(step) {
       const peeked = step.topic === topic ? queue.message(topic, step.sequence) : undefined;
-      return peeked !== undefined && isInState(peeked, state) && peeked.message.publishedAt < until;
+      return (
+        peeked !== undefined &&
+        isInState(peeked, state, queue.obstacles) &&
+        peeked.message.publishedAt < until
+      );
     },
   };
 }

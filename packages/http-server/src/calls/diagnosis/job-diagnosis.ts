@@ -1,5 +1,5 @@
 import type { Diagnosis } from '@rrmq/contract';
-import { type FlowStep, type PeekedMessage, isParked, messageId } from '@rrmq/queue';
+import { type PeekedMessage, isParked, messageId } from '@rrmq/queue';
 import { quote } from '../../replies/error-text.ts';
 import { flowId } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
@@ -144,45 +144,34 @@ function explainDelay(subject: Subject, { message, failures }: PeekedMessage): D
   return { cause: 'retry-backoff', summary, ...remedy, setting: 'backoff.maxMs' };
 }
 
-/** A function that is `running` or `due` waits for its job, so the job does not wait for it. */
-const isAwaited = ({ state, durable }: FlowStep): boolean =>
-  durable?.kind === 'run'
-    ? durable.phase === 'retrying'
-    : state !== 'completed' && state !== 'removed' && state !== 'dead';
-
 function explainWait({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis {
-  const { flows } = call.node.queue;
-  const { ownFlow, message, waitingFor = 0 } = peeked;
-  const flow = awaitedFlow(peeked);
-  const positions =
-    ownFlow === undefined
-      ? (flows.step(flow, message.job?.step?.position ?? 0)?.after ?? [])
-      : flows.positions(flow).slice(1);
-  const position = positions.findLast((each) => {
-    const step = flows.step(flow, each);
-    return step !== undefined && isAwaited(step);
-  });
-  const step = position === undefined ? undefined : flows.step(flow, position);
-  const kind = step?.durable?.kind;
+  const { queue } = call.node;
+  const { message, waitingFor = 0 } = peeked;
+  const step = queue.obstacles.retryingStep(peeked) ?? queue.obstacles.openSteps(peeked).at(-1);
+  const { kind, until = 0 } = step?.durable ?? {};
   const name =
     step === undefined
       ? 'earlier steps'
       : `the ${kind === 'signal' || kind === 'sleep' ? kind : 'step'} ${quote(step.queue ?? step.name)}`;
-  const retryAt = kind === 'run' ? step?.durable?.until : undefined;
-  const retry =
-    retryAt === undefined
-      ? ''
-      : ` It will retry the step at ${timeText(retryAt, call.node.queue)}.`;
+  const summary = `The job is waiting for ${name}${step && waitingFor > 1 ? ` and ${formatCount(waitingFor - 1, 'other step')}` : ''}.`;
+  const job = `${shellWord(topic.name)} ${messageId(topic.number, message.sequence)}`;
+  const cause = 'waiting-for-steps';
+  if (kind === 'run') {
+    return {
+      cause,
+      summary: `${summary} It will retry the step at ${timeText(until, queue)}.`,
+      advice: 'Fix the cause of the failure. Then run the job now, or let it wait.',
+      command: `rrmq jobs run-now ${job} --state step-retrying`,
+    };
+  }
+  if (step === undefined || kind !== 'signal') {
+    const command = `rrmq flow show ${flowId(awaitedFlow(peeked))}`;
+    return { cause, summary, advice: 'Check the unfinished steps of the flow.', command };
+  }
   return {
-    cause: 'waiting-for-steps',
-    summary: `The job is waiting for ${name}${step && waitingFor > 1 ? ` and ${formatCount(waitingFor - 1, 'other step')}` : ''}.${retry}`,
-    advice:
-      kind === 'signal'
-        ? 'Send the signal to let the job continue.'
-        : 'Check the unfinished steps of the flow.',
-    command:
-      step && kind === 'signal'
-        ? `rrmq signal ${shellWord(topic.name)} ${messageId(topic.number, message.sequence)} ${shellWord(step.queue ?? step.name, 'name')}${step.queue === undefined ? '' : ' --append'}`
-        : `rrmq flow show ${flowId(flow)}`,
+    cause,
+    summary,
+    advice: 'Send the signal to let the job continue.',
+    command: `rrmq signal ${job} ${shellWord(step.queue ?? step.name, 'name')}${step.queue === undefined ? '' : ' --append'}`,
   };
 }

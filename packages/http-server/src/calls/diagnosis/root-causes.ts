@@ -5,7 +5,7 @@ import type { Call } from '../../request/call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
-import { checkFilter, createFilter } from '../selecting/filters.ts';
+import { checkFilter, createFilter, withStepFailures } from '../selecting/filters.ts';
 import {
   asParked,
   findReadableHolders,
@@ -31,7 +31,7 @@ export const CAUSES_MAX = 100;
 /** Number of cached responses. Polling scans no dead letters while they stay the same. */
 const CACHED_MAX = 64;
 
-type DeadCauses = Omit<V1ReplyOf<'listRootCauses'>, 'retrying'>;
+type DeadCauses = Omit<V1ReplyOf<'listRootCauses'>, 'retrying' | 'stepRetrying'>;
 
 /** Creates the handler that lists root causes for one node. */
 export function rootCauseLister(): Handlers['listRootCauses'] {
@@ -41,36 +41,46 @@ export function rootCauseLister(): Handlers['listRootCauses'] {
     const endsMs = performance.now() + scanMs;
     const denied = checkScannedTopic(call, query.ofTopic);
     if (denied !== undefined) return denied;
-    const { places, retries, fingerprint } = yield* findFailedTopics(call, query);
+    const { places, fingerprint } = yield* findFailedTopics(call, query);
     let dead = cache.get(fingerprint);
     if (dead === undefined) {
-      dead = yield* new CauseScan(call).run(places, { endsMs, messagesMax: SCAN_MESSAGES_MAX });
+      const limits = { endsMs, messagesMax: SCAN_MESSAGES_MAX };
+      dead = yield* new CauseScan(call).run(places.dead, limits);
       if (cache.size === CACHED_MAX) cache.clear();
       if (performance.now() < endsMs) cache.set(fingerprint, dead);
     }
-    const limits = { endsMs: performance.now() + scanMs / 4, messagesMax: RETRIES_MAX };
-    const { causes, scanned, complete } = yield* new CauseScan(call).run(retries, limits);
-    if (scanned === 0 && complete) return jsonReply(200, dead);
-    // A retrying job blocks no dead letters.
-    const groups = causes.map((cause) => Object.assign(cause, { blocked: undefined }));
-    const retrying = { causes: groups, scanned, complete };
-    return jsonReply(200, { ...dead, retrying });
+    const retrying = yield* groupRetries(call, places.retries, scanMs / 4);
+    const stepRetrying = yield* groupRetries(call, places.steps, scanMs / 4);
+    return jsonReply(200, { ...dead, retrying, stepRetrying });
   }
   return (call, input) =>
     checkFilter(input.query) ?? serveScan(call, input, () => list(call, input));
+}
+
+function* groupRetries(
+  call: Call,
+  places: readonly Place[],
+  scanMs: number,
+): Scan<object | undefined> {
+  const limits = { endsMs: performance.now() + scanMs, messagesMax: RETRIES_MAX };
+  const { causes, scanned, complete } = yield* new CauseScan(call).run(places, limits);
+  // A retrying job blocks no dead letters.
+  const groups = causes.map((cause) => Object.assign(cause, { blocked: undefined }));
+  return scanned === 0 && complete ? undefined : { causes: groups, scanned, complete };
 }
 
 /** Returns the places to scan, and a fingerprint of the request and of the state that its dead letters depend on. */
 function* findFailedTopics(
   call: Call,
   query: Input<'listRootCauses'>['query'],
-): Scan<{ places: Place[]; retries: Place[]; fingerprint: string }> {
+): Scan<{ places: Record<'dead' | 'retries' | 'steps', Place[]>; fingerprint: string }> {
   const {
     node: { queue },
     grant,
   } = call;
   const filter = createFilter(query, queue);
-  const [places, retries]: [Place[], Place[]] = [[], []];
+  const stepFilter = createFilter({ ...query, state: 'step-retrying' }, queue);
+  const [places, retries, steps]: [Place[], Place[], Place[]] = [[], [], []];
   const holders = new Map<number, { topic: TopicView; sources: Set<string> }>();
   const { failed, cancelled } = queue.flows.counts;
   const hash = createHash('sha256').update(
@@ -78,12 +88,13 @@ function* findFailedTopics(
   );
   for (const topic of topicsFrom(queue, 1)) {
     const { name, number, createdAt } = topic;
-    const { dead = 0, delayed = 0, deadLettered } = queue.stats(name) ?? {};
+    const { dead = 0, delayed = 0, waiting = 0, deadLettered } = queue.stats(name) ?? {};
     if (dead > 0) hash.update(`${number} ${createdAt} ${deadLettered} ${dead},`);
     if (name === (query.ofTopic ?? name) && grant.may('receive', name)) {
       if (dead > 0) places.push({ topic, state: 'dead', filter });
       if (delayed > 0 && queue.countRetrying(name) !== 0)
         retries.push({ topic, state: 'retrying', filter });
+      if (waiting > 0) steps.push({ topic, state: 'step-retrying', filter: stepFilter });
     }
     for (const holder of findReadableHolders(call, topic)) {
       if (![name, holder.name].includes(query.ofTopic ?? name)) continue;
@@ -100,7 +111,7 @@ function* findFailedTopics(
       state: 'ready',
       filter: parkedFilter(filter, (name) => sources.has(name)),
     });
-  return { places, retries, fingerprint: hash.digest('base64') };
+  return { places: { dead: places, retries, steps }, fingerprint: hash.digest('base64') };
 }
 
 interface Cause {
@@ -121,12 +132,12 @@ class CauseScan {
   }
 
   *run(places: readonly Place[], limits: ScanLimits): Scan<DeadCauses> {
-    const { scanned, complete } = yield* scanPlaces(
-      this.#call.node.queue,
-      places,
-      limits,
-      (peeked, { topic, state }) =>
-        this.#count(topic, state === 'ready' ? asParked(peeked) : peeked),
+    const { queue } = this.#call.node;
+    const { scanned, complete } = yield* scanPlaces(queue, places, limits, (peeked, place) =>
+      this.#count(
+        place.topic,
+        place.state === 'ready' ? asParked(peeked) : withStepFailures(queue, peeked),
+      ),
     );
     return this.#describe(scanned, complete);
   }
@@ -134,7 +145,7 @@ class CauseScan {
   #count(holder: TopicView, letter: PeekedMessage): void {
     const { grant, node } = this.#call;
     const { obstacles } = node.queue;
-    const isDelayed = letter.state === 'delayed';
+    const isDelayed = letter.state === 'delayed' || letter.state === 'waiting';
     if (!isDelayed && obstacles.isConsequence(letter)) {
       this.#consequences += 1;
       return;

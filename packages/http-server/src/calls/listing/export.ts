@@ -10,7 +10,7 @@ import { ErrorReply } from '../../replies/reply.ts';
 import { endWhenIdle } from '../../wire/slow-clients/send-queues.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { confirm } from '../../request/proposals.ts';
-import { checkFilter, createFilter } from '../selecting/filters.ts';
+import { checkFilter, createFilter, listedState } from '../selecting/filters.ts';
 import { stillExists, topicsFrom } from '../selecting/scanning.ts';
 import { SCAN_BATCH, Selection } from '../selecting/selection.ts';
 
@@ -77,7 +77,7 @@ async function* exportTopic({ node, response }: Call, input: ExportInput, topic:
   const { queue, limits } = node;
   const filter = createFilter(input.query, queue);
   const through = queue.lastSequence(topic.name);
-  const range = { state: input.query.state ?? 'ready', through, limit: SCAN_BATCH.limit };
+  const range = { state: listedState(input.query), through, limit: SCAN_BATCH.limit };
   const opening = input.topic === '' ? `{"topic":${JSON.stringify(topic.name)},` : '{';
   for (let after: number | undefined = 0; after !== undefined && !response.destroyed;) {
     const page: Selection = new Selection(node, topic, { ...range, after }, filter);
@@ -101,7 +101,9 @@ function textOf(
   const lines = messages.map((peeked) => {
     const json =
       opening +
-      String(new JsonText(queue, { workers }).addPeeked(topicNumber, peeked).finish()).slice(1);
+      String(
+        new JsonText(queue, { workers, isExport: true }).addPeeked(topicNumber, peeked).finish(),
+      ).slice(1);
     // A result or a progress value can contain line breaks.
     if (peeked.message.contentType !== JSON_TYPE) return singleLineJson(json);
     // The body is the last field.

@@ -8,7 +8,7 @@ import { pageOf, serveRead } from '../../request/reads.ts';
 import { jobReader } from '../watching/job-readers.ts';
 import { serveLongPoll } from '../../request/long-polls.ts';
 import { isJobReference } from '../selecting/job-lookup.ts';
-import { checkFilter, createFilter } from '../selecting/filters.ts';
+import { checkFilter, createFilter, listedState } from '../selecting/filters.ts';
 import { Selection } from '../selecting/selection.ts';
 
 /**
@@ -18,7 +18,7 @@ import { Selection } from '../selecting/selection.ts';
 export function peekMessages(call: Call, input: Input<'peekMessages'>): MaybeReply {
   const { queue, workers } = call.node;
   const { topic, query } = input;
-  const range = { state: query.state ?? 'ready', order: query.order, ...pageOf(query) };
+  const range = { state: listedState(query), order: query.order, ...pageOf(query) };
   let page: { readonly topicNumber: number; readonly selection: Selection } | undefined;
   const show = (): MaybeReply => {
     const found = queue.topic(topic);

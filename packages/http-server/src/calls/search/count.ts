@@ -17,11 +17,12 @@ export const countMessages: Handlers['countMessages'] = (call, input) =>
 
 function* countMatches(call: Call, { query, waitMs }: Input<'countMessages'>): Scan<Reply> {
   const { queue } = call.node;
-  const { ofTopic, anyState, cause } = query;
+  const { ofTopic, cause, waitsFor } = query;
+  const anyState = query.anyState ?? (waitsFor === undefined ? undefined : 'waiting');
   const endsMs = performance.now() + Math.min(SCAN_MS_MAX, waitMs / 2);
   const denied = checkScannedTopic(call, ofTopic);
   if (denied !== undefined) return denied;
-  const filter = createFilter(query, queue);
+  const filter = createFilter({ ...query, state: anyState }, queue);
   const states = anyState === undefined ? (['all', 'completed'] as const) : [anyState];
   const places: Place[] = [];
   let count = 0;
@@ -44,12 +45,13 @@ function* countMatches(call: Call, { query, waitMs }: Input<'countMessages'>): S
   return jsonReply(200, { count, complete });
 }
 
-/** Returns the number of messages in a state, unless it needs the retrying messages and they are still being counted. */
+/** Returns the number of messages in a state, or `undefined` if only a scan can count them. */
 function countInState(queue: QueueView, { name }: TopicView, state: PeekRange['state']) {
   const stats = queue.stats(name);
   if (stats === undefined) return 0;
   const { ready, leased, delayed, dead, waiting = 0 } = stats;
   if (state === 'all') return ready + leased + delayed + dead + waiting;
+  if (state === 'step-retrying') return waiting === 0 ? 0 : undefined;
   if (state !== 'retrying' && state !== 'scheduled') return stats[state] ?? 0;
   const retrying = delayed === 0 ? 0 : queue.countRetrying(name);
   return retrying === undefined || state === 'retrying' ? retrying : delayed - retrying;

@@ -50,7 +50,7 @@ function findEnd(flows: FlowsView, until: number | undefined): number {
 function matchesState({ query: { anyState } }: SearchPage, { state }: Flow): boolean {
   if (anyState === undefined) return true;
   if (anyState === 'all') return state !== 'completed';
-  if (anyState === 'retrying' || anyState === 'scheduled') return false;
+  if (['retrying', 'step-retrying', 'scheduled'].includes(anyState)) return false;
   if (anyState === 'dead') return state === 'failed';
   return state === (anyState === 'completed' ? 'completed' : 'running');
 }
@@ -87,10 +87,10 @@ function isSelected(page: SearchPage, flow: Flow): boolean {
 export const flowsFrom = (source: Source): Pass =>
   function* findFlows(page, [from]) {
     const { queue } = page.call.node;
-    const { reason, cause, searchIn } = page.query;
+    const { reason, cause, waitsFor, searchIn } = page.query;
     const { since = -Infinity, until } = page.filter.bounds;
-    // A flow has no body and no failure reason.
-    if ((reason ?? cause) !== undefined || searchIn === 'body' || searchIn === 'reason')
+    // A flow has no body and no failure reason, and only its jobs wait.
+    if ((reason ?? cause ?? waitsFor) !== undefined || searchIn === 'body' || searchIn === 'reason')
       return undefined;
     for (
       let before = from === 0 ? findEnd(queue.flows, until) : from;

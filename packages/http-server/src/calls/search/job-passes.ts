@@ -26,7 +26,7 @@ function addIfSelected(page: SearchPage, found: FoundJob | undefined): void {
   if (found === undefined || !covers(page, found.topic)) return;
   const { peeked, topicNumber } = found;
   if (
-    isInState(peeked, page.query.anyState ?? peeked.state) &&
+    isInState(peeked, page.state ?? peeked.state, page.call.node.queue.obstacles) &&
     passes(page.filter, peeked, topicNumber)
   )
     page.addJob(found);
@@ -102,8 +102,7 @@ function* scanEach(
   return undefined;
 }
 
-const wantsCompleted = ({ query: { anyState = 'completed' } }: SearchPage): boolean =>
-  anyState === 'completed';
+const wantsCompleted = ({ state = 'completed' }: SearchPage): boolean => state === 'completed';
 
 export const completedByKey: Pass = function* completedByKey(page, from) {
   const { key, filter } = page;
@@ -118,10 +117,8 @@ export const completedByKey: Pass = function* completedByKey(page, from) {
 };
 
 export const unfinishedJobs: Pass = function* unfinishedJobs(page, from) {
-  const { anyState = 'all' } = page.query;
-  return anyState === 'completed'
-    ? undefined
-    : yield* scanTopics(page, from, anyState, page.filter);
+  const { state = 'all' } = page;
+  return state === 'completed' ? undefined : yield* scanTopics(page, from, state, page.filter);
 };
 
 /** Completes the dead letters of a cause with its parked jobs, which the root causes count too. */

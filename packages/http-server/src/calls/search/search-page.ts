@@ -18,6 +18,8 @@ export type Pass = (page: SearchPage, from: Position) => Scan<Position | undefin
 export class SearchPage {
   readonly call: Call;
   readonly query: Input<'searchCluster'>['query'];
+  /** The selected state, or `undefined` for every state. */
+  readonly state: SearchPage['query']['anyState'] | undefined;
   readonly filter: Filter;
   /** The search text, if it could be an ID or a dedup ID. */
   readonly term: string | undefined;
@@ -33,7 +35,8 @@ export class SearchPage {
   constructor(call: Call, query: SearchPage['query']) {
     this.call = call;
     this.query = query;
-    this.filter = createFilter(query, call.node.queue);
+    this.state = query.anyState ?? (query.waitsFor === undefined ? undefined : 'waiting');
+    this.filter = createFilter({ ...query, state: this.state }, call.node.queue);
     this.term = (query.searchIn ?? 'anywhere') === 'anywhere' ? query.search : undefined;
     this.key = this.filter.bounds.key ?? this.term;
     this.needsFullScan = this.filter.bounds.key === undefined && query.exact !== 'true';

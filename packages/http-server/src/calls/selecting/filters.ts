@@ -11,7 +11,7 @@ import { findCause, findLabel, lastReason } from '../../reasons/reason-groups.ts
 import { withAnyCode } from '../../reasons/reason-patterns.ts';
 import { withoutFrames } from '../../reasons/reason-summary.ts';
 
-type Query = Omit<Input<'exportMessages'>['query'], 'state'>;
+type Query = Input<'exportMessages'>['query'];
 export type FilterFields = { readonly [Name in keyof Query]?: Query[Name] | undefined };
 
 export type Matcher = (peeked: PeekedMessage, topicNumber: number) => boolean;
@@ -53,8 +53,23 @@ export const readsContent = ({
   reason,
   cause,
   attribute,
+  waitsFor,
 }: FilterFields): boolean =>
-  (search !== undefined && searchIn !== 'key') || (reason ?? cause ?? attribute) !== undefined;
+  (search !== undefined && searchIn !== 'key') ||
+  (reason ?? cause ?? attribute ?? waitsFor) !== undefined;
+
+/** Returns the state that a list or an export selects. */
+export const listedState = ({ state, waitsFor }: FilterFields): PeekRange['state'] =>
+  state ?? (waitsFor === undefined ? 'ready' : 'waiting');
+
+/** Replaces the history of a job with the failures of its retrying step, which the job does not count. */
+export function withStepFailures(queue: QueueView, peeked: PeekedMessage): PeekedMessage {
+  const step = peeked.state === 'waiting' ? queue.obstacles.retryingStep(peeked) : undefined;
+  const history = step?.durable?.attempts?.map(
+    ({ finishedAt, reason }) => ({ at: finishedAt, kind: 'nack', reason }) as const,
+  );
+  return history === undefined ? peeked : { ...peeked, history };
+}
 
 /** Returns the log time that `since` and `until` are compared with. */
 export const filterTime = ({ completion, death, message }: PeekedMessage): number =>
@@ -64,7 +79,7 @@ const isWithin = ({ since = -Infinity, until = Infinity }: Filter['bounds'], at:
   at >= since && at < until;
 
 export function createFilter(fields: FilterFields, queue: QueueView): Filter {
-  const { search, searchIn, messageKey, attribute, reason, cause } = fields;
+  const { search, searchIn, messageKey, attribute, reason, cause, waitsFor } = fields;
   const [since, until] = [fields.since, fields.until].map((time) =>
     time === undefined ? undefined : toLogTime(queue, Date.parse(time)),
   );
@@ -73,8 +88,13 @@ export function createFilter(fields: FilterFields, queue: QueueView): Filter {
   if ((since ?? until) !== undefined) tests.push((peeked) => isWithin(bounds, filterTime(peeked)));
   if (messageKey !== undefined) tests.push(matchText(queue, messageKey, 'key'));
   if (attribute !== undefined) tests.push(matchText(queue, attribute, 'attribute'));
-  if (reason !== undefined) tests.push(matchLastFailure(queue, reason));
-  if (cause !== undefined) tests.push(matchCause(queue, cause));
+  if (waitsFor !== undefined) tests.push((peeked) => queue.obstacles.waitsFor(peeked, waitsFor));
+  // A program that deletes by reason must ask for the failures of steps.
+  const asksForSteps = waitsFor !== undefined || fields.state === 'step-retrying';
+  const onFailures = (test: Matcher): Matcher =>
+    asksForSteps ? (peeked, number) => test(withStepFailures(queue, peeked), number) : test;
+  if (reason !== undefined) tests.push(onFailures(matchLastFailure(queue, reason)));
+  if (cause !== undefined) tests.push(onFailures(matchCause(queue, cause)));
   if (search !== undefined) tests.push(matchText(queue, search, searchIn));
   return { bounds, tests };
 }
@@ -135,7 +155,9 @@ function matchFailures(queue: QueueView, search: string): Matcher {
   const has = containing(search);
   const isGroup = matchGroupName(queue, search);
   return (peeked, topicNumber) =>
-    peeked.history.some(({ reason }) => has(reason)) ||
+    [...peeked.history, ...withStepFailures(queue, peeked).history].some(({ reason }) =>
+      has(reason),
+    ) ||
     has(peeked.message.job?.origin?.reason) ||
     has(explainFatalFailure(peeked)) ||
     has(findLabel(peeked)) ||

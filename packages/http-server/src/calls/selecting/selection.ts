@@ -87,6 +87,7 @@ export class Selection {
     const end = state === 'completed' && only === undefined ? Infinity : through;
     const { budget = { bytesMax: RECEIVE_BYTES_MAX, sizeOf } } = this.#range;
     const page = this.#read(this.next ?? end);
+    const { obstacles } = this.#queue;
     for (const peeked of page.messages) {
       const { sequence } = peeked.message;
       if (sequence > end) break;
@@ -94,7 +95,7 @@ export class Selection {
       this.next = peeked.cursor ?? sequence;
       this.completedAt = peeked.completion?.at;
       if (
-        !isInState(peeked, state) ||
+        !isInState(peeked, state, obstacles) ||
         sequence > through ||
         !passes(this.#filter, peeked, this.#topic.number)
       )

@@ -15,8 +15,8 @@ from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._transport.transport import Transport, topic_path
 
-# "all" omits the completed jobs.
-Selection = State | Literal["all"]
+# "all" omits the completed jobs. "step-retrying" selects the jobs with a step that waits for its retry.
+Selection = State | Literal["all", "step-retrying"]
 
 
 class JobFilter(TypedDict, total=False):
@@ -27,6 +27,7 @@ class JobFilter(TypedDict, total=False):
     key: str | None
     search: str | None
     reason: str | None
+    waits_for: str | None
     since: datetime | None
     until: datetime | None
 
@@ -37,14 +38,18 @@ _FIELDS: Fields = {
     "key": ("key", None),
     "search": ("search", None),
     "reason": ("reason", None),
+    "waits_for": ("waitsFor", None),
     "since": ("since", lambda moment: to_timestamp(moment, "since")),
     "until": ("until", lambda moment: to_timestamp(moment, "until")),
 }
 
 
-def to_query(state: Selection, filters: JobFilter) -> Json:
-    if state != "all" and state not in get_args(State):
-        raise ValueError(f"state must be one of {', '.join(get_args(State))} or all, but it is {state!r}.")
+def to_query(state: Selection | None, filters: JobFilter) -> Json:
+    if state is None:
+        state = "ready" if filters.get("waits_for") is None else "waiting"
+    states = (*get_args(State), "step-retrying")
+    if state != "all" and state not in states:
+        raise ValueError(f"state must be one of {', '.join(states)} or all, but it is {state!r}.")
     if filters.get("name") is not None and filters.get("attribute") is not None:
         raise TypeError("The filters name and attribute cannot be combined, because a name is an attribute.")
     query = to_request(filters, _FIELDS)
@@ -80,7 +85,7 @@ class StoredJobs:
                 yield parse_stored(each, self._codec)
 
     async def count(self, query: Json) -> int:
-        if query.keys() == {"state"}:
+        if query.keys() == {"state"} and query["state"] != "step-retrying":
             stats = (await self._transport.get(topic_path(self._codec.name)))["stats"]
             # The statistics omit a state that the topic has never had.
             stats["waiting"] = stats.get("waitingMessages", 0)

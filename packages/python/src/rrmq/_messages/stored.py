@@ -29,6 +29,18 @@ class Failure:
     reason: str
 
 
+@dataclass(frozen=True)
+class OpenStep:
+    """A step or a signal that a job waits for."""
+
+    name: str
+    kind: Literal["run", "call", "signal", "sleep", "dependency"]
+    until: datetime | None
+    """The end of the backoff, the sleep or the timeout."""
+    error: str | None
+    """The last error of the step, or the reason why the last signal was invalid."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class StoredMessage(Generic[Body, Result]):
     """A job at the time of a call to `topic.message` or `topic.peek`."""
@@ -58,6 +70,8 @@ class StoredMessage(Generic[Body, Result]):
     """The start of the latest attempt, if the node knows it."""
     finished_at: datetime | None
     """The time at which the job was completed or became a dead letter."""
+    waits_for: list[OpenStep] = field(default_factory=list)
+    """Up to 20 of the open steps of a waiting job."""
     _fields: Json = field(repr=False)
     _codec: TopicCodec = field(repr=False, compare=False)
 
@@ -117,6 +131,10 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
         until=parse_time(fields.get("until")),
         started_at=parse_time(fields.get("startedAt")),
         finished_at=parse_time(fields.get("completedAt") or fields.get("death", {}).get("at")),
+        waits_for=[
+            OpenStep(each["name"], each["kind"], parse_time(each.get("until")), each.get("error"))
+            for each in fields.get("waitsFor", ())
+        ],
         _fields=fields,
         _codec=codec,
     )

@@ -4,12 +4,13 @@ import type { OutputPage, OutputPosition, OutputsView } from '../../views/output
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';
 import type { DurableRow } from './durable-rows.ts';
-import { type JobHome, hasMessage } from './flow-rows.ts';
+import { hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 import { translateTopic } from './home-topic.ts';
 import { POSITION_END, Term } from './job-index.ts';
 import { readEvents } from './output-rows.ts';
 import { listForgotten } from './rerun-points.ts';
+import { findRunNowSignals } from './run-now-signals.ts';
 import { findPositions } from './step-revisions.ts';
 
 /** Wraps each read of the store, so that the caller can report corruption. */
@@ -48,7 +49,7 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
       }
     },
     topicsOf: (flow) => read(() => flows.topicsOf(flow)),
-    positions: (flow, afterRevision) => read(() => findPositions(flows, flow, afterRevision)),
+    positions: (flow, afterRevision) => read(() => findChanged(state, flow, afterRevision)),
     forgottenBy: (flow, topic, name) => read(() => listForgotten(state, flow, topic, name)),
     step: (flow, position) => read(() => stepOf(state, { flow, position })),
     result: (flow, position) => read(() => flows.result({ flow, position })),
@@ -94,15 +95,34 @@ export function snapshotFlow(state: QueueState, flow: number): FlowSnapshot | un
   };
 }
 
-function describeDurable(row: DurableRow, home: JobHome | undefined): DurableStep | undefined {
+/** Adds the steps that a run-now signal has made due, because the signal does not change their revision. */
+function findChanged({ flows }: QueueState, flow: number, afterRevision?: number): number[] {
+  const changed = findPositions(flows, flow, afterRevision);
+  if (afterRevision === undefined || !flows.find(flow)?.phases?.kept) return changed;
+  if (findRunNowSignals(flows, flow).revision <= afterRevision) return changed;
+  const listed = new Set(changed);
+  return findPositions(flows, flow).filter(
+    (position) =>
+      listed.has(position) || flows.step({ flow, position })?.durable?.phase === 'retrying',
+  );
+}
+
+function describeDurable(
+  { flows }: QueueState,
+  flow: number,
+  row: DurableRow,
+): DurableStep | undefined {
   const { phase, firstRevision: _firstRevision, hasSpares: _hasSpares, ...fields } = row;
-  if (fields.recordedIn !== undefined) fields.recordedIn = translateTopic(home, fields.recordedIn);
+  if (fields.recordedIn !== undefined)
+    fields.recordedIn = translateTopic(flows.find(flow)?.home, fields.recordedIn);
+  if (phase === 'retrying' && findRunNowSignals(flows, flow).revision > (row.revision ?? 0))
+    return { ...fields, phase: 'due', until: undefined };
   return phase === 'forgotten' ? undefined : Object.assign(fields, { phase });
 }
 
-function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
+export function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
   const row = state.flows.step(id);
-  const durable = row?.durable && describeDurable(row.durable, state.flows.find(id.flow)?.home);
+  const durable = row?.durable && describeDurable(state, id.flow, row.durable);
   if (row === undefined || (row.durable !== undefined && durable === undefined)) return undefined;
   const { name, topic, topicNumber, sequence, after, runAnyway, reason, status, original } = row;
   const { largeResultBytes, resultDropped } = row;

@@ -14,7 +14,13 @@ const createList = () => new SortedList<number>((a, b) => a - b);
 
 /** The sequences of one topic's delayed messages, by kind. */
 export class DelayIndex {
-  readonly lists = { retrying: createList(), scheduled: createList(), waiting: createList() };
+  readonly lists = {
+    retrying: createList(),
+    scheduled: createList(),
+    waiting: createList(),
+    /** The waiting messages that may have a retrying step. A step fails only under a lease, so readers remove the others. */
+    'step-retrying': createList(),
+  };
   readonly #readNext: ReadNext;
   /** The lists cover the sequences up to this one. */
   #through = 0;
@@ -28,12 +34,15 @@ export class DelayIndex {
   }
 
   add(sequence: number, kind: DelayKind): void {
-    if (sequence <= this.#through) this.lists[kind].add(sequence);
+    if (sequence > this.#through) return;
+    this.lists[kind].add(sequence);
+    if (kind === 'waiting') this.lists['step-retrying'].add(sequence);
   }
 
   remove(sequence: number): void {
     const { retrying, scheduled, waiting } = this.lists;
-    if (!scheduled.delete(sequence) && !retrying.delete(sequence)) waiting.delete(sequence);
+    if (!scheduled.delete(sequence) && !retrying.delete(sequence) && waiting.delete(sequence))
+      this.lists['step-retrying'].delete(sequence);
   }
 
   /** Indexes up to `count` more rows. */

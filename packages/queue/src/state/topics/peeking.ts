@@ -1,11 +1,13 @@
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../../limits.ts';
 import { typedCostOf } from '../../message/job-fields.ts';
 import { type Message, type MessageState, metaOf } from '../../message/message.ts';
-import type { PeekPage, PeekRange, PeekedMessage } from '../../views/queue-view.ts';
+import type { ObstaclesView, PeekPage, PeekRange, PeekedMessage } from '../../views/queue-view.ts';
+import type { FlowStep } from '../../views/job-view.ts';
 import type { MessageRun } from '../../store/message-run.ts';
 import type { CompletedMessage, PlacedMessage } from '../jobs/completed-page.ts';
 import { pendingStepsOf } from '../jobs/flow-rows.ts';
 import { Term } from '../jobs/job-index.ts';
+import { findRetryingStep } from '../jobs/open-steps.ts';
 import type { DeadLetter } from '../messages/dead-letter-table.ts';
 import { type DeliveryHistory, hasFailed } from '../../message/delivery-history.ts';
 import { leaseEnd } from '../leases/leases.ts';
@@ -24,7 +26,12 @@ import type { Topic } from './topic.ts';
 export const isRetrying = (peeked: PeekedMessage): boolean =>
   peeked.state === 'delayed' && hasFailed(peeked);
 
-export function isInState(peeked: PeekedMessage, state: PeekRange['state']): boolean {
+export function isInState(
+  peeked: PeekedMessage,
+  state: PeekRange['state'],
+  obstacles: Pick<ObstaclesView, 'retryingStep'>,
+): boolean {
+  if (state === 'step-retrying') return obstacles.retryingStep(peeked) !== undefined;
   if (state === 'retrying' || state === 'scheduled')
     return peeked.state === 'delayed' && isRetrying(peeked) === (state === 'retrying');
   return state === 'all' ? peeked.state !== 'completed' : peeked.state === state;
@@ -46,6 +53,12 @@ export function peekTopic(topic: Topic, range: PeekRange, state: QueueState): Pe
   const { until = Infinity, bytesMax = RECEIVE_BYTES_MAX } = range;
   let { after } = range;
   let bytes = 0;
+  function retryingStep(peeked: PeekedMessage): FlowStep | undefined {
+    const step = findRetryingStep(state, peeked);
+    work.probes += peeked.waitingFor ?? 0;
+    if (step === undefined) topic.delayed.index.lists['step-retrying'].delete(after);
+    return step;
+  }
   for (let examined = 0; examined < MESSAGES_PER_COMMAND_MAX; examined += 1) {
     if (messages.length >= limit || bytes >= bytesMax || work.probes >= PROBES_MAX)
       return { messages, next: after };
@@ -55,7 +68,8 @@ export function peekTopic(topic: Topic, range: PeekRange, state: QueueState): Pe
       return { messages, next: undefined };
     after = peeked.message.sequence;
     bytes += peeked.message.body.length + typedCostOf(peeked.message.job);
-    if (isInState(peeked, range.state)) messages.push(withAttempt(topic, peeked, state));
+    if (isInState(peeked, range.state, { retryingStep }))
+      messages.push(withAttempt(topic, peeked, state));
   }
   return { messages, next: after };
 }
@@ -194,6 +208,7 @@ function finderOf(topic: Topic, range: SequenceRange, state: QueueState): Finder
     case 'delayed':
     case 'retrying':
     case 'scheduled':
+    case 'step-retrying':
     case 'waiting': {
       const next = searchDelayed(topic, range.state);
       return (after) => at(next(Math.max(after, start), lastSequence));

@@ -44,10 +44,10 @@ export function searchReady(topic: Topic, nextLive: NextSequence): NextSequence 
   };
 }
 
-type DelayedState = Extract<PeekRange['state'], DelayKind | 'delayed'>;
+type DelayedState = Extract<PeekRange['state'], DelayKind | 'delayed' | 'step-retrying'>;
 
 export const isDelayedState = (state: PeekRange['state']): state is DelayedState =>
-  state === 'delayed' || state === 'retrying' || state === 'scheduled' || state === 'waiting';
+  ['delayed', 'retrying', 'scheduled', 'waiting', 'step-retrying'].includes(state);
 
 /** Finds delayed or waiting messages. Until the index is complete, this finds those of every kind. */
 export function searchDelayed({ delayed }: Topic, state: DelayedState): NextSequence {
