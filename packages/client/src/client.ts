@@ -235,7 +235,8 @@ export class RrmqClient {
   /** Returns what is wrong in the cluster now, worst first. The list is empty while the cluster is healthy. */
   async problems(options: ObserveOptions = {}): Promise<ProblemList> {
     checkOptions('problems()', options, OPTIONS.observe);
-    const request = { name: 'listProblems', query: { topic: topicName(options.topic) } } as const;
+    const query = { topic: topicName(options.topic) };
+    const request = { name: 'listProblems', query, headers: { prefer: 'problems=all' } } as const;
     return requestWith(this.#api, 'the list of problems', request, options);
   }
 

@@ -2,7 +2,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import { type PeerGauges, logIndex, nodeId, term } from '@rrmq/raft';
-import { JobCalls, SLEEP } from './support/job-calls.ts';
+import { JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
 import { startNode, until } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
 
@@ -55,8 +55,8 @@ const failAll = (t: JobCalls, topic = 'orders') => work(t, () => true, topic);
 /** Does what a problem recommends. */
 async function follow(t: JobCalls, { action, jobs, topic }: ClusterProblem): Promise<void> {
   if (action === undefined) return;
-  const { state, attribute, key } = jobs ?? {};
-  const filter = { attribute, key };
+  const { state, attribute, key, waitsFor } = jobs ?? {};
+  const filter = { attribute, key, waitsFor };
   if (action === 'run-now' || action === 'redrive')
     await t.ok('POST', `topics/${topic}/bulk`, { action, state, filter });
   else await t.ok('POST', `topics/${topic}/resume`, { [action.slice('resume-'.length)]: true });
@@ -90,6 +90,39 @@ const runSchedule = (t: JobCalls) => t.ok('POST', 'schedules/nightly/run');
 const held = new WeakMap<JobCalls, string>();
 const hold = async (t: JobCalls) => held.set(t, (await receive(t))[0]?.token ?? '');
 const extend = (t: JobCalls) => t.settle('extend', held.get(t) ?? '');
+
+const charge = (fields: object = {}) => ({
+  name: 'charge',
+  kind: 'run',
+  error: { message: 'no truck' },
+  ...fields,
+});
+
+/** Runs the ready jobs with a durable handler that records `steps` and then waits. */
+async function suspendAll(t: JobCalls, steps: (id: string) => object[]): Promise<void> {
+  for (const { token, id } of await receive(t)) await t.record(token, steps(id), { suspend: true });
+}
+
+const completeCharges = (t: JobCalls) =>
+  suspendAll(t, () => [{ name: 'charge', kind: 'run', result: 1 }, SIGNAL]);
+
+/** Starts a node that applies the same log, as a follower does, and makes it the leader of a later term. */
+async function failOver({ node: { group } }: JobCalls): Promise<JobCalls> {
+  const successor = await startNode();
+  successor.group.applyLogOf(group);
+  successor.group.overrides = { term: term(4) };
+  return new JobCalls(successor);
+}
+
+/** Starts a node that has only the stored state, as after a restart. */
+async function restart({ node: { group } }: JobCalls): Promise<JobCalls> {
+  const successor = await startNode();
+  await (
+    await successor.group.install(group)
+  )();
+  successor.group.nowMs = group.nowMs;
+  return new JobCalls(successor);
+}
 
 interface Outage {
   readonly title: string;
@@ -142,6 +175,35 @@ const OUTAGES: readonly Outage[] = [
     problem: { kind: 'jobs-failing', topic: 'orders', error: DOWN, action: 'redrive' },
   },
   {
+    title: 'all jobs dying in a topic that keeps no dead letters',
+    settings: { maxFailures: 1, deadRetention: { maxMessages: 0 } },
+    start: (t) => publish(t, 5).then(() => failAll(t)),
+    problem: { kind: 'jobs-failing', severity: 'critical', error: DOWN },
+    fix: (t) => publish(t, 1).then(() => work(t)),
+  },
+  {
+    title: 'all jobs moving to a dead-letter topic that a worker drains',
+    settings: { maxFailures: 1, deadLetterTo: { topic: 'failed' } },
+    start: (t) => publish(t, 5).then(() => failAll(t)),
+    meanwhile: (t) => work(t, undefined, 'failed'),
+    problem: { kind: 'jobs-failing', topic: 'orders', error: DOWN },
+    fix: (t) => publish(t, 1).then(() => work(t)),
+  },
+  {
+    title: 'failing jobs that an operator then deletes',
+    settings: SLOW_RETRIES,
+    start: (t) => publish(t, 5).then(() => failAll(t)),
+    problem: { kind: 'jobs-failing' },
+    fix: (t) => t.ok('POST', 'topics/orders/bulk', { action: 'delete', state: 'all' }),
+  },
+  {
+    title: 'dead letters that an operator then purges',
+    settings: { maxFailures: 1 },
+    start: (t) => publish(t, 5).then(() => failAll(t)),
+    problem: { kind: 'jobs-failing' },
+    fix: (t) => t.ok('POST', 'topics/orders/purge', { state: 'all' }),
+  },
+  {
     title: 'one job name failing',
     settings: SLOW_RETRIES,
     start: (t) => t.advance(0),
@@ -170,6 +232,40 @@ const OUTAGES: readonly Outage[] = [
     problem: { kind: 'jobs-failing', name: 'checkout', error: 'no truck' },
   },
   {
+    title: 'a step failing after other steps have succeeded',
+    start: (t) => t.advance(0),
+    meanwhile: async (t) => {
+      for (const name of ['checkout', 'renewal']) await publish(t, 1, named(name));
+      await suspendAll(t, () => [RUN, { ...RUN, name: 'tax' }, charge({ retryInMs: 600_000 })]);
+    },
+    problem: {
+      kind: 'jobs-failing',
+      summary: 'Jobs are failing at step "charge" in topic "orders".',
+      jobs: { topic: 'orders', state: 'step-retrying', waitsFor: 'charge' },
+      command: 'rrmq jobs run-now orders --state step-retrying --waits-for charge',
+    },
+    fix: completeCharges,
+  },
+  {
+    title: 'a failing step whose name contains the ID of its job',
+    start: async (t) => {
+      await publish(t, 5);
+      await suspendAll(t, (id) => [RUN, charge({ name: `charge-${id}`, retryInMs: 600_000 })]);
+    },
+    problem: { kind: 'jobs-failing', jobs: { topic: 'orders', state: 'step-retrying' } },
+  },
+  {
+    title: 'durable jobs that all fail after a sleep',
+    settings: { maxFailures: 1 },
+    start: (t) => t.advance(0),
+    meanwhile: async (t) => {
+      await failAll(t);
+      await publish(t, 2);
+      await suspendAll(t, () => [SLEEP]);
+    },
+    problem: { kind: 'jobs-failing', error: DOWN, action: 'redrive' },
+  },
+  {
     title: 'a dying schedule',
     settings: { maxFailures: 1 },
     start: async (t) => {
@@ -189,16 +285,18 @@ const OUTAGES: readonly Outage[] = [
   },
   {
     title: 'a crashing worker',
+    settings: { leaseMs: 20_000 },
     start: (t) => t.advance(0),
     meanwhile: (t) => publish(t, 1).then(() => receive(t)),
     problem: { kind: 'workers-crashing', error: expect.stringContaining('lease expired') as never },
   },
   {
     title: 'a worker that crashes before it reports that its jobs have started',
+    settings: { leaseMs: 20_000 },
     start: (t) => publish(t, 3),
     meanwhile: (t) =>
       new TopicCalls(t.node, 'orders').receive({ max: 3 }, { Prefer: 'fetch=ahead' }),
-    problem: { kind: 'workers-crashing', since: '2026-01-01T00:00:30.000Z' },
+    problem: { kind: 'workers-crashing', since: '2026-01-01T00:00:20.000Z' },
   },
   {
     title: 'no worker',
@@ -334,6 +432,41 @@ describe('the list of problems', () => {
       'a paused topic without jobs',
       (t) => t.ok('POST', 'topics/orders/pause', { receiving: true }),
     ],
+    [
+      'five declined cards in 100 orders that then sleep',
+      async (t) => {
+        await publish(t, 100);
+        const orders = await receive(t);
+        for (const { token } of orders.slice(5))
+          await t.record(token, [{ name: 'charge', kind: 'run', result: 1 }, SIGNAL], {
+            suspend: true,
+          });
+        for (const { token } of orders.slice(0, 5)) {
+          await t.record(token, [charge()]);
+          await t.settle('reject', token);
+        }
+      },
+    ],
+    [
+      'five jobs of a batch that time out long after the others have succeeded',
+      async (t) => {
+        await publish(t, 1000, named('import'));
+        const slow = (await receive(t)).map(({ token }) => token);
+        for (let batch = 1; batch < 5; batch += 1) await work(t);
+        await t.ok('POST', 'topics/orders/ack', { tokens: slow.splice(5) });
+        await t.advance(29_000);
+        await t.ok('POST', 'topics/orders/nack', { tokens: slow, reason: 'Timeout' });
+      },
+    ],
+    [
+      'one crash of a worker that held many jobs',
+      async (t) => {
+        await publish(t, 20).then(() => receive(t));
+        await t.advance(31_000);
+        await new TopicCalls(t.node, 'orders').receive({ max: 20, leaseMs: 600_000 });
+        await t.ok('PATCH', 'topics/orders', { leaseMs: 600_000 });
+      },
+    ],
     ['one retry', (t) => publish(t, 1).then(() => failAll(t))],
   ])('ignores %s', async (_, start) => {
     await using t = await JobCalls.start(SLOW_RETRIES);
@@ -414,19 +547,32 @@ describe('the list of problems', () => {
     await publish(t, 1, {}, 'mails');
     await t.ok('POST', 'topics/failed/pause', {});
     await t.advance(2 * MINUTE_MS);
-    const successor = await startNode();
-    await using next = new JobCalls(successor);
-    await (
-      await successor.group.install(t.node.group)
-    )();
-    successor.group.nowMs = t.node.group.nowMs;
-    successor.group.overrides = { term: term(4) };
-    successor.group.gaugeOverrides = { freeBytes: 1 };
+    await using next = await failOver(t);
+    next.node.group.gaugeOverrides = { freeBytes: 1 };
     expect(await listProblems(next)).toMatchObject([
       { kind: 'jobs-failing', since, error: DOWN },
       { kind: 'no-worker', topic: 'mails' },
       { kind: 'topic-paused', topic: 'failed' },
       { kind: 'disk-low' },
+    ]);
+  });
+
+  it('does not show an outage again after a restart', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await publish(t, 5).then(() => failAll(t));
+    await publish(t, 50).then(() => work(t));
+    await using next = await restart(t);
+    expect((await observe(next, MINUTE_MS)).flat()).toEqual([]);
+  });
+
+  it('gives the first SDK with this list only the filters that it can read', async () => {
+    await using t = await JobCalls.start();
+    await publish(t, 3).then(() => suspendAll(t, () => [charge({ retryInMs: 600_000 })]));
+    await t.advance(MINUTE_MS);
+    const agent = { 'User-Agent': 'rrmq-client/4' };
+    expect(await listProblems(t, agent)).toMatchObject([{ jobs: { state: 'all' } }]);
+    expect(await listProblems(t, { ...agent, Prefer: 'problems=all' })).toMatchObject([
+      { jobs: { state: 'step-retrying' }, action: 'run-now' },
     ]);
   });
 

@@ -3,8 +3,8 @@ import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { type WorkerBody, historySchema, workerListSchema } from '@rrmq/contract';
-import { AttemptRates } from '../src/observations/attempt-rates.ts';
 import { History } from '../src/observations/history.ts';
+import { RunTimes } from '../src/observations/run-times.ts';
 import { Timings } from '../src/observations/timings.ts';
 import { ACTIVITIES_MAX, Workers } from '../src/observations/workers.ts';
 import { parseExposition } from './support/exposition.ts';
@@ -126,7 +126,7 @@ describe('GET /v1/workers', () => {
       ...parts,
       history,
       timings: new Timings(),
-      attempts: new AttemptRates(),
+      runTimes: new RunTimes(),
     });
     const request = new IncomingMessage(new Socket());
     const open = (name: string, onDone: (close: () => void) => void) => {

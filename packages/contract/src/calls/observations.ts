@@ -129,9 +129,10 @@ const clusterProblemSchema = object({
   jobs: [
     object({
       topic: anyString,
-      state: z.enum(['ready', 'leased', 'retrying', 'dead', 'all']),
+      state: z.enum(['ready', 'leased', 'retrying', 'step-retrying', 'dead', 'all']),
       attribute: anyString.exactOptional(),
       key: anyString.exactOptional(),
+      waitsFor: anyString.exactOptional(),
     }).exactOptional(),
     'Filter that selects the affected jobs.',
   ],

@@ -16,8 +16,8 @@ import { KeepAlives } from '../wire/event-stream.ts';
 import { LeaderChanges } from './leader-changes.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { CallCounts } from '../metrics/call-counts.ts';
-import { AttemptRates } from '../observations/attempt-rates.ts';
 import { History } from '../observations/history.ts';
+import { RunTimes } from '../observations/run-times.ts';
 import { ScheduledJobs } from '../observations/scheduled-jobs.ts';
 import { Timings } from '../observations/timings.ts';
 import { Workers } from '../observations/workers.ts';
@@ -79,14 +79,14 @@ export function newServingNode(parts: NodeParts) {
   const bodyBudget: BodyBudget = { bytes: 0, bytesMax: limits.arrivingBytesMax };
   const defaultTimeouts = [limits.commitTimeoutMs, V1_TIMEOUT_MS];
   const [history, timings] = [new History({ group, queue }), new Timings()];
-  const attempts = new AttemptRates();
+  const runTimes = new RunTimes();
   return {
     ...parts,
     timers,
     history,
     timings,
-    attempts,
-    workers: new Workers({ group, queue, history, timings, attempts }),
+    runTimes,
+    workers: new Workers({ group, queue, history, timings, runTimes }),
     scheduledJobs: new ScheduledJobs(queue),
     receives,
     responses,

@@ -16,8 +16,8 @@ import {
 import type { Group } from '@rrmq/raft';
 import { clientAddressOf } from '../wire/hop-headers.ts';
 import { timeText } from '../json/message-text.ts';
-import type { AttemptRates } from './attempt-rates.ts';
 import type { History } from './history.ts';
+import type { RunTimes } from './run-times.ts';
 import type { Timings } from './timings.ts';
 import { workerOf } from './worker-name.ts';
 
@@ -94,7 +94,7 @@ interface WorkersOptions {
   readonly queue: QueueView;
   readonly history: History;
   readonly timings: Timings;
-  readonly attempts: AttemptRates;
+  readonly runTimes: RunTimes;
 }
 
 /**
@@ -176,7 +176,7 @@ export class Workers {
   ): void {
     const work = settlements.length === 0 ? undefined : this.#workOf(topic);
     if (work === undefined) return;
-    const { queue, history, timings, attempts } = this.#options;
+    const { queue, history, timings, runTimes } = this.#options;
     const activity = this.#seen(call, work, queue.time);
     const { run } = timings.of(topic);
     let [next, totalMs, timed] = [0, 0, 0];
@@ -192,9 +192,10 @@ export class Workers {
       if (activity !== undefined) activity[action === 'ack' ? 'acked' : 'failed'] += count;
       const reportedMs = settlement.action === 'ack' ? settlement.runMs : undefined;
       const runMs = reportedMs ?? (deliveredAt && queue.time - deliveredAt);
-      const isAck = action === 'ack';
-      attempts.add(work.number, { at: queue.time, isAck, count, name: holding?.name, runMs });
       if (runMs === undefined) continue;
+      // Shorter runs make no difference to when a job counts as stuck.
+      if (action === 'ack' && runMs > 1000 && holding?.name !== undefined)
+        runTimes.add(work.number, holding.name, runMs);
       run.add(runMs / 1000, count);
       totalMs += runMs * count;
       timed += count;

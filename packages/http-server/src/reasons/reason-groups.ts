@@ -37,13 +37,16 @@ export interface Cause {
 let latest = { reason: '', line: '', pattern: '' };
 
 export function findCause(peeked: PeekedMessage, { obstacles }: QueueView): Cause {
-  const reason = findLabel(peeked) ?? lastReason(peeked);
+  // A parent can fail with the same text as its child, but it is not counted in the child's group.
+  const mark = peeked.state === 'dead' && obstacles.isConsequence(peeked) ? ' (blocked)' : '';
+  return summarizeCause(findLabel(peeked) ?? lastReason(peeked), mark);
+}
+
+export function summarizeCause(reason: string, mark = ''): Cause {
   if (reason !== latest.reason) {
     const line = reason && (summarizeReason(reason) || NO_REASON);
     latest = { reason, line, pattern: toPattern(line) };
   }
-  // A parent can fail with the same text as its child, but it is not counted in the child's group.
-  const mark = peeked.state === 'dead' && obstacles.isConsequence(peeked) ? ' (blocked)' : '';
   return { line: shorten(latest.line + mark), pattern: shorten(latest.pattern + mark) };
 }
 

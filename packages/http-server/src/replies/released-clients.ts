@@ -2,6 +2,7 @@
 // read the topic at startup, and would crash.
 import type { IncomingMessage } from 'node:http';
 import { FAILURES_MAX, type TopicBody } from '@rrmq/contract';
+import type { ClusterProblem } from '@rrmq/contract/internal';
 import type { Flow, PeekedMessage } from '@rrmq/queue';
 
 /** The exact `User-Agent` of those clients. Later SDKs append a version. */
@@ -16,8 +17,16 @@ const SECOND_AGENT = `${EARLIER_SDK_AGENT}/2`;
 /** The agent of two releases. The first knows the settings of cluster version 12, and the second those of version 16. */
 const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 
+/** The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`. */
+const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
+
 /** The agents for which the leader adapts its behavior, so a follower must forward them. */
-export const RELEASED_AGENTS: readonly unknown[] = [EARLIER_SDK_AGENT, SECOND_AGENT, THIRD_AGENT];
+export const RELEASED_AGENTS: readonly unknown[] = [
+  EARLIER_SDK_AGENT,
+  SECOND_AGENT,
+  THIRD_AGENT,
+  FOURTH_AGENT,
+];
 
 export const knowsSubscriptionOptions = ({ headers }: IncomingMessage): boolean =>
   headers['user-agent'] !== SECOND_AGENT;
@@ -50,6 +59,18 @@ export function readableMessage(
 ): PeekedMessage | undefined {
   if (peeked?.state === 'waiting' && isEarlierSdk(request)) return { ...peeked, state: 'delayed' };
   return peeked?.state === 'completed' && isEarlierSdk(request) ? undefined : peeked;
+}
+
+/** Returns a problem with only the kinds and the filters that the client can read. */
+export function readableProblem(
+  { headers }: IncomingMessage,
+  problem: ClusterProblem,
+): ClusterProblem {
+  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problems=all'))
+    return problem;
+  const { jobs, action: _action, ...rest } = problem;
+  if (jobs?.state === 'step-retrying') return { ...rest, jobs: { ...jobs, state: 'all' } };
+  return problem;
 }
 
 /** SDKs from before cluster version 12 know a cancelled flow as failed. */

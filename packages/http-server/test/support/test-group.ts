@@ -110,6 +110,7 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
   /** The applied commands, grouped by event loop iteration. */
   readonly batches: DecodedCommand[][] = [];
   readonly watchers = new Set<(event: NodeEvent) => void>();
+  readonly #times = new Map<LogIndex, number>();
   readonly #listeners = new Set<() => void>();
   #offered: (() => void)[] = [];
   readonly #held: (() => void)[] = [];
@@ -182,6 +183,15 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
       await this.machine.adopt(2);
       this.#progress();
     };
+  }
+
+  /** Applies the entries of another group that this one lacks, at their original times. */
+  applyLogOf(other: TestGroup): void {
+    for (const [index, at] of other.#times) {
+      this.nowMs = at;
+      if (index > this.machine.appliedIndex) this.#committed(other.log.read(index));
+    }
+    this.nowMs = other.nowMs;
   }
 
   /** Applies a command as if another request had proposed it. */
@@ -351,6 +361,7 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
     if (decoded === undefined || this.appliesRestores || !decoded.kind.startsWith('restore-')) {
       const logged = Buffer.from(command);
       this.log.append(index, logged);
+      this.#times.set(index, at);
       const result = this.machine.apply(logged, at, index);
       return { kind: 'committed', index, at, result };
     }

@@ -1,5 +1,6 @@
 import { type Feature, has, newerFeature } from '@rrmq/contract/features';
 import { BOOLEAN, U32, U64, listOf, oneOf, optional, struct, u32Within } from '../bytes/layout.ts';
+import { countSuccess } from '../lifecycle/attempt-outcomes.ts';
 import { saveFirstDelivery } from '../lifecycle/extend-lease.ts';
 import { updateHold } from '../lifecycle/held-keys.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
@@ -472,6 +473,7 @@ function suspend(state: QueueState, { topic, sequence, flow }: Owner, lease: Lea
   const row = state.flows.find(flow);
   if (row?.job === undefined || pendingStepsOf(row) === 0) return false;
   const { meta, history } = lease;
+  countSuccess(state, topic, lease);
   state.flows.update(flow, row, { ...row, job: { ...row.job, isSuspended: true } });
   saveFirstDelivery(state, topic, lease);
   topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs.release);

@@ -1,4 +1,5 @@
 import { has, newerFeature } from '@rrmq/contract/features';
+import { countFailure, countSuccess, countSuccesses } from '../lifecycle/attempt-outcomes.ts';
 import {
   ackOf,
   afterSettling,
@@ -220,6 +221,7 @@ function ackRun(
     recordCompletion(state, topic, lease, ackOf(state, topic, lease, item));
   }
   if (count === 0) return 0;
+  countSuccesses(state, topic, first, count);
   if (topic.jobs === undefined && (item.result !== undefined || isWatched(state, topic))) {
     for (let at = 0; at < count; at += 1)
       noteEnd(state, topic, run.lease(first + at), { result: item.result });
@@ -249,6 +251,8 @@ function settleOne(
       action === 'release' && lease.prefetched && [undefined, 0].includes(item.delayMs);
     if (!isUnused) noteStart(state, lease);
   }
+  if (action === 'ack') countSuccess(state, topic, lease);
+  else if (action !== 'release') countFailure(state, topic, lease, reason);
   topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs[action]);
   topic.leases.delete(lease);
   switch (action) {

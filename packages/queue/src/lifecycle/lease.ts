@@ -13,6 +13,7 @@ import type { ReadyMessage } from '../state/messages/ready-message.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
+import { countExpiry } from './attempt-outcomes.ts';
 import { chargeReady, sizeOfReady, sizeOfRun } from './budget.ts';
 import { complete } from './completion.ts';
 import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
@@ -270,6 +271,7 @@ function endLease(state: QueueState, topic: Topic, lease: Lease): void {
   saveFirstDelivery(state, topic, lease);
   noteStart(state, lease);
   if (maybeExtendByGap(state, topic, lease)) return;
+  countExpiry(state, topic, lease);
   topic.leases.delete(lease, true);
   if (lease.prefetched) return makeReadyAgain(state, topic, lease);
   retryCrashed(state, topic, lease);

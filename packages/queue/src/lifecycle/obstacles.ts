@@ -37,6 +37,11 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
     blockedKey: (name, key) =>
       inTopic(name, (topic) => describeKey(topic, key ?? findLargestBlockedKey(topic))),
     retrying: (name) => inTopic(name, (topic) => sampleRetries(topic)[0]),
+    failures: (name) =>
+      inTopic(name, ({ attemptCounts }) => ({
+        streaks: attemptCounts.streaks(),
+        succeededAt: attemptCounts.succeededAt,
+      })),
     refusingSubscriber: (name) => inTopic(name, (topic) => findRefusingSubscriber(state, topic)),
   };
 }

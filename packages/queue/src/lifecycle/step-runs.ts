@@ -5,8 +5,9 @@ import type { JobId } from '../message/job-fields.ts';
 import type { DurableRow, StoredPhase } from '../state/jobs/durable-rows.ts';
 import { type FlowRow, type StepRow, phaseOfStatus } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { StepFailure } from '../views/job-view.ts';
+import { countStep } from './attempt-outcomes.ts';
 import { finishStep } from './job-outcomes.ts';
 import { withAttempt } from './new-steps.ts';
 import { endStepOutput } from './output.ts';
@@ -110,6 +111,12 @@ function recordOutcome(
   const startedAt = Math.max(at - durationMs, 0);
   const earlier = countFailures(job, durable);
   const failures = retry.attempt ?? earlier + 1;
+  const topic = topicByNumber(state, job.topicNumber);
+  if (topic !== undefined && (failure === undefined || failures > earlier)) {
+    const run = { sequence: job.sequence, step: step.name, position: id.position };
+    const details = { startedAt, isRepeat: earlier > 0, isFinal: retry.inMs === undefined };
+    countStep(state, topic, run, failure && { reason: failure.reason, ...details });
+  }
   const history = failure &&
     failures > earlier &&
     has(state, 'stepProtocol') && {

@@ -1,5 +1,6 @@
 import type { JobId } from '../message/job-fields.ts';
 import type { Completion, FlowStep, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
+import type { TopicFailures } from './failure-view.ts';
 import type { OutputsView } from './output-view.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, MessageState } from '../message/message.ts';
@@ -498,6 +499,8 @@ export interface ObstaclesView {
   blockedKey(topic: string, key?: string): BlockedKey | undefined;
   /** Returns the sequence of a message that waits for a retry, if a sample of the delayed messages has one. */
   retrying(topic: string): number | undefined;
+  /** Returns the attempts of a topic that keep failing, as far as this process has applied them. */
+  failures(topic: string): TopicFailures | undefined;
   /** Returns a direct or indirect subscriber that makes publishes to a topic fail. */
   refusingSubscriber(topic: string): RefusingSubscriber | undefined;
 }

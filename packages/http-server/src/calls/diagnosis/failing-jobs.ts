@@ -1,170 +1,225 @@
-// Decides whether the failures in a topic are an outage or only occasional retries.
+// Decides whether the failures that the node has counted in a topic are an outage or only occasional retries.
 import { SEARCH_BYTES_MAX } from '@rrmq/contract';
+import { type FoundJob, isParked, messageId } from '@rrmq/queue';
+import type { FailureStreak } from '@rrmq/queue/internal';
+import { findCause, summarizeCause } from '../../reasons/reason-groups.ts';
 import { quote } from '../../replies/error-text.ts';
-import { weightAfter } from '../../observations/attempt-rates.ts';
-import { DEAD_MS, type FailedJob, lastTimeOf } from './failure-sample.ts';
-import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
+import { withStepFailures } from '../selecting/filters.ts';
+import { asParked } from '../selecting/parked-jobs.ts';
+import { BRIEF_MS, type Examined, type Finding } from './finding.ts';
 import { formatCount, shellWord } from './wording.ts';
 
-/** Number of failed attempts since the last success that make an outage. */
-const STREAK_MIN = 3;
+/** No outage has fewer failed attempts. */
+const ATTEMPTS_MIN = 3;
 
-/** An outage can also have a few successes, if it has this many failures within seconds. */
-const BURST_MIN = 5;
+/** A streak of new jobs is an outage if the usual share of failures makes it less likely than this. */
+const CHANCE_MAX = 1e-6;
 
-/** In both cases, recent failures must outweigh recent successes by this factor. */
-const FAILURE_RATIO_MIN = 2;
+/** That share starts at 1 in 20, until enough jobs have run. Its limit keeps the required streak below 12. */
+const ASSUMED_JOBS = 20;
+const USUAL_SHARE_MAX = 0.3;
 
-/** Maximum number of failing job names that are listed for one topic. */
-const NAMES_MAX = 10;
+/** Older failures show that jobs are still failing only if one of those jobs waits for a retry. */
+const RECENT_MS = 15 * 60_000;
+
+/** Maximum number of findings per topic, and of stored jobs that are read for each. */
+const FINDINGS_MAX = 10;
+const EXAMPLES_MAX = 5;
 
 /** Returns one finding if most attempts in a topic fail, or else one for each job name that fails. */
-export function findFailingJobs(examined: Examined, sample: readonly FailedJob[]): Finding[] {
-  const jobs = sample.filter((job) => isCurrent(examined, job));
-  if (jobs.length === 0) return [];
-  const whole = findOutage(examined, jobs);
-  if (whole !== undefined) return [describeOutage(examined, whole)];
-  const outages = [...new Set(jobs.map(({ name }) => name))].flatMap((name) => {
-    const named = jobs.filter((job) => job.name === name);
-    return findOutage(examined, named, name) ?? findCrashLoop(named, name) ?? [];
-  });
-  return outages.slice(0, NAMES_MAX).map((outage) => describeOutage(examined, outage));
-}
-
-function isCurrent({ topic, now }: Examined, job: FailedJob): boolean {
-  const ageMs = now - lastTimeOf(job);
-  if (job.state === 'dead') return ageMs < DEAD_MS;
-  // A worker that has outlived the lease of its retry has not crashed again.
-  return job.state !== 'leased' || job.expiries === 0 || ageMs < 2 * topic.settings.leaseMs;
-}
-
-interface Outage {
-  readonly jobs: readonly FailedJob[];
-  readonly since: number | undefined;
-  /** Set if the other jobs of the topic succeed. */
-  readonly name: string | undefined;
-}
-
-function findOutage(
-  { node, topic, now }: Examined,
-  jobs: readonly FailedJob[],
-  name?: string,
-): Outage | undefined {
-  const { at = 0, acked = 0, failed = 0, ackedAt = 0 } = node.attempts.of(topic.number, name) ?? {};
-  const times = jobs.flatMap((job) => job.times);
-  const lastAt = Math.max(...times);
-  const end = Math.max(at, lastAt);
-  // The leader counts every nack, but only the sample has expired leases and the failures of steps.
-  const sampled = times.reduce((sum, time) => sum + weightAfter(end - time), 0);
-  const failures = Math.max(sampled, failed * weightAfter(end - at));
-  if (failures <= FAILURE_RATIO_MIN * acked * weightAfter(end - at)) return undefined;
-  const streak = times.filter((time) => time > ackedAt);
-  const isBurst = failures >= BURST_MIN && now - lastAt < DEPLOY_MS;
-  if (streak.length < STREAK_MIN && !isBurst) return undefined;
-  const latest = jobs.filter((job) => lastTimeOf(job) > ackedAt);
-  return {
-    jobs: streak.length < STREAK_MIN ? jobs : latest,
-    since: streak.length === 0 ? undefined : Math.min(...streak),
-    name,
-  };
-}
-
-/** Finds jobs that keep crashing their workers, which harms the other jobs even if most of those succeed. */
-function findCrashLoop(named: readonly FailedJob[], name: string): Outage | undefined {
-  const jobs = named.filter(({ state, expiries }) => state !== 'dead' && expiries > 1);
-  const starts = jobs.flatMap(({ times, expiries }) => times.at(-expiries) ?? []);
-  return jobs.length === 0 ? undefined : { jobs, since: Math.min(...starts), name };
-}
-
-/** Returns the jobs with the most frequent cause, with the latest failure first. */
-function findMainCause(jobs: readonly FailedJob[]): FailedJob[] {
-  const groups = new Map<string, FailedJob[]>();
-  for (const job of jobs.toSorted((a, b) => lastTimeOf(b) - lastTimeOf(a)))
-    groups.set(job.cause.pattern, [...(groups.get(job.cause.pattern) ?? []), job]);
-  return [...groups.values()].reduce((a, b) => (b.length > a.length ? b : a), []);
-}
-
-function describeOutage(examined: Examined, { jobs, since, name: onlyName }: Outage): Finding {
+export function findFailingJobs(examined: Examined): Finding[] {
   const { node, topic, stats } = examined;
-  const [example] = findMainCause(jobs);
-  const { id = '', cause, expiries = 0, copiedFrom } = example ?? {};
-  const shared = jobs.every((job) => job.name === example?.name) ? example?.name : undefined;
+  const { streaks = [], succeededAt = 0 } = node.queue.obstacles.failures(topic.name) ?? {};
+  const outages = streaks
+    // When a batch starts, its quick failures arrive before its successes.
+    .filter(
+      ({ since, jobs, last }) => succeededAt > since || 3 * jobs >= stats.leased || last.leaseMs,
+    )
+    .filter(isOutage)
+    .toSorted((a, b) => SCOPES.indexOf(a.scope) - SCOPES.indexOf(b.scope) || b.last.at - a.last.at)
+    .slice(0, 2 * FINDINGS_MAX);
+  const findings = new Map<string | undefined, Finding>();
+  const steps = new Set<string | undefined>();
+  for (const streak of outages) {
+    const variant = streak.scope === 'topic' || streak.last.leaseMs ? undefined : streak.name;
+    const isKnown = findings.has(variant) || (streak.step !== undefined && steps.has(streak.step));
+    if (isKnown || findings.size === FINDINGS_MAX) continue;
+    const stored = findStored(examined, streak);
+    if (!isCurrent(examined, streak, stored)) continue;
+    findings.set(variant, { ...describeOutage(examined, streak, stored), variant });
+    if (streak.scope === 'step') steps.add(streak.step);
+    if (streak.scope === 'topic') break;
+  }
+  return [...findings.values()];
+}
+
+/** The same failures can be in several streaks. The first of these scopes describes them. */
+const SCOPES = ['topic', 'expiries', 'repeated-expiries', 'name', 'step', 'position', 'resumed'];
+
+function isOutage({
+  scope,
+  since,
+  last,
+  attempts,
+  jobs,
+  newJobs,
+  ...streak
+}: FailureStreak): boolean {
+  // A job that keeps crashing its workers harms the other jobs, even if most of those succeed.
+  if (scope === 'repeated-expiries') return true;
+  // One crash ends many leases, but none that began after the first of them had expired.
+  if (scope === 'expiries') return attempts > 1 && last.startedAt >= since;
+  if (attempts < ATTEMPTS_MIN) return false;
+  const { failed, succeeded } = streak.usual;
+  const share = Math.min((failed + 1) / (failed + succeeded + ASSUMED_JOBS), USUAL_SHARE_MAX);
+  if (newJobs >= ATTEMPTS_MIN && share ** newJobs < CHANCE_MAX) return true;
+  // A step whose name contains an ID has no successes to compare with.
+  return streak.isProlonged && (scope !== 'step' || jobs > 1);
+}
+
+/** A failed job that has not completed. The state is the filter that selects the job. */
+interface Stored extends FoundJob {
+  readonly id: string;
+  readonly state: 'retrying' | 'step-retrying' | 'dead' | 'all';
+}
+
+function findStored({ node: { queue }, topic }: Examined, { examples }: FailureStreak): Stored[] {
+  return examples.slice(0, EXAMPLES_MAX).flatMap((sequence): Stored | [] => {
+    const job = queue.jobs.find({ topicNumber: topic.number, sequence });
+    if (job === undefined || job.peeked.state === 'completed') return [];
+    const found = { ...job, id: messageId(topic.number, sequence) };
+    const peeked = withStepFailures(queue, found.peeked);
+    const hasMoved = found.topic !== topic.name && isParked(found.topicNumber, peeked.message.job);
+    if (hasMoved)
+      return peeked.state === 'ready' ? { ...found, peeked: asParked(peeked), state: 'dead' } : [];
+    if (peeked.state === 'dead') return { ...found, state: 'dead' };
+    if (peeked.state === 'waiting')
+      return peeked === found.peeked ? [] : { ...found, peeked, state: 'step-retrying' };
+    return { ...found, state: peeked.state === 'delayed' ? 'retrying' : 'all' };
+  });
+}
+
+/** A success ends a streak. This function decides about the streaks after which nothing has succeeded. */
+function isCurrent(
+  { stats, now }: Examined,
+  { scope, last }: FailureStreak,
+  stored: readonly Stored[],
+): boolean {
+  const ageMs = now - last.at;
+  const isUnfinished = stored.some(({ state }) => state !== 'dead');
+  if (last.leaseMs !== undefined && (isUnfinished || scope === 'repeated-expiries'))
+    // A worker that has outlived the lease of its retry has not crashed again.
+    return isUnfinished && ageMs < 2 * last.leaseMs + BRIEF_MS;
+  // A topic need not keep its dead letters. Other jobs are gone because they were fixed or deleted.
+  const isLost = last.isFinal === true || stats.deadLettered > last.totals.deadLettered;
+  const isKnown = stored.length > 0 || (isLost && stats.discarded.purged === last.totals.purged);
+  return isUnfinished || (isKnown && ageMs < RECENT_MS);
+}
+
+/** Returns the most frequent cause among the stored jobs, or else the cause of the last failure. */
+function findError({ node }: Examined, { last }: FailureStreak, stored: readonly Stored[]): string {
+  if (last.leaseMs !== undefined) return 'The lease expired before the worker reported an outcome.';
+  const causes = stored.map(({ peeked }) => findCause(peeked, node.queue));
+  const countOf = (pattern: string): number =>
+    causes.filter((each) => each.pattern === pattern).length;
+  const main = causes.find(({ pattern }) => pattern !== '' && 2 * countOf(pattern) > causes.length);
+  return (main ?? summarizeCause(last.reason || 'nack')).line;
+}
+
+function describeOutage(
+  examined: Examined,
+  streak: FailureStreak,
+  stored: readonly Stored[],
+): Finding {
+  const { node, topic, stats } = examined;
+  const { scope, since, last, step } = streak;
   // A longer name could not be used as a filter.
-  const name = shared && Buffer.byteLength(`name=${shared}`) <= SEARCH_BYTES_MAX && shared;
-  const kind =
-    expiries > 0 ? 'workers-crashing' : copiedFrom ? 'dead-hook-failing' : 'jobs-failing';
+  const name = Buffer.byteLength(`name=${streak.name}`) <= SEARCH_BYTES_MAX && streak.name;
+  const kind = last.leaseMs
+    ? 'workers-crashing'
+    : last.copiedFrom
+      ? 'dead-hook-failing'
+      : 'jobs-failing';
   const [retrying = 0, dead] = [node.queue.countRetrying(topic.name), stats.dead];
   const counts = [
     ...(retrying > 0 ? [formatCount(retrying, 'retrying job')] : []),
     ...(dead > 0 ? [formatCount(dead, 'dead letter')] : []),
   ];
-  const isWhole = onlyName === undefined;
+  const isWhole = scope === 'topic' || scope === 'expiries';
   const where = `in topic ${quote(topic.name)}${isWhole && counts.length > 0 ? `, which has ${counts.join(' and ')}` : ''}`;
-  const summarize = (subject: string, source: string): string =>
+  const summarize = (subject: string, source: string, place = ''): string =>
     ({
       'workers-crashing': `${subject} keep losing their workers ${where}.`,
       'dead-hook-failing': `The onDead hook of ${source} is failing ${where}.`,
-      'jobs-failing': `${subject} are failing ${where}.`,
+      'jobs-failing': `${subject} are failing${place} ${where}.`,
     })[kind];
   const subject = isWhole ? 'Jobs' : 'Some jobs';
-  const filter = name ? { attribute: `name=${name}` } : undefined;
-  const { state, ...remedy } = findRemedy(examined, jobs, kind === 'workers-crashing');
-  const option = filter && state !== 'all' ? ` -a ${shellWord(filter.attribute, 'name')}` : '';
+  const { state, ...remedy } = findRemedy(examined, stored, last.leaseMs !== undefined);
+  const attribute = name ? `name=${name}` : undefined;
+  const waitsFor = state === 'step-retrying' ? step : undefined;
+  const options = [
+    waitsFor === undefined ? '' : ` --waits-for ${shellWord(waitsFor, 'step')}`,
+    attribute === undefined || state === 'all' ? '' : ` -a ${shellWord(attribute, 'name')}`,
+  ];
   return {
     fields: {
       kind,
-      severity: jobs.length > 1 ? 'critical' : 'warning',
+      severity: streak.jobs > 1 ? 'critical' : 'warning',
       summary: summarize(subject, 'another topic'),
       topic: topic.name,
       advice: remedy.advice,
     },
     details: {
-      topics: [topic.name, ...new Set(jobs.map(({ holder }) => holder))],
+      topics: [topic.name, ...new Set(stored.map((job) => job.topic))],
       fields: {
         ...remedy,
-        command: remedy.command + option,
+        command: remedy.command + options.join(''),
         summary: summarize(
-          name ? `Jobs named ${quote(name)}` : subject,
-          `topic ${quote(copiedFrom ?? '')}`,
+          name ? `Jobs named ${quote(name)}` : step === undefined ? subject : 'Jobs',
+          `topic ${quote(last.copiedFrom ?? '')}`,
+          step === undefined ? '' : ` at step ${quote(step)}`,
         ),
-        error: expiries > 0 ? LEASE_EXPIRED : (cause?.line ?? ''),
+        error: findError(examined, streak, stored),
         ...(name && { name }),
-        messageId: id,
-        jobs: { topic: topic.name, state, ...filter },
+        ...(stored[0] && { messageId: stored[0].id }),
+        jobs: {
+          topic: topic.name,
+          state,
+          ...(attribute && { attribute }),
+          ...(waitsFor && { waitsFor }),
+        },
       },
     },
-    variant: onlyName,
     since,
+    lastAt: last.at,
     graceMs: BRIEF_MS,
   };
 }
 
-const LEASE_EXPIRED = 'The lease expired before the worker reported an outcome.';
-
 /** Chooses the jobs to show and the action that helps. No advice runs a job before its cause is fixed. */
-function findRemedy({ topic }: Examined, jobs: readonly FailedJob[], isCrash: boolean) {
+function findRemedy({ topic }: Examined, stored: readonly Stored[], isCrash: boolean) {
   const word = shellWord(topic.name);
-  const has = (state: FailedJob['state']): boolean => jobs.some((job) => job.state === state);
+  const state = (['step-retrying', 'retrying', 'dead'] as const).find((each) =>
+    stored.some((job) => job.state === each),
+  );
   if (isCrash) {
     const advice = 'Check the workers for crashes, out-of-memory errors and a blocked event loop.';
     return { state: 'all', advice, command: `rrmq workers --topic ${word}` } as const;
   }
-  if (has('delayed')) {
-    return {
-      state: 'retrying',
-      advice: 'Fix the cause of the failures. Then run the retrying jobs now, or let them wait.',
-      action: 'run-now',
-      command: `rrmq jobs run-now ${word} --state retrying`,
-    } as const;
+  if (state === 'dead') {
+    const advice = 'Fix the cause of the failures, and then redrive the dead letters.';
+    return { state, advice, action: 'redrive', command: `rrmq dead causes ${word}` } as const;
   }
-  if (has('dead')) {
-    return {
-      state: 'dead',
-      advice: 'Fix the cause of the failures, and then redrive the dead letters.',
-      action: 'redrive',
-      command: `rrmq dead causes ${word}`,
-    } as const;
+  if (state !== undefined) {
+    const advice =
+      'Fix the cause of the failures. Then run the retrying jobs now, or let them wait.';
+    const command = `rrmq jobs run-now ${word} --state ${state}`;
+    return { state, advice, action: 'run-now', command } as const;
   }
-  const advice = 'Fix the cause of the failures. The jobs are retried automatically.';
-  return { state: 'all', advice, command: `rrmq show ${word} ${jobs[0]?.id}` } as const;
+  const outlook =
+    stored.length > 0
+      ? 'The jobs are retried automatically.'
+      : 'The topic has no failed jobs left to retry or redrive.';
+  const advice = `Fix the cause of the failures. ${outlook}`;
+  return { state: 'all', advice, command: `rrmq topic show ${word}` } as const;
 }

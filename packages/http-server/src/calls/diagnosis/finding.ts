@@ -14,15 +14,19 @@ export interface Finding {
   readonly variant?: string | number | undefined;
   /** The log time at which it began. The default is the time at which the leader first found it. */
   readonly since?: number | undefined;
+  /** The log time of the latest evidence. The default is the present. */
+  readonly lastAt?: number;
   readonly graceMs: number;
 }
 
-/** A topic at one moment. `now` is the log time. */
+/** A topic at one moment. Times are log times. */
 export interface Examined {
   readonly node: ServingNode;
   readonly topic: TopicView;
   readonly stats: TopicStats;
   readonly now: number;
+  /** When this node first checked for problems as the leader. It has heard no worker from before that. */
+  readonly leadsSince: number;
 }
 
 /** Outlasts a burst of failures, a failover and the restart of a node. */

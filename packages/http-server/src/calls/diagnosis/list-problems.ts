@@ -2,6 +2,7 @@ import type { V1ReplyOf } from '@rrmq/contract';
 import type { Call } from '../../request/call.ts';
 import { notLeader } from '../../request/leader-errors.ts';
 import { timeText } from '../../json/message-text.ts';
+import { readableProblem } from '../../replies/released-clients.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { selectTopic } from '../topics/observations.ts';
@@ -26,11 +27,13 @@ export async function listProblems(
       ? topic === undefined || grant.may('any-token', topic)
       : topic === selected.name,
   );
-  const problems = visible.slice(0, LISTED_MAX).map(({ id, since, fields, details }) => ({
-    id,
-    ...fields,
-    since: timeText(since, node.queue),
-    ...(details?.topics.every((topic) => grant.may('receive', topic)) && details.fields),
-  }));
+  const problems = visible.slice(0, LISTED_MAX).map(({ id, since, fields, details }) =>
+    readableProblem(call.request, {
+      id,
+      ...fields,
+      since: timeText(since, node.queue),
+      ...(details?.topics.every((topic) => grant.may('receive', topic)) && details.fields),
+    }),
+  );
   return jsonReply(200, { problems, total: visible.length } satisfies V1ReplyOf<'listProblems'>);
 }

@@ -7,7 +7,6 @@ import type { ServingNode } from '../../node/serving-node.ts';
 import { type Scan, topicsFrom } from '../selecting/scanning.ts';
 import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
 import { findFailingJobs } from './failing-jobs.ts';
-import { type FailedJob, sampleFailures } from './failure-sample.ts';
 import type { Finding } from './finding.ts';
 import { findStalls } from './stalled-topics.ts';
 
@@ -17,13 +16,10 @@ const CHECK_MS = 10_000;
 /** A list is reused for at least this long, and longer if it took many reads. That bounds the cost of frequent requests. */
 const REUSE_MS_MIN = 1000;
 const REUSE_MS_MAX = 30_000;
-const REUSE_MS_PER_SAMPLE = 20;
+const REUSE_MS_PER_FINDING = 10;
 const REUSE_MS_PER_TOPIC = 5;
 const REUSE_MS_PER_SCHEDULE = 0.5;
 const REUSE_MS_PER_LOOKUP = 0.2;
-
-/** How long a topic is sampled after a setback. An expired lease may show only once its job is delivered again. */
-const SETBACK_MS = 60_000;
 
 /** After this time without a change or a lease, a topic's findings are stable, and it is read only this often. */
 const DORMANT_MS = 65_000;
@@ -41,10 +37,6 @@ export interface Problem extends Finding {
 interface Watched {
   readonly name: string;
   hasChanged: boolean;
-  /** Number of deliveries that have ended without an ack, plus the dead letters, and when that number last changed. */
-  setbacks: number;
-  setbackAt: number;
-  sample: readonly FailedJob[];
   findings: readonly Finding[];
   /** Log times of the check that saw the latest change or lease, and of the latest check that read the topic. */
   changedAt: number;
@@ -53,9 +45,6 @@ interface Watched {
 
 const UNSEEN = {
   hasChanged: true,
-  setbacks: 0,
-  setbackAt: -Infinity,
-  sample: [],
   findings: [],
   changedAt: 0,
   readAt: 0,
@@ -75,7 +64,7 @@ export class Problems {
   #found = new Map<string, Problem>();
   #listed: readonly Problem[] = [];
   #reuse = { term: -1, from: 0, until: 0 };
-  #samples = 0;
+  #leadsSince = 0;
   #checking: Promise<void> | undefined;
   #isStopped = false;
 
@@ -112,11 +101,13 @@ export class Problems {
 
   /** `term` is 0 on a node that is not the leader. */
   async #check(term: number, now: number): Promise<void> {
-    const { scheduledJobs, attempts } = this.#node;
+    const { scheduledJobs } = this.#node;
     const isNewTerm = term !== this.#reuse.term;
-    if (isNewTerm) this.#found.clear();
-    if (term === 0) attempts.clear();
-    const [samples, lookups] = [this.#samples, scheduledJobs.lookups];
+    if (isNewTerm) {
+      this.#found.clear();
+      this.#leadsSince = now;
+    }
+    const { lookups } = scheduledJobs;
     const findings: Finding[] = [];
     const scan = this.#scan(term > 0, now, findings);
     for (let endsMs = performance.now() + SLICE_MS; scan.next().done !== true;) {
@@ -129,7 +120,7 @@ export class Problems {
     const costMs =
       this.#due.size * REUSE_MS_PER_TOPIC +
       this.#node.queue.schedules.size * REUSE_MS_PER_SCHEDULE +
-      (this.#samples - samples) * REUSE_MS_PER_SAMPLE +
+      findings.length * REUSE_MS_PER_FINDING +
       (scheduledJobs.lookups - lookups) * REUSE_MS_PER_LOOKUP;
     const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
     this.#reuse = { term, from: now, until };
@@ -179,22 +170,11 @@ export class Problems {
     const stats = topic?.number === number ? node.queue.stats(topic.name) : undefined;
     if (watched === undefined || topic === undefined || stats === undefined) {
       for (const each of [this.#topics, this.#due]) each.delete(number);
-      node.attempts.forget(number);
       return [];
     }
-    const examined = { node, topic, stats, now };
-    const setbacks = stats.delivered - stats.acked - stats.leased + stats.deadLettered;
-    if (setbacks !== watched.setbacks) Object.assign(watched, { setbacks, setbackAt: now });
-    // Parked jobs leave their dead-letter topic without changing this one.
-    const mayDiffer = watched.hasChanged
-      ? now - watched.setbackAt < SETBACK_MS || watched.sample.length > 0
-      : watched.sample.some(({ holder }) => holder !== topic.name);
-    if (mayDiffer) {
-      watched.sample = sampleFailures(examined, watched.sample);
-      this.#samples += 1;
-    }
+    const examined = { node, topic, stats, now, leadsSince: this.#leadsSince };
     if (watched.hasChanged || stats.leased > 0) watched.changedAt = now;
-    const failing = findFailingJobs(examined, watched.sample);
+    const failing = findFailingJobs(examined);
     const stalls = findStalls(examined, failing.length > 0);
     if (stats.ready + stats.leased + failing.length + stalls.length === 0) this.#due.delete(number);
     Object.assign(watched, { hasChanged: false, readAt: now, findings: [...failing, ...stalls] });

@@ -6,9 +6,11 @@ import { nameOf } from '../../observations/workers.ts';
 import { parkedFrom } from '../selecting/parked-jobs.ts';
 import { findCause } from '../../reasons/reason-groups.ts';
 import { explainPause, runNowCommand } from './backlog.ts';
-import { SAMPLE } from './failure-sample.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { formatCount, formatNumber, shellWord } from './wording.ts';
+
+/** How many jobs are read at a time. */
+const SAMPLE = { after: 0, limit: 25, bytesMax: 262_144 } as const;
 
 /** A job is stuck after this time without progress, unless its lease or the usual run time is longer. */
 const STUCK_MS_MIN = 40_000;
@@ -203,7 +205,7 @@ function findStuckJob(examined: Examined): Finding | undefined {
 
 /** Returns the longest recent run time of a job name, or 0 if it is unknown. A new leader has only the retained jobs. */
 function longestRunMs({ node, topic }: Examined, name: string): number {
-  const observed = node.attempts.of(topic.number, name)?.longestRunMs ?? 0;
+  const observed = node.runTimes.longestMs(topic.number, name);
   if (observed > 0) return observed;
   const { messages = [] } = node.queue.peek(topic.name, { ...SAMPLE, state: 'completed' }) ?? {};
   const runs = messages.map(({ message, completion }) =>

@@ -1,5 +1,6 @@
 import type { MessageState } from '../../message/message.ts';
 import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../../views/queue-view.ts';
+import { AttemptCounts } from '../jobs/attempt-counts.ts';
 import { type Counting, NO_JOB_DATA } from '../jobs/job-data.ts';
 import { DeadLetters } from '../messages/dead-letter-table.ts';
 import { Delayed } from '../timers.ts';
@@ -32,6 +33,8 @@ export interface Topic extends TopicFields {
   readonly keyRates: KeyRates;
   /** The topic's recent throughput. It is not replicated, and resets when the process restarts. */
   readonly rates: Rates;
+  /** How recent attempts have ended. The counts are not replicated either. */
+  readonly attemptCounts: AttemptCounts;
   /** Number of copies that this process has made for the topic's subscribers. It is not replicated. */
   copiesMade: number;
   /**
@@ -81,6 +84,7 @@ export function topicOf(
     settlements: new Settlements(rows, slot, record.settlements),
     keyRates: new KeyRates(rows, slot, record.keyRates),
     rates: new Rates(),
+    attemptCounts: new AttemptCounts(),
     copiesMade: 0,
     purgedBefore: undefined,
   };
