@@ -554,6 +554,8 @@ tests:
         values: 1x70
       - series: rrmq_problems{job="q",instance="a",kind="job-stuck",severity="warning",topic="t"}
         values: 1x70
+      - series: rrmq_problems{job="q",instance="a",kind="no-worker",severity="warning",topic="t"}
+        values: 1x70
       - series: rrmq_problems{job="q",instance="a",kind="topic-paused",severity="warning",topic="t"}
         values: 1x70
     promql_expr_test:
@@ -571,6 +573,8 @@ tests:
           - labels: '{alertname="RRMQKeyBlocked",job="q",kind="key-blocked",topic="t"}'
             value: 1
           - labels: '{alertname="RRMQJobStuck",job="q",kind="job-stuck",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQWorkersSilent",job="q",kind="no-worker",topic="t"}'
             value: 1
           - labels: '{alertname="RRMQTopicPaused",job="q",kind="topic-paused",topic="t"}'
             value: 1

@@ -203,6 +203,15 @@ groups:
           summary: The leases of topic {{ $labels.topic }} keep expiring.
           description: Check the workers for crashes, out-of-memory errors and a blocked event loop.
 
+      # `RRMQNoConsumers` takes a lease for activity, but the leases of a dead worker last until they expire.
+      - alert: RRMQWorkersSilent
+        expr: max by (job, topic, kind) (max_over_time(rrmq_problems{kind="no-worker",severity="warning"}[1m]))
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: The workers that hold the leases of topic {{ $labels.topic }} have gone silent.
+          description: Run `rrmq workers`, and check whether those workers have crashed or are blocked.
+
       - alert: RRMQDeadHookFailing
         expr: job_topic_kind:rrmq_problems:max{kind="dead-hook-failing"}
         for: 2m
@@ -241,7 +250,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A job of topic {{ $labels.topic }} is running unusually long without progress.
-          description: Run `rrmq problems` to find the job and its worker. If the run time is normal, report progress or raise the topic's lease duration.
+          description: Run `rrmq problems` to find the job and its worker. If the run time is normal, give the worker a job timeout that covers it.
 
       - alert: RRMQTopicPaused
         expr: job_topic_kind:rrmq_problems:max{kind="topic-paused"}

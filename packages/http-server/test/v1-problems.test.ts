@@ -313,6 +313,16 @@ const OUTAGES: readonly Outage[] = [
     problem: { kind: 'no-worker' },
   },
   {
+    title: 'the only worker dying during a job with a long lease',
+    settings: { leaseMs: 1_800_000, concurrency: 1 },
+    start: async (t) => {
+      await publish(t, 1);
+      await new TopicCalls(t.node, 'orders').receive({ max: 1 }, { Prefer: 'fetch=ahead' });
+    },
+    meanwhile: (t) => publish(t, 1),
+    problem: { kind: 'no-worker', severity: 'warning' },
+  },
+  {
     title: 'a blocked key',
     settings: SLOW_RETRIES,
     start: (t) => publish(t, 4, { key: 'customer-9' }).then(() => failAll(t)),
@@ -522,6 +532,31 @@ describe('the list of problems', () => {
     expect((await observe(t, MINUTE_MS, extend)).at(-1)).toMatchObject([{ kind: 'job-stuck' }]);
   });
 
+  it('shows a busy worker neither as missing nor as stuck, until its own timeout has passed', async () => {
+    await using t = await JobCalls.start({ leaseMs: 120_000 });
+    await publish(t, 1).then(() => hold(t));
+    await publish(t, 3);
+    const head = { 'RRMQ-Worker': 'w1', Prefer: 'job-timeout=300000' };
+    const run = async (ms: number) => {
+      await extend(t);
+      const check = () =>
+        t.ok('POST', 'topics/orders/leases/check', { tokens: [held.get(t)] }, head);
+      return (await observe(t, ms, check)).flat().map(({ kind }) => kind);
+    };
+    for (let part = 0; part < 3; part += 1) expect(await run(100_000)).toEqual([]);
+    expect(await run(10_000)).toEqual(['job-stuck']);
+  });
+
+  it('allows five minutes of silence to a busy worker that does not check its leases', async () => {
+    await using t = await JobCalls.start({ leaseMs: 1_800_000 });
+    await publish(t, 1).then(() => hold(t));
+    await publish(t, 3);
+    await t.advance(4 * MINUTE_MS);
+    expect(await listProblems(t)).toEqual([]);
+    await t.advance(MINUTE_MS);
+    expect(await listProblems(t)).toMatchObject([{ kind: 'no-worker' }]);
+  });
+
   it('keeps a problem of an unchanged topic, until its dead letters are 15 minutes old', async () => {
     await using t = await JobCalls.start({ maxFailures: 1 });
     await publish(t, 5).then(() => failAll(t));
@@ -535,11 +570,11 @@ describe('the list of problems', () => {
 
   it('shows a backlog that keeps growing', async () => {
     await using t = await JobCalls.start();
-    const lists = await observe(t, 70_000, () => publish(t, 5).then(() => t.complete(1)));
+    const lists = await observe(t, 100_000, () => publish(t, 5).then(() => t.complete(1)));
     expect(lists.at(-1)).toMatchObject([{ kind: 'backlog-growing' }]);
   });
 
-  it('is complete on the first request to a new leader, worst first', async () => {
+  it('survives a failover, worst first', async () => {
     await using t = await JobCalls.start(SLOW_RETRIES);
     const since = new Date(t.node.group.nowMs).toISOString();
     await publish(t, 50);
@@ -549,7 +584,9 @@ describe('the list of problems', () => {
     await t.advance(2 * MINUTE_MS);
     await using next = await failOver(t);
     next.node.group.gaugeOverrides = { freeBytes: 1 };
-    expect(await listProblems(next)).toMatchObject([
+    expect(await listProblems(next)).toHaveLength(3);
+    // The workers get some time to find the new leader.
+    expect((await observe(next, 10_000)).at(-1)).toMatchObject([
       { kind: 'jobs-failing', since, error: DOWN },
       { kind: 'no-worker', topic: 'mails' },
       { kind: 'topic-paused', topic: 'failed' },

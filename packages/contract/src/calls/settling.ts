@@ -365,8 +365,8 @@ export const settlingEndpoints = {
     path: '/v1/topics/:topic/leases/check',
     summary: 'Reports which leases have ended, so that a worker can stop canceled jobs promptly.',
     notes:
-      'The leader responds from its own state and writes nothing to the log, so a worker can call this endpoint several times per second. The response can be out of date during a failover. [Extend](#extend) the reported leases to confirm that they have ended and to learn why.',
-    parameters: ['timeoutMs'],
+      'The leader responds from its own state and writes nothing to the log, so a worker can call this endpoint several times per second. The response can be out of date during a failover. [Extend](#extend) the reported leases to confirm that they have ended and to learn why. The request also tells the leader that the worker is alive.',
+    parameters: ['worker', 'prefer', 'timeoutMs'],
     body: strictObject({ tokens: [tokensIn(singleToken), 'Lease tokens of the deliveries.'] }),
     replies: {
       200: object({

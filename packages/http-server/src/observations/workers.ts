@@ -15,6 +15,7 @@ import {
 } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { clientAddressOf } from '../wire/hop-headers.ts';
+import { preference } from '../wire/preference.ts';
 import { timeText } from '../json/message-text.ts';
 import type { History } from './history.ts';
 import type { RunTimes } from './run-times.ts';
@@ -36,6 +37,9 @@ const HOLDINGS_MAX = 100_000;
 /** Maximum number of message IDs listed for a worker in one topic. */
 const IDS_MAX = 100;
 
+/** How long a worker may take to report that a job has timed out. */
+const TIMEOUT_SLACK_MS = 10_000;
+
 /** Number of leases checked per event loop iteration while listing. */
 const BATCH_LEASES = 20_000;
 
@@ -54,6 +58,8 @@ interface Activity {
   lastSeenAt: number;
   /** Number of open receive requests and streams. */
   waiting: number;
+  /** The longest job timeout that the worker has reported, or 0. */
+  timeoutMs: number;
   acked: number;
   failed: number;
 }
@@ -71,6 +77,13 @@ interface Holding extends TokenRange {
   unsettled: number;
 }
 
+/** When a worker of a topic was last heard from. */
+export interface Presence {
+  readonly at: number;
+  /** Whether that worker is an SDK, which checks the leases of its running jobs several times per second. */
+  readonly checksLeases: boolean;
+}
+
 /** A leased message that has shown no progress since `activeAt`. */
 export interface QuietLease {
   readonly sequence: number;
@@ -84,6 +97,8 @@ interface TopicWork {
   readonly activities: Map<string, Activity>;
   /** The holdings by `keyOf`. The queue decides whether a lease still exists, so a stale entry is harmless. */
   readonly holdings: Map<number, Holding>;
+  seenAt: number;
+  checksLeases: boolean;
 }
 
 /** A batch and a redelivery of its first message can be held at the same time, so they need different keys. */
@@ -116,12 +131,25 @@ export class Workers {
   opened(call: WorkerCall, topic: string): void {
     const work = call.isDone ? undefined : this.#workOf(topic);
     const activity = work && this.#seen(call, work, this.#now());
-    if (activity === undefined) return;
+    if (work === undefined || activity === undefined) return;
+    work.checksLeases = readFetch(call.request) === 'ahead';
+    activity.timeoutMs = Math.max(activity.timeoutMs, jobTimeoutOf(call));
     activity.waiting += 1;
     call.onDone(() => {
       activity.waiting -= 1;
-      activity.lastSeenAt = this.#now();
+      work.seenAt = activity.lastSeenAt = this.#now();
     });
+  }
+
+  /** Records a lease check, which is all that a busy worker sends between the extensions of a long lease. */
+  checked(call: WorkerCall, topic: string): void {
+    const work = this.#workOf(topic);
+    if (work === undefined) return;
+    [work.seenAt, work.checksLeases] = [this.#now(), true];
+    // Earlier SDKs send no name with this request, and their address would appear as another worker.
+    const activity = workerOf(call) === undefined ? undefined : this.#seen(call, work, work.seenAt);
+    if (activity !== undefined)
+      activity.timeoutMs = Math.max(activity.timeoutMs, jobTimeoutOf(call));
   }
 
   /** Records the messages in a response. */
@@ -251,24 +279,23 @@ export class Workers {
     return undefined;
   }
 
-  /** Returns when a worker last used a topic, or `undefined` if none has recently. */
-  lastSeenAt(topic: string): number | undefined {
-    let latest: number | undefined;
-    for (const { waiting, lastSeenAt } of this.#workOf(topic)?.activities.values() ?? []) {
-      if (waiting > 0) return this.#now();
-      latest = Math.max(latest ?? 0, lastSeenAt);
-    }
-    return latest;
+  /** Returns `undefined` if no worker has recently used the topic. */
+  presence(topic: string): Presence | undefined {
+    const work = this.#workOf(topic);
+    if (work === undefined || work.seenAt === 0) return undefined;
+    const isWaiting = [...work.activities.values()].some(({ waiting }) => waiting > 0);
+    return { at: isWaiting ? this.#now() : work.seenAt, checksLeases: work.checksLeases };
   }
 
-  /** Returns up to `limit` leases that have shown no progress since `since`, in the order of delivery. */
+  /** Returns up to `limit` leases that have shown no progress since `since`, and are beyond their worker's timeout. */
   findQuiet(topic: string, since: number, limit: number): QuietLease[] {
     const work = this.#workOf(topic);
     const found: QuietLease[] = [];
     if (work === undefined) return found;
     for (const holding of work.holdings.values()) {
       const { activity, count, deliveredAt, activeAt } = holding;
-      if (activeAt > since) continue;
+      if (activeAt > Math.min(since, this.#now() - (activity?.timeoutMs ?? 0) - TIMEOUT_SLACK_MS))
+        continue;
       let { sequence } = holding;
       while (sequence < holding.sequence + count && !this.#isLeased(work, sequence, holding))
         sequence += 1;
@@ -382,13 +409,22 @@ export class Workers {
     if (known?.number === number) return known;
     if (known !== undefined) this.#forget(known);
     if (number === undefined) return undefined;
-    const work = { name, number, activities: new Map(), holdings: new Map() };
+    const work = {
+      name,
+      number,
+      activities: new Map(),
+      holdings: new Map(),
+      seenAt: 0,
+      checksLeases: false,
+    };
     this.#topics.set(name, work);
     return work;
   }
 
   /** Records a request. Returns `undefined` if the worker is new and `ACTIVITIES_MAX` is reached. */
-  #seen(call: WorkerCall, { activities }: TopicWork, now: number): Activity | undefined {
+  #seen(call: WorkerCall, work: TopicWork, now: number): Activity | undefined {
+    const { activities } = work;
+    work.seenAt = Math.max(work.seenAt, now);
     const name = workerOf(call) ?? clientAddressOf(call.request);
     let activity = activities.get(name);
     if (activity === undefined) {
@@ -399,6 +435,7 @@ export class Workers {
         firstSeenAt: now,
         lastSeenAt: now,
         waiting: 0,
+        timeoutMs: 0,
         acked: 0,
         failed: 0,
       };
@@ -416,7 +453,7 @@ export class Workers {
     for (const work of this.#topics.values()) {
       if (this.#options.queue.topic(work.name)?.number === work.number) {
         this.#sweepTopic(work, idleSince);
-        if (work.activities.size > 0 || work.holdings.size > 0) continue;
+        if (work.activities.size > 0 || this.#options.queue.stats(work.name)?.leased) continue;
       }
       this.#forget(work);
     }
@@ -450,6 +487,14 @@ export class Workers {
     const { group, queue } = this.#options;
     return group.logTime() ?? queue.time;
   }
+}
+
+const [readFetch, readJobTimeout] = [preference('fetch'), preference('job-timeout')];
+
+/** Returns how many milliseconds the worker allows a job to run, or 0 if it does not say. */
+function jobTimeoutOf({ request }: WorkerCall): number {
+  const text = readJobTimeout(request) ?? '';
+  return /^\d{1,12}$/.test(text) ? Number(text) : 0;
 }
 
 /** Returns the `name` attribute of a job, or an empty string. */

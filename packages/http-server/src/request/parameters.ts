@@ -12,6 +12,7 @@ import {
 import type { ProducerStep } from '@rrmq/queue';
 import type { Call } from './call.ts';
 import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
+import { preference } from '../wire/preference.ts';
 
 /** Validates a topic name from the request. */
 
@@ -94,16 +95,6 @@ export function matchesEtag(value: string, etag: string, header: 'If-Match' | 'I
   return [...value.matchAll(TAG)].some(
     ([, weak, tag]) => tag === etag && (weak === undefined || header === 'If-None-Match'),
   );
-}
-
-/**
- * Creates a function that returns the value of one preference in the `Prefer` header. If the preference appears twice,
- * only the first occurrence counts (RFC 7240, §2).
- */
-function preference(name: string): (call: Call) => string | undefined {
-  const pattern = new RegExp(String.raw`(?:^|,)\s*${name}\s*=\s*"?([^\s",;]*)`, 'i');
-  return ({ headers: { prefer } }) =>
-    prefer === undefined ? undefined : pattern.exec(String(prefer))?.[1]?.toLowerCase();
 }
 
 /** Creates a function that tests whether a preference has the given value. */

@@ -7,7 +7,8 @@ import { parseLeaseToken } from './settlements.ts';
 
 /** Reports the leases that have ended. Signatures are not verified, because the caller may also peek at the messages. */
 export function checkLeases(call: Call, { topic, body }: Input<'checkLeases'>): MaybeReply {
-  const { queue } = call.node;
+  const { queue, workers } = call.node;
+  workers.checked(call, topic);
   const hasEnded = (text: string): boolean => {
     const { token, part } = parseLeaseToken(text);
     const { sequence, delivery } = rangeOfToken(token);

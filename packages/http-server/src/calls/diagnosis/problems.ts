@@ -106,6 +106,7 @@ export class Problems {
     if (isNewTerm) {
       this.#found.clear();
       this.#leadsSince = now;
+      for (const watched of this.#topics.values()) watched.hasChanged = true;
     }
     const { lookups } = scheduledJobs;
     const findings: Finding[] = [];

@@ -16,17 +16,21 @@ const SAMPLE = { after: 0, limit: 25, bytesMax: 262_144 } as const;
 const STUCK_MS_MIN = 40_000;
 const STUCK_RUNS = 5;
 
-/** A backlog is growing if publishes exceed acks by this factor for a minute. Lower ratios are normal fluctuation. */
+/** How long a worker that does not check its leases may be silent while it runs a job. */
+const BUSY_SILENCE_MS = 5 * 60_000;
+
+/** A backlog is growing if publishes exceed acks by this factor for longer than one batch stays in the rates. */
 const GROWTH_MIN = 1.25;
-const GROWTH_MS = 60_000;
+const GROWTH_MS = 90_000;
 
 /** Returns what holds a topic up. A growing backlog is reported only if nothing else explains it. */
 export function findStalls(examined: Examined, isFailing: boolean): Finding[] {
+  const stall = findPause(examined, 'receiving') ?? findMissingWorker(examined);
   const findings = [
     findFullTopic(examined),
     findPause(examined, 'publishing'),
-    findPause(examined, 'receiving') ?? findMissingWorker(examined) ?? findBlockedKey(examined),
-    findStuckJob(examined),
+    stall ?? findBlockedKey(examined),
+    stall?.fields.kind === 'no-worker' ? undefined : findStuckJob(examined),
   ].flatMap((each) => each ?? []);
   const growth = isFailing || findings.length > 0 ? undefined : findGrowth(examined);
   return growth === undefined ? findings : [growth];
@@ -90,16 +94,18 @@ function findPause(examined: Examined, what: 'receiving' | 'publishing'): Findin
   };
 }
 
+/** Leases prove nothing, because those of a dead worker last until they expire. */
 function findMissingWorker(examined: Examined): Finding | undefined {
-  const { node, topic, stats, now } = examined;
+  const { node, topic, stats, now, leadsSince } = examined;
   const { queue, workers } = node;
-  const activity = stats.ready > 0 && stats.leased === 0 && queue.activity(topic.name, now);
-  if (!activity || activity.available === 0) return undefined;
-  const seenAt = workers.lastSeenAt(topic.name);
+  const activity = stats.ready > 0 && queue.activity(topic.name, now);
+  if (!activity || (activity.available === 0 && stats.leased === 0)) return undefined;
+  const { at: seenAt, checksLeases = false } = workers.presence(topic.name) ?? {};
   // Only the rates show the consumers of the root API, and those of an earlier leader.
   const { deliveredPerSecond, ackedPerSecond } = activity.rates;
-  if (seenAt === undefined ? deliveredPerSecond + ackedPerSecond > 0 : now - seenAt < BRIEF_MS)
-    return undefined;
+  if (seenAt === undefined && deliveredPerSecond + ackedPerSecond > 0) return undefined;
+  const silenceMs = stats.leased === 0 || checksLeases ? BRIEF_MS : BUSY_SILENCE_MS;
+  if (now - (seenAt ?? leadsSince) < silenceMs) return undefined;
   // Topics that only fan out, and dead-letter topics, are not expected to have a worker.
   if (stats.delivered === 0 && queue.subscriberCount(topic.name) > 0) return undefined;
   const [first] = queue.peek(topic.name, { ...SAMPLE, state: 'ready', limit: 1 })?.messages ?? [];
@@ -107,9 +113,13 @@ function findMissingWorker(examined: Examined): Finding | undefined {
   return {
     fields: {
       kind: 'no-worker',
-      severity: 'critical',
+      // A worker that holds leases may only have blocked its event loop.
+      severity: stats.leased === 0 ? 'critical' : 'warning',
       summary: `No worker is receiving from topic ${quote(topic.name)}, which has ${formatCount(stats.ready, 'ready job')}.`,
-      advice: 'Start a worker, or check that your workers use this topic name.',
+      advice:
+        stats.leased === 0
+          ? 'Start a worker, or check that your workers use this topic name.'
+          : 'Check whether the workers that hold its leases have crashed or are blocked. Their jobs run again when the leases expire.',
       command: `rrmq workers --topic ${shellWord(topic.name)}`,
       topic: topic.name,
     },
@@ -186,7 +196,7 @@ function findStuckJob(examined: Examined): Finding | undefined {
       severity: 'warning',
       summary: `${subject} running unusually long without progress in topic ${quote(topic.name)}${backlog}.`,
       advice:
-        "Check whether the handler hangs, and give it a timeout. If the run time is normal, report progress or raise the topic's lease duration.",
+        'Check whether the handler hangs, and give the worker a job timeout that covers the normal run time.',
       topic: topic.name,
       ...(oldest.worker !== undefined && { worker: oldest.worker }),
     },
