@@ -257,6 +257,7 @@ function startConsumer<Body, Made extends AsyncDisposable & { stop(): Promise<vo
     concurrency,
     leaseMs,
     extendForMs,
+    jobTimeoutMs: options.jobTimeoutMs,
     thread,
     onNearLimit: createLimitWarning(topic, extendForMs, options.jobTimeoutMs),
     onReceiveError: reporter.receiveFailed,

@@ -37,6 +37,7 @@ export interface ConsumerLeasesOptions extends JobParts {
   /** Lease duration, or `undefined` to follow the topic's setting. */
   readonly leaseMs: number | undefined;
   readonly extendForMs: number;
+  readonly jobTimeoutMs?: number | undefined;
   /** Number of messages handled concurrently. */
   readonly concurrency: number;
   readonly thread: LeaseThreadPort;

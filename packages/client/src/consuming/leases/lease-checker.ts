@@ -13,6 +13,7 @@ const REFUSED_PAUSE_MS = 60_000;
 
 interface LeaseCheckerOptions extends Pick<JobParts, 'api' | 'topic'> {
   readonly extender: LeaseExtender;
+  readonly jobTimeoutMs?: number | undefined;
   readonly onTopicLease: (leaseMs: number) => void;
 }
 
@@ -53,10 +54,11 @@ export class LeaseChecker {
   }
 
   async #check(records: readonly JobRecord[]): Promise<void> {
-    const { api, topic, extender, onTopicLease } = this.#options;
+    const { api, topic, extender, onTopicLease, jobTimeoutMs } = this.#options;
+    const headers = api.withWorker(jobTimeoutMs ? { prefer: `job-timeout=${jobTimeoutMs}` } : {});
     const tokens = records.map(({ token }) => token);
     const { body } = await api.pending.runUncounted({ signal: this.#stopping.signal }, (scope) =>
-      api.call({ name: 'checkLeases', params: { topic }, body: { tokens } }, scope),
+      api.call({ name: 'checkLeases', params: { topic }, headers, body: { tokens } }, scope),
     );
     onTopicLease(body.leaseMs);
     const ended = new Set(body.ended);

@@ -30,6 +30,7 @@ export interface ReceiverOptions {
   readonly topic: string;
   readonly api: ApiCaller;
   readonly lifecycle: Lifecycle;
+  readonly jobTimeoutMs?: number | undefined;
   /** Called once per outage. */
   readonly onReceiveError: (error: RrmqError) => void;
 }
@@ -153,7 +154,8 @@ export class Receiver {
 
   async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
     const { max, slots, waitMs, signal } = receive;
-    const { topic, api, lifecycle } = this.#options;
+    const { topic, api, lifecycle, jobTimeoutMs } = this.#options;
+    const timeout = jobTimeoutMs ? `, job-timeout=${jobTimeoutMs}` : '';
     let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
     const onInterim = (scope: CallScope, fields: Readonly<Record<string, string>>): boolean => {
       this.#getsInterims = true;
@@ -172,7 +174,7 @@ export class Receiver {
     const request = (scope: CallScope): DataRequest<Received> => ({
       name: 'receive',
       topic,
-      headers: { [headers.prefer]: `${PREFERENCES}, slots=${slots}`, ...ACCEPT_BYTES },
+      headers: { [headers.prefer]: `${PREFERENCES}, slots=${slots}${timeout}`, ...ACCEPT_BYTES },
       encode: () => {
         const { settlements } = receive;
         sentMs = answeredMs = performance.now();

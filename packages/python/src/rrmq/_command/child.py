@@ -55,6 +55,7 @@ class Child(Observer):
     def __init__(self, channel: socket.socket, settings: Settings, busy: Mapping[str, int]) -> None:
         self._channel = channel
         self._settings = settings
+        self.hard_timeout = settings.hard_timeout or self.hard_timeout
         self._consumers: list[Consumer] = []
         self._consumers_with_companions: list[Consumer] = []
         # The slots in which earlier processes still run jobs, by topic.

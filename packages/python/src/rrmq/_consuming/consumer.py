@@ -51,6 +51,8 @@ def _check_count(name: str, count: object) -> int:
 class Observer:
     """Learns which jobs a process holds and runs. The worker command overrides these methods."""
 
+    hard_timeout: float = math.inf
+
     def note_worker(self, consumer: "Consumer") -> None: ...
 
     def note_held(self, consumer: "Consumer", deliveries: Iterable[Delivery]) -> None: ...
@@ -120,7 +122,9 @@ class Consumer:
         self._lock = slots.lock
         self._leases = Leases(transport, codec.name, _to_limit(options.get("lease")), slots, self.abandon)
         self.suspending = self._leases.suspending
-        self._job_timeout = JobTimeout(codec.name, _to_limit(options.get("job_timeout")), slots, self.decide)
+        job_timeout = _to_limit(options.get("job_timeout"))
+        self._leases.set_job_timeout(min(job_timeout, self.observer.hard_timeout))
+        self._job_timeout = JobTimeout(codec.name, job_timeout, slots, self.decide)
         self._settler = Settler(transport, codec.name, self._forget, self._queue_hook)
         self._receiver = Receiver(
             transport, codec.name, slots, self._leases, self._settler, self._add, self._wants_jobs

@@ -53,6 +53,11 @@ class Leases:
         self._on_lost = on_lost
         self._known_at = -math.inf
         self._extensions: set[asyncio.Task[bool]] = set()
+        # Tells the leader how long a job may run, so that it does not report the job as stuck.
+        self.timeout_preference: str = ""
+
+    def set_job_timeout(self, seconds: float) -> None:
+        self.timeout_preference = "" if seconds == math.inf else f"job-timeout={math.ceil(seconds * 1000)}"
 
     def is_valid(self, delivery: Delivery) -> bool:
         age = monotonic() - delivery.confirmed_at
@@ -123,7 +128,10 @@ class Leases:
 
     async def _check(self, by_token: dict[str, Delivery]) -> None:
         path = topic_path(self._topic, "leases", "check")
-        reply = (await self._transport.request(path, encode({"tokens": list(by_token)}), urgent=True)).json()
+        prefer = {"Prefer": self.timeout_preference} if self.timeout_preference else {}
+        headers = {**self._transport.worker_header, **prefer}
+        body = encode({"tokens": list(by_token)})
+        reply = (await self._transport.request(path, body, headers=headers, urgent=True)).json()
         self.follow_topic(reply["leaseMs"])
         # A new leader's state can be out of date, so only a failed extension stops a handler.
         for token in reply["ended"]:

@@ -111,6 +111,8 @@ class Receiver:
 
         try:
             preferences = f"return=minimal, bodies=raw, fetch=ahead, slots={slots}"
+            if self._leases.timeout_preference:
+                preferences += f", {self._leases.timeout_preference}"
             deliveries, reply = await self._send(body, preferences, wait, on_interim if may_hold else None)
         except _Unwanted:
             # The next request of the lane makes the node release any jobs that were on their way.
