@@ -500,6 +500,18 @@ tests:
           - labels: '{alertname="RRMQDiskSlow",job="q",instance="c"}'
             value: 1
 
+  - name: a disk hangs
+    interval: 30s
+    input_series:
+      - series: rrmq_log_sync_seconds{job="q",instance="a"}
+        values: 0+30x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - labels: '{alertname="RRMQDiskHung",job="q",instance="a"}'
+            value: 1
+
   - name: a client retries with an expired token
     interval: 1m
     input_series:

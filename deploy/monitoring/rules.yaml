@@ -87,7 +87,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} is full.
-          description: Enlarge the disk, or find the largest topics with `rrmq topic ls` and purge messages. Never delete files from the data directory.
+          description: Enlarge the disk, or run `rrmq problems` to see what uses the space. Never delete files from the data directory.
 
       - alert: RRMQDiskSpaceLow
         expr: rrmq_disk_free_bytes < 1e9 and rrmq_disk_has_room == 1
@@ -95,7 +95,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanize }}B left.
-          description: Enlarge the disk, or use `rrmq topic ls` to find a backlog or dead letters that you can purge.
+          description: Enlarge the disk, or run `rrmq problems` to see what uses the space.
 
       - alert: RRMQDiskSlow
         expr: rrmq_log_sync_max_seconds > 0.5
@@ -104,6 +104,15 @@ groups:
         annotations:
           summary: Disk syncs on {{ $labels.instance }} take up to {{ $value | humanizeDuration }}.
           description: Move the data directory to a faster or dedicated disk. Slow syncs delay writes and can cause elections.
+
+      # The metric includes a write that has not finished.
+      - alert: RRMQDiskHung
+        expr: rrmq_log_sync_seconds > 15
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A write to the disk of {{ $labels.instance }} has taken {{ $value | humanizeDuration }}.
+          description: Check whether the volume is detached or throttled. The node confirms no writes until its disk responds.
 
       - alert: RRMQAuthFailures
         expr: sum by (job) (rate(rrmq_http_requests_total{status=~"401|403"}[5m])) > 1

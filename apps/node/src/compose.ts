@@ -39,7 +39,7 @@ import { listenAddresses } from './network/endpoints.ts';
 import { startLeaderTasks } from './background/leader-tasks.ts';
 import { type ListenPlan, listen, requireFreePorts } from './network/listening.ts';
 import { resolver } from './network/name-resolver.ts';
-import { queryPeer } from './peers/peer-query.ts';
+import { askReadiness, queryPeer } from './peers/peer-query.ts';
 import { startReclaiming } from './background/reclaiming.ts';
 import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
@@ -129,7 +129,12 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const health = new NodeHealth();
   const timers = new NodeTimers();
   const node = await openNode(plan, { machine, auth, network, timers, leader, health });
-  const tasks = [...startLeaderTasks(plan, node, machine), startReclaiming(plan, node, host)];
+  let historyPurgedAt: number | undefined;
+  const onHistoryPurge = (): void => void (historyPurgedAt = node.logTime());
+  const tasks = [
+    ...startLeaderTasks(plan, node, machine, onHistoryPurge),
+    startReclaiming(plan, node, host),
+  ];
 
   const http = createHttpServer({
     group: node,
@@ -140,6 +145,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       ...node.identity,
       health: () => health.problem,
       doOthersServe: () => doOthersServe(node.status(), tls),
+      askReadiness: (peer) => askReadiness(peer, tls),
+      historyPurgedAt: () => historyPurgedAt,
     },
     adminToken: secrets.adminToken,
     clusterSecret: secrets.clusterSecret,

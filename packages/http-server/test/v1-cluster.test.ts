@@ -447,6 +447,7 @@ describe('/readyz', () => {
         ok: true,
         blocks: place < 2,
       })),
+      disk: { freeBytes: null, syncMsMax: 2, unfinishedSyncMs: 0, slowSyncMs: 0 },
     });
     const trouble = 'removed from the cluster';
     found.trouble = trouble;

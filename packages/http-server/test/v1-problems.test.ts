@@ -367,6 +367,32 @@ const OUTAGES: readonly Outage[] = [
     fix: setGauges({ freeBytes: 9e9 }),
   },
   {
+    title: 'a hung disk, but not the handler that waits for it',
+    start: async (t) => {
+      await publish(t, 1).then(() => hold(t));
+      await setGauges({ unfinishedSyncMs: 20_000, slowSyncMs: 20_000 })(t);
+    },
+    meanwhile: extend,
+    problem: {
+      kind: 'disk-slow',
+      severity: 'critical',
+      summary: 'The disk of node 1 has not finished a write for 20 seconds.',
+    },
+    fix: (t) =>
+      setGauges({})(t).then(() => t.send('POST', 'topics/orders/ack', { tokens: [held.get(t)] })),
+  },
+  {
+    title: 'a slow disk, but not the jobs that time out because of it',
+    settings: { maxFailures: 1 },
+    start: setGauges({ syncMsMax: 1500, slowSyncMs: 4500 }),
+    meanwhile: (t) => publish(t, 5).then(() => failAll(t)),
+    problem: {
+      kind: 'disk-slow',
+      summary: 'The disk of node 1 takes up to 1.5 seconds per write.',
+    },
+    fix: setGauges({}),
+  },
+  {
     title: 'a full disk on a follower',
     start: setGauges({ peers: [peer({ room: false })] }),
     problem: { kind: 'disk-full', node: 2, severity: 'critical' },
@@ -592,6 +618,48 @@ describe('the list of problems', () => {
       { kind: 'topic-paused', topic: 'failed' },
       { kind: 'disk-low' },
     ]);
+  });
+
+  it.each<[string, object, Act]>([
+    ['dead letters in topic "orders". Redrive', { maxFailures: 1 }, (t) => failAll(t)],
+    [
+      'dead letters in topic "failed". Redrive',
+      { maxFailures: 1, deadLetterTo: { topic: 'failed' } },
+      (t) => failAll(t),
+    ],
+    ['completed jobs in topic "orders". Lower', {}, (t) => work(t)],
+    ['ready jobs in topic "orders". Let workers', {}, (t) => t.advance(0)],
+    ['delayed and waiting jobs in topic "orders"', SLOW_RETRIES, (t) => failAll(t)],
+  ])('says that a full disk holds %s', async (text, settings, act) => {
+    await using t = await JobCalls.start(settings);
+    await publish(t, 2, { body: 'x'.repeat(600_000) }).then(() => act(t));
+    const stranger = await bearerOf(t.node, 'receive:mails');
+    await setGauges({ hasRoom: false })(t);
+    expect((await listProblems(t))[0]?.advice).toContain(
+      `Jobs use 1 MB, of which 1 MB are ${text}`,
+    );
+    expect(JSON.stringify(await listProblems(t, stranger))).not.toMatch(/orders|failed/);
+  });
+
+  it('says that history was deleted to free disk space', async () => {
+    const info = { version: 'test', clusterId: 'c0ffee', clusterEpoch: 1 };
+    const historyPurgedAt = () => Date.UTC(2026, 0, 1);
+    await using t = new JobCalls(await startNode({}, { node: { ...info, historyPurgedAt } }));
+    await t.advance(MINUTE_MS);
+    await setGauges({ freeBytes: 2e8 })(t);
+    expect((await listProblems(t))[0]?.advice).toMatch(
+      /^The leader has deleted the oldest completed/,
+    );
+  });
+
+  it('keeps an outage that began before the disk filled up', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await observe(t, 20_000, () => publish(t, 5).then(() => failAll(t)));
+    await setGauges({ hasRoom: false, slowSyncMs: 5000 })(t);
+    await t.advance(STEP_MS);
+    const kinds = async (head?: object) => (await listProblems(t, head)).map(({ kind }) => kind);
+    expect(await kinds()).toEqual(['disk-full', 'disk-slow', 'jobs-failing']);
+    expect(await kinds({ 'User-Agent': 'rrmq-client/4' })).not.toContain('disk-slow');
   });
 
   it('does not show an outage again after a restart', async () => {

@@ -28,9 +28,11 @@ export function startLeaderTasks(
   plan: TaskPlan,
   node: RaftNode<QueueResult>,
   machine: QueueMachine,
+  onHistoryPurge: () => void,
 ): readonly { stop(): void }[] {
   const timers = new NodeTimers();
   const due = { group: node, queue: machine, timers: plan.overrides?.dueTimers ?? timers };
+  const logPurge = purgeLogger(plan.logger);
   const leaderTasks = [
     new VersionRaiser({ group: node, admin: node.admin, queue: machine, timers }),
     new DueWorkRunner({ ...due, cleanupSlackMs: CLEANUP_SLACK_MS }),
@@ -43,7 +45,10 @@ export function startLeaderTasks(
       queue: machine,
       timers,
       reserveBytes: plan.settings.reserveBytes,
-      onPurge: purgeLogger(plan.logger),
+      onPurge: (topics, bytes) => {
+        logPurge(topics, bytes);
+        onHistoryPurge();
+      },
     }),
   ];
   for (const task of leaderTasks) task.start();

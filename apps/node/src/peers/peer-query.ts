@@ -1,4 +1,7 @@
+import { get } from 'node:http';
+import { get as getTls } from 'node:https';
 import { type LookupFunction, isIP } from 'node:net';
+import { json } from 'node:stream/consumers';
 import type { NodeAddress } from '@rrmq/raft';
 import { endpointText } from '../network/endpoints.ts';
 import { resolver } from '../network/name-resolver.ts';
@@ -50,6 +53,26 @@ export async function queryPeer(
   } catch (error) {
     return { status: 0, body: error instanceof Error ? error.message : String(error) };
   }
+}
+
+/** Allows for a standby at a distant site. */
+const READINESS_MS_MAX = 3000;
+
+/** Implements `NodeInfo.askReadiness`. Every leader sends this request, so it does without the time that `got` takes to load. */
+export function askReadiness(
+  { ip, internalPort: port }: NodeAddress,
+  tls: Secrets['tls'],
+): Promise<unknown> {
+  const url = `${urlOf({ ip, port }, { tls })}/readyz?verbose`;
+  const options = {
+    agent: false,
+    lookup: resolver.lookup,
+    signal: AbortSignal.timeout(READINESS_MS_MAX),
+  };
+  return new Promise((resolve, reject) => {
+    const request = tls === undefined ? get(url, options) : getTls(url, { ...options, ca: tls.ca });
+    request.on('error', reject).on('response', (response) => resolve(json(response)));
+  }).catch(() => undefined);
 }
 
 const fixedLookup =

@@ -93,6 +93,7 @@ export type DeadReasons = z.infer<typeof deadReasonsSchema>;
 /** The kinds of problems. Within one severity, a list has them in this order. */
 export const PROBLEM_KINDS = [
   'disk-full',
+  'disk-slow',
   'node-down',
   'topic-full',
   'workers-crashing',

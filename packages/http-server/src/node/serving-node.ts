@@ -16,6 +16,7 @@ import { KeepAlives } from '../wire/event-stream.ts';
 import { LeaderChanges } from './leader-changes.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { CallCounts } from '../metrics/call-counts.ts';
+import { Disks } from '../observations/disks.ts';
 import { History } from '../observations/history.ts';
 import { RunTimes } from '../observations/run-times.ts';
 import { ScheduledJobs } from '../observations/scheduled-jobs.ts';
@@ -43,6 +44,10 @@ export interface NodeInfo {
   readonly health?: () => string | undefined;
   /** Resolves to whether any other member reports that it is ready. */
   readonly doOthersServe?: () => Promise<boolean>;
+  /** Resolves to the JSON of another member's `/readyz?verbose`, or to `undefined` if there is none. Never rejects. */
+  readonly askReadiness?: (address: NodeAddress) => Promise<unknown>;
+  /** Returns when this node last deleted completed jobs to free disk space, as a log time. */
+  readonly historyPurgedAt?: () => number | undefined;
 }
 
 /** The URL scheme, which is the same for all nodes of a cluster. */
@@ -87,6 +92,7 @@ export function newServingNode(parts: NodeParts) {
     timings,
     runTimes,
     workers: new Workers({ group, queue, history, timings, runTimes }),
+    disks: new Disks(parts),
     scheduledJobs: new ScheduledJobs(queue),
     receives,
     responses,

@@ -70,7 +70,7 @@ export function readableProblem(
     return problem;
   const { jobs, action: _action, ...rest } = problem;
   if (jobs?.state === 'step-retrying') return { ...rest, jobs: { ...jobs, state: 'all' } };
-  return problem;
+  return problem.kind === 'disk-slow' ? { ...problem, kind: 'disk-low' } : problem;
 }
 
 /** SDKs from before cluster version 12 know a cancelled flow as failed. */

@@ -272,10 +272,14 @@ function flowMetric({ counts }: FlowsView): string {
 function diskMetrics(gauges: GroupGauges, reusableBytes: number): string[] {
   return [
     gauge('rrmq_log_bytes', 'Total size of the log files.', gauges.logBytes),
-    gauge('rrmq_log_sync_seconds', 'Duration of the most recent log sync.', gauges.syncMs / 1000),
+    gauge(
+      'rrmq_log_sync_seconds',
+      'Duration of the most recent log sync, or of a longer unfinished one.',
+      gauges.syncMs / 1000,
+    ),
     gauge(
       'rrmq_log_sync_max_seconds',
-      'Duration of the slowest log sync in the last minute.',
+      'Duration of the slowest log sync in the last minute, including an unfinished one.',
       gauges.syncMsMax / 1000,
     ),
     gauge(

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from '../calls/root.ts';
+import { DISK_HUNG_MS, toDiskReport } from '../observations/disks.ts';
 import { type Reply, jsonReply } from '../replies/reply.ts';
 import { send } from '../wire/send.ts';
 import type { NodeInfo, ServingNode } from '../node/serving-node.ts';
@@ -31,10 +32,12 @@ function greeting({ group, info: { version } }: ServingNode): Reply {
 
 function serveReadiness(node: ServingNode, query: URLSearchParams, response: ServerResponse): void {
   const purpose = query.get('for');
-  if (purpose === null) send(response, readiness(checksOf(node), query));
+  if (purpose === null) send(response, readiness(node, checksOf(node), query));
   else if (purpose !== 'rollout' && purpose !== 'ordered') send(response, UNKNOWN_PURPOSE);
   else {
-    void rolloutChecks(node, purpose).then((checks) => send(response, readiness(checks, query)));
+    void rolloutChecks(node, purpose).then((checks) =>
+      send(response, readiness(node, checks, query)),
+    );
   }
 }
 
@@ -98,10 +101,15 @@ async function isAnotherMemberReady(info: NodeInfo): Promise<boolean | undefined
 const checksOf = ({ group, admin, info }: ServingNode): Check[] =>
   readinessChecks(group.status(), admin.gauges(), info.health?.());
 
-function readiness(checks: readonly Check[], query: URLSearchParams): Reply {
+function readiness(
+  { admin }: ServingNode,
+  checks: readonly Check[],
+  query: URLSearchParams,
+): Reply {
   const reason = checks.find(({ ok, blocks }) => !ok && blocks)?.detail;
   const body = { ready: reason === undefined, reason };
-  return jsonReply(body.ready ? 200 : 503, query.has('verbose') ? { ...body, checks } : body);
+  const details = query.has('verbose') && { checks, disk: toDiskReport(admin.gauges()) };
+  return jsonReply(body.ready ? 200 : 503, { ...body, ...details });
 }
 
 /** One check in the output of `/readyz?verbose`. */
@@ -127,7 +135,7 @@ const LAG_ENTRIES_MAX = 1_000;
 /**
  * Returns the readiness checks in order of importance. The first blocking check that fails is reported as the reason
  * why the node is not ready. A full or slow disk is only a warning, because the other nodes probably have the same
- * problem, and requests that free up space must still get through.
+ * problem, and requests that free up space must still get through. No write gets through a disk that hangs.
  */
 function readinessChecks(
   status: GroupStatus,
@@ -138,7 +146,7 @@ function readinessChecks(
     check('peers', true, problem),
     check('leader', true, leaderProblem(status)),
     check('quorum', false, quorumProblem(status, gauges)),
-    check('log', false, logProblem(gauges)),
+    check('log', (gauges.unfinishedSyncMs ?? 0) >= DISK_HUNG_MS, logProblem(gauges)),
     check('disk', false, diskProblem(gauges)),
     check('lag', false, lagProblem(status, gauges)),
     // Most nodes cannot evaluate the clock check, so that check is listed only when it fails.
@@ -175,7 +183,9 @@ function quorumProblem(
   return `${silent.length === 1 ? `Node ${names} is` : `Nodes ${names} are`} not responding. ${more}`;
 }
 
-function logProblem({ syncMsMax }: GroupGauges): string | undefined {
+function logProblem({ syncMsMax, unfinishedSyncMs = 0 }: GroupGauges): string | undefined {
+  if (unfinishedSyncMs > SYNC_MS_MAX)
+    return `A write to the disk has not finished after ${Math.round(unfinishedSyncMs)} ms.`;
   if (syncMsMax <= SYNC_MS_MAX) return undefined;
   return `The slowest log sync in the last minute took ${Math.round(syncMsMax)} ms.`;
 }

@@ -83,7 +83,7 @@ export class Admin implements GroupAdmin {
 
   gauges(): GroupGauges {
     const { core, log, machine, transport, diskSpace, reads, completions } = this.#node;
-    const { bytes: logBytes, syncMs, syncMsMax } = log.stats();
+    const { bytes: logBytes, syncMs, syncMsMax, unfinishedSyncMs, slowSyncMs } = log.stats();
     const streams = transport.stats;
     return {
       committed: core.committed,
@@ -100,6 +100,8 @@ export class Admin implements GroupAdmin {
       hasRoom: diskSpace.hasSpace,
       syncMs,
       syncMsMax,
+      unfinishedSyncMs,
+      slowSyncMs,
       readsWaiting: reads.waiting,
       proposalsWaiting: completions.waiting,
       peers: core.peers().map((peer) => ({

@@ -182,10 +182,14 @@ export interface GroupGauges {
   readonly freeBytes: number | undefined;
   /** Whether this node has enough disk space for commands that grow the state. */
   readonly hasRoom: boolean;
-  /** Duration of the latest durable log write, in milliseconds. */
+  /** Duration of the latest durable log write, or of a longer unfinished one, in milliseconds. */
   readonly syncMs: number;
   /** Duration of the slowest durable log write in the last minute, in milliseconds. */
   readonly syncMsMax: number;
+  /** How long the log write in progress has taken so far, in milliseconds. */
+  readonly unfinishedSyncMs?: number;
+  /** Total duration of the log writes above 500 ms since the disk was last healthy. It is 0 once the disk has recovered. */
+  readonly slowSyncMs?: number;
   /** Number of reads waiting for a quorum or for entries to be applied. */
   readonly readsWaiting: number;
   /** Number of proposals whose outcome is not known yet. */

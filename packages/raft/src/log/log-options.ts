@@ -106,10 +106,13 @@ export interface LogStats {
   /** Total size of the segments, the spare segment and the ballast file. */
   readonly bytes: number;
   readonly segments: number;
-  /** Duration of the latest durable write, in milliseconds. */
+  /** Duration of the latest durable write, or of a longer unfinished one, in milliseconds. */
   readonly syncMs: number;
   /** Duration of the slowest durable write in the last minute, in milliseconds. */
   readonly syncMsMax: number;
+  /** See `GroupGauges` for these two. */
+  readonly unfinishedSyncMs: number;
+  readonly slowSyncMs: number;
 }
 
 /** The state recovered when the log was opened. */

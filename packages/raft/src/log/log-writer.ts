@@ -300,6 +300,10 @@ const SLOW_MS = 500;
 /** Minimum interval between reports of slow writes, since a failing disk produces many. */
 const REPORT_INTERVAL_MS = 1_000;
 
+/** A slow period ends this long after its last slow write, if a fast write has followed and if none has. */
+const RECOVERY_MS = 5000;
+const FORGOTTEN_MS = 60_000;
+
 /** Tracks the latency of durable writes. */
 export class WriteTimes {
   readonly #nowMs: () => number;
@@ -307,6 +311,8 @@ export class WriteTimes {
   readonly #buckets: { bucket: number; maxMs: number }[] = [];
   #lastMs = 0;
   #reportedMs = -Infinity;
+  #startedMs: number | undefined;
+  #slow = { totalMs: 0, endedMs: -Infinity };
 
   constructor(nowMs: () => number, onSlow: (ms: number) => void) {
     this.#nowMs = nowMs;
@@ -317,22 +323,44 @@ export class WriteTimes {
     return this.#lastMs;
   }
 
-  /** Duration of the slowest write in the last minute, or 0 if there was none. */
+  /** How long the write in progress has taken so far, or 0 if there is none. */
+  get unfinishedMs(): number {
+    return this.#startedMs === undefined ? 0 : this.#nowMs() - this.#startedMs;
+  }
+
+  /** Total duration of the slow writes since the disk was last healthy, including an unfinished one. */
+  get slowMs(): number {
+    const { unfinishedMs } = this;
+    return this.#findEarlierSlowMs(unfinishedMs) + (unfinishedMs > SLOW_MS ? unfinishedMs : 0);
+  }
+
+  /** Returns the length of the slow period that was still open `agoMs` before now. */
+  #findEarlierSlowMs(agoMs: number): number {
+    const { totalMs, endedMs } = this.#slow;
+    const limitMs = this.#lastMs > SLOW_MS ? FORGOTTEN_MS : RECOVERY_MS;
+    return this.#nowMs() - agoMs - endedMs < limitMs ? totalMs : 0;
+  }
+
+  /** Duration of the slowest write in the last minute, including an unfinished one, or 0 if there was none. */
   get maxMs(): number {
     const oldest = this.#currentBucket() - BUCKETS;
     return this.#buckets.reduce(
       (max, { bucket, maxMs }) => (bucket > oldest ? Math.max(max, maxMs) : max),
-      0,
+      this.unfinishedMs,
     );
   }
 
   /** Starts timing a write. Returns a function to call when the write is durable. */
   start(): () => void {
     const startedMs = this.#nowMs();
+    this.#startedMs = startedMs;
     return () => this.#note(this.#nowMs() - startedMs);
   }
 
   #note(ms: number): void {
+    if (ms > SLOW_MS)
+      this.#slow = { totalMs: this.#findEarlierSlowMs(ms) + ms, endedMs: this.#nowMs() };
+    this.#startedMs = undefined;
     this.#lastMs = ms;
     const bucket = this.#currentBucket();
     const newest = this.#buckets.at(-1);

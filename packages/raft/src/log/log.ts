@@ -96,8 +96,10 @@ export class DurableLog {
     return {
       bytes: ofSegments + spare.bytes + ballast.bytes,
       segments: compaction.held.length,
-      syncMs: times.lastMs,
+      syncMs: Math.max(times.lastMs, times.unfinishedMs),
       syncMsMax: times.maxMs,
+      unfinishedSyncMs: times.unfinishedMs,
+      slowSyncMs: times.slowMs,
     };
   }
 

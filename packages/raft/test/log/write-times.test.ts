@@ -41,6 +41,30 @@ describe('write durations', () => {
     expect(times.maxMs).toBe(0);
   });
 
+  it('include a write that has not finished', () => {
+    const { times, pass } = timesOnOwnClock();
+    const finished = times.start();
+    pass(90_000);
+    expect([times.unfinishedMs, times.maxMs, times.slowMs]).toEqual([90_000, 90_000, 90_000]);
+    finished();
+    expect([times.unfinishedMs, times.maxMs, times.slowMs]).toEqual([0, 90_000, 90_000]);
+  });
+
+  it('add up to a slow period, which ends soon after a fast write', () => {
+    const { times, write, pass } = timesOnOwnClock();
+    for (const ms of [1500, 2, 1500]) write(ms);
+    pass(30_000);
+    write(1500);
+    expect(times.slowMs).toBe(4500);
+    write(2);
+    pass(5000);
+    expect(times.slowMs).toBe(0);
+    write(600);
+    expect(times.slowMs).toBe(600);
+    pass(60_000);
+    expect(times.slowMs).toBe(0);
+  });
+
   it('above 500 ms are reported at most once per second (W10)', () => {
     const { slow, write } = timesOnOwnClock();
     for (const ms of [499, 500, 501, 600, 700, 20, 800]) write(ms);

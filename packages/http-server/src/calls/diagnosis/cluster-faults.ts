@@ -1,43 +1,110 @@
 // Finds the problems of nodes and schedules.
-import { type Schedule, messageId } from '@rrmq/queue';
+import { type QueueView, type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
+import { isQuorum } from '@rrmq/raft';
+import {
+  DISK_HUNG_MS,
+  DISK_LOW_BYTES,
+  DISK_SLOW_MS,
+  toDiskReport,
+} from '../../observations/disks.ts';
 import { quote } from '../../replies/error-text.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
-import { BRIEF_MS, type Finding } from './finding.ts';
-import { shellWord } from './wording.ts';
+import type { Scan } from '../selecting/scanning.ts';
+import { measureDiskUsage } from '../cluster/disk-usage.ts';
+import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
+import { formatBytes, shellWord } from './wording.ts';
 
-/** The same threshold as in the alert `RRMQDiskSpaceLow`. */
-const DISK_LOW_BYTES = 1e9;
+/** How long the advice for a low disk mentions that history was deleted. */
+const PURGE_MS = 86_400_000;
 
-const DISK_ADVICE =
-  'Enlarge the disk, or let workers drain the largest topics. Never delete files from the data directory.';
+const SLOW_DISK_ADVICE =
+  'Check whether the volume is detached, throttled or shared with a busy program. Do not restart nodes while most of them are slow.';
 
-/** Returns what the leader knows about the nodes. Peers report only whether their disks are full. */
-export function findNodeFaults({ group, admin }: ServingNode): Finding[] {
-  const { id: self, configuration } = group.status();
-  const { peers, hasRoom, freeBytes = Infinity } = admin.gauges();
-  return [{ id: self, live: true, room: hasRoom }, ...peers].flatMap(({ id, live, room }) => {
+/** Returns what the leader knows about the nodes, and whether their disks keep a quorum from writing normally. */
+export function* findNodeFaults(
+  node: ServingNode,
+  now: number,
+): Scan<{ findings: Finding[]; isImpaired: boolean }> {
+  const { id: self, configuration } = node.group.status();
+  const gauges = node.admin.gauges();
+  const purgedAgoMs = now - (node.info.historyPurgedAt?.() ?? -Infinity);
+  const nodes = [
+    { id: self, live: true, room: gauges.hasRoom, ...toDiskReport(gauges) },
+    ...gauges.peers.map(({ id, live, room }) => ({ id, live, room, ...node.disks.ofPeer(id) })),
+  ];
+  const impaired = nodes.filter(
+    ({ live, room, slowSyncMs }) => live && (!room || slowSyncMs >= DISK_SLOW_MS),
+  );
+  const isHealthy = (id: number): boolean =>
+    nodes.some((each) => each.id === id && each.live && !impaired.includes(each));
+  const isImpaired = impaired.length > 0 && !isQuorum(configuration, isHealthy);
+  const findings: Finding[] = [];
+  let usage: Advice | undefined;
+  for (const { id, live, room, freeBytes, syncMsMax, unfinishedSyncMs, slowSyncMs } of nodes) {
     const isLearner = configuration.learners.includes(id);
     const severity = isLearner ? 'warning' : 'critical';
-    const found = (fields: Finding['fields'], graceMs = 0): Finding => ({
-      fields: { ...fields, node: id, command: 'rrmq cluster status' },
-      variant: id,
-      graceMs,
-    });
+    const add = (fields: Finding['fields'], rest?: Partial<Finding>): void =>
+      void findings.push({
+        fields: { node: id, command: 'rrmq cluster status', ...fields },
+        variant: id,
+        graceMs: 0,
+        ...rest,
+      });
     if (!live) {
       const summary = `${isLearner ? 'Learner' : 'Node'} ${id} is not responding to the leader.`;
       const advice =
         'Restart the node or repair its network connection. Do not restart another node until this one is back.';
-      return found({ kind: 'node-down', severity, summary, advice }, BRIEF_MS);
+      add({ kind: 'node-down', severity, summary, advice }, { graceMs: BRIEF_MS });
+      continue;
     }
-    if (!room) {
-      const summary = `The disk of node ${id} is too full to accept more jobs.`;
-      return found({ kind: 'disk-full', severity, summary, advice: DISK_ADVICE });
+    const disk = `The disk of node ${id}`;
+    if (slowSyncMs >= DISK_SLOW_MS) {
+      const isHung = unfinishedSyncMs >= DISK_HUNG_MS;
+      const summary = isHung
+        ? `${disk} has not finished a write for ${Math.round(unfinishedSyncMs / 1000)} seconds.`
+        : `${disk} takes up to ${(syncMsMax / 1000).toFixed(1)} seconds per write.`;
+      add({
+        kind: 'disk-slow',
+        severity: isHung || isImpaired ? severity : 'warning',
+        summary,
+        advice: SLOW_DISK_ADVICE,
+      });
     }
-    if (id !== self || freeBytes >= DISK_LOW_BYTES) return [];
-    const summary = `The disk of node ${id} has only ${Math.floor(freeBytes / 1e6)} MB left.`;
-    return found({ kind: 'disk-low', severity: 'warning', summary, advice: DISK_ADVICE });
-  });
+    if (room && freeBytes >= DISK_LOW_BYTES && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
+    const { advice, details } = (usage ??= yield* adviseOnDiskSpace(
+      node.queue,
+      purgedAgoMs < PURGE_MS,
+    ));
+    const summary = room
+      ? `${disk} has only ${formatBytes(freeBytes)} left.`
+      : `${disk} is too full to accept more jobs.`;
+    add(
+      {
+        kind: room ? 'disk-low' : 'disk-full',
+        severity: room ? 'warning' : severity,
+        summary,
+        advice,
+      },
+      details && { details },
+    );
+  }
+  return { findings, isImpaired };
+}
+
+type Advice = Pick<Finding['fields'], 'advice'> & Pick<Finding, 'details'>;
+
+function* adviseOnDiskSpace(queue: QueueView, hasPurged: boolean): Scan<Advice> {
+  const usage = yield* measureDiskUsage(queue);
+  const frame = (text: string): string =>
+    `${hasPurged ? 'The leader has deleted the oldest completed jobs to free space. ' : ''}${text} Enlarge the disk or remove other programs' files, but never delete files from the data directory.`;
+  if (usage === undefined) return { advice: frame('Jobs use less than 1 MB.') };
+  const { totalBytes, topic, use, bytes, remedy } = usage;
+  const share = `Jobs use ${formatBytes(totalBytes)}, of which ${formatBytes(bytes)} are ${use}`;
+  const advise = (name: string): string => frame(`${share} in ${name}. ${remedy[0]}.`);
+  const command = `rrmq ${remedy[1]} ${shellWord(topic)}`;
+  const fields = { advice: advise(`topic ${quote(topic)}`), command };
+  return { advice: advise('one topic'), details: { topics: [topic], fields } };
 }
 
 /** Why a topic rejects the message of a schedule, and what helps. */

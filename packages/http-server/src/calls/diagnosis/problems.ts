@@ -7,7 +7,7 @@ import type { ServingNode } from '../../node/serving-node.ts';
 import { type Scan, topicsFrom } from '../selecting/scanning.ts';
 import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
 import { findFailingJobs } from './failing-jobs.ts';
-import type { Finding } from './finding.ts';
+import { DEPLOY_MS, type Finding } from './finding.ts';
 import { findStalls } from './stalled-topics.ts';
 
 /** Interval between checks while no client asks. The checks date the problems that the state has no time for. */
@@ -26,6 +26,16 @@ const DORMANT_MS = 65_000;
 
 /** How long a check runs before requests get their turn. */
 const SLICE_MS = 2;
+
+/** While the disks hold up writes, these kinds would blame the handlers. Only those that were listed before stay. */
+const SYMPTOMS = new Set<Finding['fields']['kind']>([
+  'workers-crashing',
+  'jobs-failing',
+  'dead-hook-failing',
+  'job-stuck',
+  'key-blocked',
+  'backlog-growing',
+]);
 
 /** A finding with its identity, and the log time at which it began. */
 export interface Problem extends Finding {
@@ -65,6 +75,8 @@ export class Problems {
   #listed: readonly Problem[] = [];
   #reuse = { term: -1, from: 0, until: 0 };
   #leadsSince = 0;
+  /** Until this log time, jobs may fail or stall because of the disks. */
+  #impairedUntil = 0;
   #checking: Promise<void> | undefined;
   #isStopped = false;
 
@@ -136,7 +148,9 @@ export class Problems {
       yield;
     }
     if (!isLeader) return;
-    findings.push(...findNodeFaults(this.#node));
+    const faults = yield* findNodeFaults(this.#node, now);
+    findings.push(...faults.findings);
+    if (faults.isImpaired) this.#impairedUntil = now + DEPLOY_MS;
     if (queue.restoring() !== undefined) return;
     yield* this.#noteChanges();
     for (const number of this.#due) {
@@ -184,9 +198,13 @@ export class Problems {
 
   #record(findings: readonly Finding[], now: number, isNewTerm: boolean): void {
     const found = new Map<string, Problem>();
+    const listed = new Set<string | undefined>(this.#listed.map(({ id }) => id));
     for (const finding of findings) {
       const key = JSON.stringify([finding.fields.kind, finding.fields.topic, finding.variant]);
       const known = this.#found.get(key);
+      const isSymptom =
+        SYMPTOMS.has(finding.fields.kind) && (finding.lastAt ?? now) <= this.#impairedUntil;
+      if (isSymptom && !listed.has(known?.id)) continue;
       const since = Math.min(known?.since ?? now, finding.since ?? now);
       // A pause or a full topic that a new leader inherits may be days old, so it gets no second grace period.
       const isInherited =

@@ -13,6 +13,8 @@ export const formatNumber = (count: number): string =>
 export const formatCount = (count: number, noun: string): string =>
   `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 
+export const formatBytes = (bytes: number): string => `${formatNumber(Math.floor(bytes / 1e6))} MB`;
+
 export const formatRate = ({ limit, periodMs }: Rate): string =>
   `${limit}/${durationText(periodMs).replaceAll(' ', '')}`;
 
