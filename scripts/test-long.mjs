@@ -71,6 +71,12 @@ const TESTS = {
     readsSources: true,
     start: (args) => node('packages/client/test/support/generated-handlers/launch.mjs', ...args),
   },
+  problems: {
+    description:
+      'The list of problems against 1,000 generated workloads, half of them with an outage',
+    readsSources: true,
+    start: () => jest('packages/client/test/e2e/problems.test.ts', { RRMQ_WORKLOADS: '1000' }),
+  },
   requests: {
     description: '1,000 generated requests per endpoint, from a new seed',
     start: () =>
