@@ -28,7 +28,7 @@ Exit codes:
   0    Success
   1    The command failed or was rejected
   2    Invalid usage; nothing was sent
-  3    Not found (topic, message, schedule, ...), or no message was available
+  3    Not found (topic, job, schedule, ...), or no job was available
   4    No node is reachable or there is no leader; nothing was changed
   5    Unknown outcome; the request may or may not have taken effect
   130  Interrupted by a signal`;

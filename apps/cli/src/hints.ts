@@ -176,11 +176,11 @@ function topicHints({ reason }: RrmqError, { command, names }: Invocation): Hint
     'unknown-target': `Create it with \`rrmq topic create ${topicArgument(target)}\`, or pass another topic to ${targetFlag}.`,
     'unknown-message':
       command === 'rrmq replay'
-        ? `Run \`rrmq peek ${topic} --state completed\` to list the completed messages.`
-        : `Run \`rrmq peek ${topic}\` or \`rrmq dead ls ${topic}\` to list the current message IDs.`,
-    'not-waiting': `Check the message's state with \`rrmq peek ${topic} --id ID\`, or delete the message with \`rrmq cancel ${topic} ID\`.`,
+        ? `Run \`rrmq peek ${topic} --state completed\` to list the completed jobs.`
+        : `Run \`rrmq peek ${topic}\` or \`rrmq dead ls ${topic}\` to list the current job IDs.`,
+    'not-waiting': `Check the job's state with \`rrmq peek ${topic} --id ID\`, or delete the job with \`rrmq cancel ${topic} ID\`.`,
     'no-retention': `Keep results with \`rrmq topic set ${topic} --retention 1d\`.`,
-    'not-completed': `Check the message's state with \`rrmq show ${topic} ID\`. To retry a dead letter, run \`rrmq dead redrive ${topic} ID\`.`,
+    'not-completed': `Check the job's state with \`rrmq show ${topic} ID\`. To retry a dead letter, run \`rrmq dead redrive ${topic} ID\`.`,
     'unknown-step':
       command === 'rrmq dead redrive'
         ? `Run \`rrmq show ${topic} ID\` to list the job's steps. If another topic recorded the step, pass that topic to --to.`
@@ -195,7 +195,7 @@ function topicHints({ reason }: RrmqError, { command, names }: Invocation): Hint
         : `Follow the progress with \`rrmq topic show ${topic}\`. To stop a redrive, run \`rrmq dead cancel ${topic}\`.`,
     paused: `Resume the topic with \`rrmq topic resume ${topic}\`.`,
     'topic-full': `Wait for consumers to catch up, or raise the limits with \`rrmq topic set ${topic}\`.`,
-    'message-too-large': `Publish a smaller message, or raise the limit with \`rrmq topic set ${topic} --max-message-bytes SIZE\`.`,
+    'message-too-large': `Publish a smaller job, or raise the limit with \`rrmq topic set ${topic} --max-message-bytes SIZE\`.`,
     'version-mismatch': `Review the topic with \`rrmq topic show ${topic}\`, then run the command again.`,
   };
 }
@@ -231,7 +231,7 @@ const hints: Hints = {
     'Pass --if-not-exists to ignore existing topics, or change the settings with `rrmq topic set`.',
   'invalid-topic-name': 'Choose a name of 1 to 4096 bytes of UTF-8.',
   'body-too-large':
-    'Send less data. The limit is 8 MiB per message. Text counts with its JSON escapes.',
+    'Send less data. The limit is 8 MiB per job. Text counts with its JSON escapes.',
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',
   'unknown-flow': 'Run `rrmq flow ls` to list the flow IDs.',

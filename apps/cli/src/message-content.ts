@@ -22,8 +22,8 @@ export const formatContents = (messages: number, completed = 0): string =>
   (completed > 0 ? ` plus ${formatMessages(completed, 'completed')}` : '');
 
 export function nounOf(state: StateFilter = 'all'): string {
-  if (state === 'all') return 'message';
-  return state === 'dead' ? 'dead letter' : `${state} message`;
+  if (state === 'all') return 'job';
+  return state === 'dead' ? 'dead letter' : `${state} job`;
 }
 
 /**

@@ -80,7 +80,7 @@ const noHelp = (): HelpText => ({ out: '', err: '' });
 /** Builds the command tree. A tree can parse only one command line. */
 export function buildProgram(io: Io, version: string, help = noHelp()): Command {
   const program = new RrmqCommand(io, 'rrmq')
-    .description('Publish and process RRMQ messages, and manage topics and clusters')
+    .description('Publish and process RRMQ jobs, and manage topics and clusters')
     .version(version, '-V, --version', 'Show the version')
     .helpOption('-h, --help', 'Show this help')
     .option(
@@ -170,7 +170,7 @@ function addCommands(program: RrmqCommand): void {
   addReceiveCommand(program);
   addSettleCommands(program);
   addProgressCommand(program);
-  program.commandsGroup('Inspect and edit messages:');
+  program.commandsGroup('Inspect and edit jobs:');
   addPeekCommand(program);
   addShowCommand(program);
   addSearchCommand(program);

@@ -105,10 +105,10 @@ export function addWorkerOptions(command: RrmqCommand, nouns: string): RrmqComma
     )
     .option(
       '--name <name>',
-      'Worker name for `rrmq workers` and completed messages (default: RRMQ_WORKER, or hostname:pid)',
+      'Worker name for `rrmq workers` and completed jobs (default: RRMQ_WORKER, or hostname:pid)',
       parseName,
     )
-    .option('--until-empty', 'Exit when the topic has no ready or leased messages');
+    .option('--until-empty', 'Exit when the topic has no ready or leased jobs');
 }
 
 export function workerNameOf(io: Io, { name }: WorkerOptions): string {
@@ -290,17 +290,17 @@ class Worker {
       // If the message was canceled or redelivered, the release fails with an error that says so.
       await delivery.release();
       this.#log(
-        `The ${this.#work.noun} for message ${delivery.id} was stopped because its lease could not be extended.`,
+        `The ${this.#work.noun} for job ${delivery.id} was stopped because its lease could not be extended.`,
       );
     } catch (error) {
       if (isCancel(error)) {
         this.#counts.cancelled += 1;
-        this.#log(`Message ${delivery.id} was canceled.`);
+        this.#log(`Job ${delivery.id} was canceled.`);
       }
       // The message is redelivered when its lease expires, so the worker can continue.
       else
         this.#log(
-          `Cannot report the result of message ${delivery.id} to the cluster. ${toFailure(error).message}`,
+          `Cannot report the result of job ${delivery.id} to the cluster. ${toFailure(error).message}`,
         );
     }
   }
@@ -323,7 +323,7 @@ class Worker {
     }
     this.#counts.failed += 1;
     const what = outcome.kind === 'rejected' ? 'was rejected' : 'failed';
-    this.#log(`Message ${delivery.id} ${what} (${outcome.summary}).`);
+    this.#log(`Job ${delivery.id} ${what} (${outcome.summary}).`);
   }
 
   /** Returns a retry delay of at least `delayMsMin`. Without a minimum, the cluster chooses the delay. */
@@ -353,7 +353,7 @@ class Worker {
       const text = `${reason} The handler has finished its work, which a redrive would repeat.`;
       return this.#settle(delivery, { kind: 'rejected', summary: 'invalid result', reason: text });
     }
-    this.#log(`Message ${delivery.id} is acked without a result. ${reason}`);
+    this.#log(`Job ${delivery.id} is acked without a result. ${reason}`);
     await delivery.ack({ droppedResult: { reason } });
     this.#counts.done += 1;
   }

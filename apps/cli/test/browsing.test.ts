@@ -67,7 +67,7 @@ describe('exporting', () => {
     const file = join(folder, 'out.jsonl');
     const lines = () => readFileSync(file, 'utf8').trimEnd().split('\n');
     expect((await real.run(['peek', 't', '--export', file], onTerminal)).out).toBe(
-      `Exported 62 ready messages to "${file}". Pass --state all to include other states.\n`,
+      `Exported 62 ready jobs to "${file}". Pass --state all to include other states.\n`,
     );
     const args = ['dead', 'ls', 't', '--search', 'timeout', '--export', file];
     expect((await real.run(args)).code).toBe(1);
@@ -142,10 +142,10 @@ describe('a redrive', () => {
 describe('a destructive command', () => {
   it.each([
     ['dead purge t', 'Purge 3 dead letters from "t"?'],
-    ['topic purge t', 'Purge 66 messages from "t", including any dead letters?'],
-    ['topic purge t --state delayed', 'Purge 1 delayed message from "t"?'],
+    ['topic purge t', 'Purge 66 jobs from "t", including any dead letters?'],
+    ['topic purge t --state delayed', 'Purge 1 delayed job from "t"?'],
     ['dead purge t --older-than 1w12h', 'Purge 0 dead letters older than 7d 12h from "t"?'],
-    ['cancel t --key k1', 'Cancel 2 messages with key "k1" in "t"?'],
+    ['cancel t --key k1', 'Cancel 2 jobs with key "k1" in "t"?'],
   ])('%s says what it affects, with or without a terminal', async (line, question) => {
     const asked = { ...onTerminal, isStdinTerminal: true, stdin: ['n\n'] };
     expect((await real.run(line.split(' '), asked)).err).toContain(`${question} [y/N]`);
@@ -220,9 +220,9 @@ describe('unique jobs', () => {
     await run('topic create unique unique-copy');
     const publish = async (rest: string): Promise<string> =>
       (await run(`publish unique --dedup-id x --dedup-until started ${rest}`)).out;
-    expect(await publish('a')).toContain('Published message');
+    expect(await publish('a')).toContain('Published job');
     expect(await publish('b')).toContain('Published nothing');
-    expect(await publish('c --on-duplicate replace --max-crashes 2')).toContain('Replaced message');
+    expect(await publish('c --on-duplicate replace --max-crashes 2')).toContain('Replaced job');
     expect((await run('topic show unique')).out).toMatch(
       /duplicates dropped +1\njobs replaced +1\n/,
     );

@@ -58,7 +58,7 @@ describe('rrmq change', () => {
     expect(await real.run(['change', 'held', id, 'y'])).toMatchObject({
       code: 1,
       err: expect.stringContaining(
-        "[not-waiting]\nnext: Check the message's state with `rrmq peek held --id",
+        "[not-waiting]\nnext: Check the job's state with `rrmq peek held --id",
       ),
     });
     await delivery?.ack();

@@ -35,7 +35,7 @@ describe('rrmq pop', () => {
     expect(ran).toEqual({
       code: 3,
       out: '',
-      err: expect.stringContaining('has no messages to pop'),
+      err: expect.stringContaining('has no jobs to pop'),
     });
     expect((await onNode(['pop', 't', '--all', '-o', 'json'])).out).toBe('[]\n');
     expect((await onNode(['pop', 'nowhere', '--all'])).code).toBe(3);
@@ -51,7 +51,7 @@ describe('rrmq pop', () => {
     const stdout = new ClosedPipe(1, undefined, 'ENOSPC');
     const ran = await onNode(['pop', 't', '--all'], { stdout });
     expect(ran).toMatchObject({ code: 5, err: expect.stringContaining('ENOSPC') });
-    expect(ran.err).toContain('The last message popped from "t" is lost.');
+    expect(ran.err).toContain('The last job popped from "t" is lost.');
     expect(node.topics.get('t')).toEqual(['3']);
   });
 

@@ -264,7 +264,7 @@ describe('apply', () => {
       '-     leaseMs: 5000',
       '-     limits.maxMessages: 5',
       '+     limits.maxMessages: 6',
-      '- delete topic "old" and its 1 message',
+      '- delete topic "old" and its 1 job',
       '',
     ]);
     expect(JSON.parse((await apply(file, '--dry-run', '-o', 'json')).out)).toMatchObject([
@@ -393,7 +393,7 @@ describe('apply --prune', () => {
     const refused = await apply(file, '--prune');
     expect(refused).toMatchObject({
       code: 2,
-      err: expect.stringContaining('Delete 1 topic and 1 message?'),
+      err: expect.stringContaining('Delete 1 topic and 1 job?'),
     });
     expect(await exported()).toEqual(existing);
     expect(await apply(file, '--prune', '--yes')).toMatchObject({ code: 0 });

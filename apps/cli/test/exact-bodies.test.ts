@@ -170,7 +170,7 @@ describe('an export followed by an import', () => {
 
   it('reports messages that were skipped as duplicates', async () => {
     const { err, messages } = await importLines('{"body":1,"dedupId":"d"}\n'.repeat(3));
-    expect(err).toContain('warning: Skipped 2 messages');
+    expect(err).toContain('warning: Skipped 2 jobs');
     expect(messages).toHaveLength(1);
   });
 

@@ -156,7 +156,7 @@ describe('a webhook request', () => {
       'HTTP 401 Unauthorized\n/hooks/[redacted]?code=[redacted] Basic [redacted] [redacted]',
     );
     expect(err.replace(/^rrmq: Waiting for 1 request .*\n/m, '')).toBe(
-      `rrmq: Message ${id} failed (HTTP 401 Unauthorized).\n`.repeat(2),
+      `rrmq: Job ${id} failed (HTTP 401 Unauthorized).\n`.repeat(2),
     );
   });
 });
@@ -207,7 +207,7 @@ describe('a webhook response', () => {
     const running = real.run(['forward', topic.name, receiver.origin, '-c', '4'], options);
     await until('the failure', async () => (await stats()).failed === 1 || undefined);
     await topic.publish(2);
-    await until('the release of the second message', async () => {
+    await until('the release of the second job', async () => {
       const { delivered, ready } = await stats();
       return (delivered === 2 && ready === 1) || undefined;
     });

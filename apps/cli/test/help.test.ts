@@ -62,7 +62,7 @@ describe('help', () => {
         'extend',
         'progress',
       ],
-      'Inspect and edit messages': [
+      'Inspect and edit jobs': [
         'peek',
         'show',
         'search',

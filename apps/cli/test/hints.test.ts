@@ -67,7 +67,7 @@ describe('an error and its hint', () => {
     ['topic delete typo orders --yes', 'Topic "typo" does not exist.', '`rrmq topic create TOPIC`'],
     ['dead redrive orders --to typo', 'topic "typo" does not exist.', '`rrmq topic create typo`'],
     ['dead cancel orders', 'Topic "orders" has no redrive', '`rrmq topic show orders`'],
-    ['peek orders --id 1-9', 'Message "1-9" is not in topic "orders".', '`rrmq peek orders`'],
+    ['peek orders --id 1-9', 'Job "1-9" is not in topic "orders".', '`rrmq peek orders`'],
     ['publish paused x --timeout 1s', 'topic "paused" is paused.', '`rrmq topic resume paused`'],
     [
       'publish events x --timeout 1s',

@@ -66,7 +66,7 @@ describe('topic settings', () => {
     await complete('a');
     expect(await run('topic set T --retention none')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('deletes 1 completed message'),
+      err: expect.stringContaining('deletes 1 completed job'),
     });
     expect((await info()).stats.completed).toBe(1);
     await run('topic set T --retention none --yes');
@@ -243,7 +243,7 @@ describe('other commands', () => {
     ['topic set T --jitter 20%', 'from 0 to 1'],
     ['topic set T --retention 7', 'from 1s to 3650d'],
     ['publish T a --max-failures never', '"unlimited"'],
-    ['publish T a b --wait', 'single message'],
+    ['publish T a b --wait', 'single job'],
     ['progress T 50', 'RRMQ_LEASE_TOKEN is not set'],
     ['cancel T --key k --free-dedup-id', 'cannot be used with'],
   ])('refuse %s', async (line, text) => {

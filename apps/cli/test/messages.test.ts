@@ -49,7 +49,7 @@ describe('rrmq peek', () => {
     expect(line).toHaveLength(80);
     expect(end).toBe('');
     const none = await real.run(['peek', topic.name, '--state', 'delayed'], onTerminal);
-    expect(none.out).toBe(`Topic "${topic.name}" has no delayed messages.\n`);
+    expect(none.out).toBe(`Topic "${topic.name}" has no delayed jobs.\n`);
   });
 
   it('shows the details and history of one message', async () => {
@@ -106,7 +106,7 @@ describe('rrmq tail', () => {
     const ran = real.run(['tail', topic.name], { stdout, stop: stop.signal });
     await until('the others', () => (stdout.text === 'b\nc\n' ? true : undefined));
     stop.abort();
-    expect((await ran).err).toBe('(Skipped 1 message that had already left the topic.)\n');
+    expect((await ran).err).toBe('(Skipped 1 job that had already left the topic.)\n');
   });
 });
 
@@ -126,17 +126,17 @@ describe('rrmq receive', () => {
     const [a = '', b = '', c = '', d = '', e = ''] = rows.map(([token]) => token);
     const settle = (verb: string, ...args: string[]) =>
       real.run([verb, topic.name, ...args], onTerminal);
-    expect(await settle('ack', a, b)).toEqual({ code: 0, out: 'Acked 2 messages.\n', err: '' });
+    expect(await settle('ack', a, b)).toEqual({ code: 0, out: 'Acked 2 jobs.\n', err: '' });
     expect(await settle('ack', a)).toMatchObject({ code: 0 });
     expect(await settle('extend', c, '--lease', '2m')).toMatchObject({
-      out: 'Extended 1 message.\n',
+      out: 'Extended 1 job.\n',
     });
-    expect(await settle('release', c)).toMatchObject({ out: 'Released 1 message.\n' });
+    expect(await settle('release', c)).toMatchObject({ out: 'Released 1 job.\n' });
     expect(await settle('nack', d, '--reason', 'busy')).toMatchObject({
-      out: 'Nacked 1 message.\n',
+      out: 'Nacked 1 job.\n',
     });
     expect(await settle('reject', e, '--reason', 'odd')).toMatchObject({
-      out: 'Rejected 1 message.\n',
+      out: 'Rejected 1 job.\n',
     });
     const { stats } = await real.client.topics.get(topic.name);
     expect(stats).toMatchObject({ ready: 1, leased: 0, dead: 2, acked: 2 });
@@ -144,7 +144,7 @@ describe('rrmq receive', () => {
     const late = await settle('ack', '--', c, `-${a.slice(1)}`);
     expect(late).toMatchObject({ code: 1, out: '' });
     expect(late.err).toContain(
-      `Cannot ack 2 of 2 messages in topic "${topic.name}". [settled-otherwise, invalid-token]`,
+      `Cannot ack 2 of 2 jobs in topic "${topic.name}". [settled-otherwise, invalid-token]`,
     );
     expect(await settle('ack', 'x')).toMatchObject({ code: 2, out: '' });
     const tooLong = await real.run(['receive', topic.name, '--wait', '1m']);
@@ -162,7 +162,7 @@ describe('rrmq receive', () => {
     });
     const none = await real.run(['receive', topic.name, '--wait', '10ms']);
     expect(none).toMatchObject({ code: 3, out: '' });
-    expect(none.err).toContain(`Timed out waiting for a message from topic "${topic.name}".`);
+    expect(none.err).toContain(`Timed out waiting for a job from topic "${topic.name}".`);
   });
 });
 

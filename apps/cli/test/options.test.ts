@@ -129,7 +129,7 @@ describe('input that cannot take effect', () => {
     ['publish t - -f body', 'x', 2, 'cannot be combined with --file'],
     ['change t 1-1 - -f body', 'x', 2, 'cannot be combined with --file'],
     ['schedule put s t - -f body --every 1h', 'x', 2, 'cannot be combined with --file'],
-    ['publish t -f a -f b --dedup-id x', '', 2, 'only be used with a single message'],
+    ['publish t -f a -f b --dedup-id x', '', 2, 'only be used with a single job'],
     ['forward t url --reject-status none --reject-status 400', '', 2, '"none" cannot be combined'],
     ['publish t --messages', '{"body":1,"body":2}', 1, 'has the field "body" twice'],
     [

@@ -40,7 +40,7 @@ describe('retrying jobs', () => {
     expect((await run('jobs count listed -a name=b')).out).toBe('1\n');
     const table = await onTerminal('peek listed --state delayed -n 2');
     expect(table).toMatch(/ a +retrying /);
-    expect(table).toContain('Showing 2 of 4 delayed messages.');
+    expect(table).toContain('Showing 2 of 4 delayed jobs.');
     expect(await onTerminal('topic ls')).toMatch(/delayed +retrying.*\nlisted +0 +0 +4 +3 /);
   });
 
@@ -70,7 +70,7 @@ describe('rrmq jobs run-now', () => {
     expect(await real.bodies('due')).toEqual([]);
     expect((await run('jobs run-now due -a name=b')).out).toBe('1\n');
     expect(await onTerminal('jobs run-now due')).toContain(
-      'Queued 2 retrying messages in "due" to run now.',
+      'Queued 2 retrying jobs in "due" to run now.',
     );
     expect(await run('jobs run-now due --state scheduled')).toMatchObject({ code: 2 });
     expect(await real.bodies('due')).toEqual(expect.not.arrayContaining(['later']));

@@ -38,7 +38,7 @@ describe('rrmq publish', () => {
     ],
     ['standard input unmodified', [], ['wh', 'ole\n'], ['whole\n']],
     ['standard input for -', ['-'], ['x'], ['x']],
-    ['a message that begins with a dash', ['--', '-1'], [], ['-1']],
+    ['a job that begins with a dash', ['--', '-1'], [], ['-1']],
     ['lines', ['--lines'], ['a\nb', 'b\r\n\nd'], ['a', 'bb', '', 'd']],
     [
       'lines with their whitespace',
@@ -78,10 +78,10 @@ describe('rrmq publish', () => {
   });
 
   it.each([
-    [['{"a":1,}'], 'Message 1', '1, column 8: trailing commas are not allowed'],
+    [['{"a":1,}'], 'Job 1', '1, column 8: trailing commas are not allowed'],
     [
       ['x', '{id:1}', '{id:2}'],
-      'Message 2',
+      'Job 2',
       '1, column 2: property names and strings must be in double',
     ],
   ])('warns that %j is published as text', async (texts, what, why) => {
@@ -164,9 +164,7 @@ describe('rrmq publish', () => {
     const args = ['publish', topic, '--lines', '-f', file];
     const ran = await real.run(args, { isTerminal: true, env: { NO_COLOR: '1' } });
     expect(ran.code).toBe(0);
-    expect(ran.out).toMatch(
-      new RegExp(`^Published 12,345 messages to "${topic}"( in .* s)?\\.\n$`),
-    );
+    expect(ran.out).toMatch(new RegExp(`^Published 12,345 jobs to "${topic}"( in .* s)?\\.\n$`));
     const shown = ran.err.split('\r\u001b[K');
     expect(shown.at(-2)).toMatch(/^published ━*─* \d+% {2}[\d,]+ {2}[\d,]+\/s/);
     expect(shown.at(-1)).toBe('');
@@ -181,7 +179,7 @@ describe('rrmq publish rejects', () => {
       out: '',
       err:
         'error: Standard input is empty.\n' +
-        "next: Pass the message as an argument or pipe it in. To publish an empty message, pass ''.\n",
+        "next: Pass the job as an argument or pipe it in. To publish an empty job, pass ''.\n",
     });
   });
 
@@ -205,7 +203,7 @@ describe('rrmq publish rejects', () => {
       'Line 2 of standard input is not valid JSON at column 2',
     ],
     [
-      'lines that are not message objects',
+      'lines that are not job objects',
       ['--messages'],
       '{"body":1}\n{"a":1}',
       'Line 2 of standard input must be an object',
@@ -214,7 +212,7 @@ describe('rrmq publish rejects', () => {
     const ran = await real.run(['publish', topic, ...args], { stdin: [input] });
     expect(ran).toMatchObject({ code: 1, out: '' });
     expect(ran.err).toContain(`error: ${why}`);
-    expect(ran.err).toContain('published 1 message before it stopped. Add --skip 1 to resume.\n');
+    expect(ran.err).toContain('published 1 job before it stopped. Add --skip 1 to resume.\n');
     expect(await real.bodies(topic)).toHaveLength(1);
   });
 
@@ -262,9 +260,7 @@ describe('rrmq publish rejects', () => {
     const lines = Array.from({ length: 50 }, (_, i) => (i === 33 ? 'x'.repeat(50) : `m${i}`));
     const ran = await real.run(['publish', topic, '--lines'], { stdin: [lines.join('\n')] });
     expect(ran).toMatchObject({ code: 1 });
-    expect(ran.err).toMatch(
-      /\[message-too-large]\nnext: .* published 33 messages before it stopped/,
-    );
+    expect(ran.err).toMatch(/\[message-too-large]\nnext: .* published 33 jobs before it stopped/);
     expect(await real.bodies(topic)).toEqual(lines.slice(0, 33));
   });
 

@@ -32,24 +32,24 @@ type Row = readonly [flags: string, before: TopicSettings, change: object];
 const dropOldest = { overflow: 'drop-oldest' } as const;
 
 const destructive: readonly (readonly [...Row, warning: string])[] = [
-  ['--retention none', {}, { retention: null }, 'deletes 5 completed messages'],
+  ['--retention none', {}, { retention: null }, 'deletes 5 completed jobs'],
   [
     '--retention 10m',
     {},
     { retention: { completedMs: 600_000 } },
-    'deletes 5 completed messages now or within an hour',
+    'deletes 5 completed jobs now or within an hour',
   ],
   [
     '--retention 1m',
     { retention: { maxMessages: 9 } },
     { retention: { maxMessages: 9, completedMs: 60_000 } },
-    'deletes 5 completed messages',
+    'deletes 5 completed jobs',
   ],
   [
     '--retention-messages 2',
     {},
     { retention: { ...retention, maxMessages: 2 } },
-    'deletes 3 completed messages',
+    'deletes 3 completed jobs',
   ],
   [
     '--retention-bytes 20',
@@ -61,7 +61,7 @@ const destructive: readonly (readonly [...Row, warning: string])[] = [
     '--max-messages 4',
     { limits: dropOldest },
     { limits: { ...dropOldest, maxMessages: 4 } },
-    'holds 5 messages but is limited to 4',
+    'holds 5 jobs but is limited to 4',
   ],
   [
     '--max-bytes 20 --overflow drop-oldest',
@@ -69,12 +69,7 @@ const destructive: readonly (readonly [...Row, warning: string])[] = [
     { limits: { ...dropOldest, maxBytes: 20 } },
     'holds 50 B but is limited to 20 B',
   ],
-  [
-    '--on-expiry discard',
-    { ttlMs: DAY_MS },
-    { onExpiry: 'discard' },
-    'deletes 5 messages on expiry',
-  ],
+  ['--on-expiry discard', { ttlMs: DAY_MS }, { onExpiry: 'discard' }, 'deletes 5 jobs on expiry'],
 ];
 
 const harmless: readonly Row[] = [
@@ -210,7 +205,7 @@ describe('the confirmation', () => {
 
   it('counts the completed messages of a topic that is to be deleted', async () => {
     const name = await filled({});
-    const what = `topic "${name}" and its 5 messages plus 5 completed messages`;
+    const what = `topic "${name}" and its 5 jobs plus 5 completed jobs`;
     expect((await real.run(['topic', 'delete', name])).err).toContain(what);
     const pruned = await real.run(['apply', '-f', '-', '--prune'], {
       stdin: ['{"topics":{"a":{}}}'],
@@ -226,7 +221,7 @@ describe('the confirmation', () => {
     expect(await set('--retention', '7d')).toMatchObject({ code: 0 });
     expect(await set('--on-expiry', 'discard')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('up to 5 messages'),
+      err: expect.stringContaining('up to 5 jobs'),
     });
   });
 });

@@ -152,10 +152,10 @@ describe('rrmq topic delete', () => {
     const no = await real.run(['topic', 'delete', 'd'], { ...around, stdin: ['\n'] });
     expect(no).toMatchObject({ code: 1, out: '' });
     expect(no.err).toBe(
-      'Delete topic "d" and its 1 message? [y/N] error: The command was not confirmed, so nothing was changed.\nnext: Enter "y" at the prompt, or pass --yes.\n',
+      'Delete topic "d" and its 1 job? [y/N] error: The command was not confirmed, so nothing was changed.\nnext: Enter "y" at the prompt, or pass --yes.\n',
     );
     const yes = await real.run(['topic', 'delete', 'd'], { ...around, stdin: ['y\n'] });
-    expect(yes).toMatchObject({ code: 0, out: 'Deleted topic "d" and its 1 message.\n' });
+    expect(yes).toMatchObject({ code: 0, out: 'Deleted topic "d" and its 1 job.\n' });
   });
 
   it('requires --yes without a terminal', async () => {
@@ -177,7 +177,7 @@ describe('rrmq topic purge', () => {
       '0\n',
     );
     const purge = await real.run(['topic', 'purge', 'u', '--yes'], onTerminal);
-    expect(purge).toMatchObject({ code: 0, out: 'Purged 3,000 messages from "u".\n' });
+    expect(purge).toMatchObject({ code: 0, out: 'Purged 3,000 jobs from "u".\n' });
     expect((await real.client.topics.get('u')).stats.ready).toBe(0);
   });
 });
@@ -244,7 +244,7 @@ describe('subscriptions', () => {
     const filter = '--filter land=de --filter paid=yes --filter land=at';
     const made = await topic(`subscribe to from ${filter} --when-full dead-letter`, onTerminal);
     expect(made.out).toBe(
-      'Topic "to" now receives a copy of each new message in "from" that matches land=de|at, paid=yes.\n',
+      'Topic "to" now receives a copy of each new job in "from" that matches land=de|at, paid=yes.\n',
     );
     const lands = ['de', 'fr', 'at'];
     await real.client

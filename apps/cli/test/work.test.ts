@@ -102,7 +102,7 @@ describe('rrmq work', () => {
     ];
     const ran = await real.run(args, inPipe);
     expect(ran.code).toBe(0);
-    expect(ran.err).toMatch(/^no luck\nrrmq: Message \d+-1 failed \(exit code 3\)\.\nno luck\n/);
+    expect(ran.err).toMatch(/^no luck\nrrmq: Job \d+-1 failed \(exit code 3\)\.\nno luck\n/);
     const { number } = await real.client.topics.get(topic.name);
     const letter = await topic.message(`${number}-1`);
     expect(letter.history.map(({ reason }) => reason)).toEqual([
@@ -293,7 +293,7 @@ describe('canceling a message', () => {
     await begun();
     expect(await real.run(['cancel', topic.name, id], onTerminal)).toMatchObject({
       code: 0,
-      out: `Canceled 1 message in "${topic.name}".\n`,
+      out: `Canceled 1 job in "${topic.name}".\n`,
     });
     expect(await working).toMatchObject({
       code: 0,
@@ -327,7 +327,7 @@ describe('canceling a message', () => {
     await topic.cancel(first ?? '');
     const ran = await real.run(['cancel', topic.name, first ?? '', second ?? '']);
     expect(ran).toMatchObject({ code: 1, out: '1\n' });
-    expect(ran.err).toContain(`has no message with ID ${first}`);
+    expect(ran.err).toContain(`has no job with ID ${first}`);
   });
 
   it('by key matches the exact key, not a prefix', async () => {

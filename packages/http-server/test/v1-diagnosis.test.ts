@@ -79,7 +79,7 @@ describe('a diagnosis', () => {
     for (const key of ['acme', 'acme']) await t.publish({ key });
     await t.lease();
     expect(await t.get(TOPIC)).toMatchObject({
-      summary: 'Key "acme" runs only 1 message at a time, which holds back 1 ready message.',
+      summary: 'Key "acme" runs only 1 job at a time, which holds back 1 ready job.',
     });
     const hidden = await t.get(TOPIC, await bearerOf(t.node, 'manage:orders'));
     expect(hidden).toMatchObject({ cause: 'dominant-key' });

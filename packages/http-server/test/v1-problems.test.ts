@@ -344,7 +344,7 @@ const OUTAGES: readonly Outage[] = [
     title: 'a full topic',
     settings: { limits: { maxMessages: 3 } },
     start: (t) => publish(t, 3, { delayMs: 600_000 }),
-    problem: { kind: 'topic-full', summary: expect.stringContaining('3 messages') as never },
+    problem: { kind: 'topic-full', summary: expect.stringContaining('3 jobs') as never },
     fix: (t) => t.ok('PATCH', 'topics/orders', { limits: { maxMessages: 10 } }),
   },
   {

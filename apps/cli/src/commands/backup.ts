@@ -21,7 +21,7 @@ export function addBackupCommands(program: RrmqCommand): void {
 
   backup
     .command('save')
-    .description('Save all topics and messages of a running cluster to a file')
+    .description('Save all topics and jobs of a running cluster to a file')
     .argument('<file>', 'Backup file, or - for standard output')
     .option('--force', 'Overwrite the file if it exists')
     .details(`

@@ -106,6 +106,6 @@ export function reportSkipped(
   if (dryRun || problems.length === 0) return;
   throw new Failure(
     onOneLine(problems.join(' ')),
-    `Run \`rrmq topic show ${topicArgument(to ?? refusing[0]?.topic)}\` to check whether the topic is paused, is full or has a message size limit.`,
+    `Run \`rrmq topic show ${topicArgument(to ?? refusing[0]?.topic)}\` to check whether the topic is paused, is full or has a job size limit.`,
   );
 }

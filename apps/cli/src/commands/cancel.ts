@@ -18,20 +18,20 @@ interface CancelOptions extends DestroyOptions {
 export function addCancelCommand(program: RrmqCommand): void {
   program
     .command('cancel <topic> [id...]')
-    .description('Delete messages by ID or by key')
-    .option('--key <key>', 'Cancel all messages with this key, including dead letters')
+    .description('Delete jobs by ID or by key')
+    .option('--key <key>', 'Cancel all jobs with this key, including dead letters')
     .addOption(
       new Option(
         '--free-dedup-id',
-        'Let the deduplication IDs of these messages be published again immediately',
+        'Let the deduplication IDs of these jobs be published again immediately',
       ).conflicts('key'),
     )
     .option('--yes', 'Skip the confirmation prompt for --key')
-    .option('--dry-run', 'Count the messages and their child jobs without canceling them')
+    .option('--dry-run', 'Count the jobs and their children without canceling them')
     .details(`
-If a message is leased, the consumer is notified on its next attempt to extend
-the lease or settle the message. \`rrmq work\` then sends SIGTERM to the handler.
-If an ID does not exist, the other messages are still canceled, and the command
+If a job is leased, the consumer is notified on its next attempt to extend
+the lease or settle the job. \`rrmq work\` then sends SIGTERM to the handler.
+If an ID does not exist, the other jobs are still canceled, and the command
 exits with code 1.
 
 ${ID_HELP}
@@ -43,8 +43,8 @@ Examples:
       const { key, dryRun } = options;
       if ((key === undefined) === (ids.length === 0))
         throw usageFailure(
-          'Pass either message IDs or --key, but not both.',
-          `Run \`rrmq peek ${topicArgument(topic)}\` to see message IDs and keys.`,
+          'Pass either job IDs or --key, but not both.',
+          `Run \`rrmq peek ${topicArgument(topic)}\` to see job IDs and keys.`,
         );
       // Separate previews would count a job twice if it is related to two of the messages.
       if (new Set(ids).size > 1 && dryRun)
@@ -56,7 +56,7 @@ Examples:
         key === undefined
           ? await cancelIds(session, topic, ids, options)
           : await cancelKey(session, topic, key, options);
-      const what = `${formatQuantity(cancelled, 'message')}${key === undefined ? '' : ` with key "${key}"`} in "${topic}"`;
+      const what = `${formatQuantity(cancelled, 'job')}${key === undefined ? '' : ` with key "${key}"`} in "${topic}"`;
       await reportChange(session, cascade, {
         isDryRun: dryRun,
         text: `${dryRun ? 'Would cancel' : 'Canceled'} ${what}.`,
@@ -66,8 +66,8 @@ Examples:
       if (missing.length === 0) return;
       // Released versions exit with 1 here instead of 3, and scripts may depend on that code.
       throw new Failure(
-        `Topic "${topic}" has no message with ID ${missing.join(' or ')}.`,
-        `Acknowledged messages cannot be canceled. Run \`rrmq peek ${topicArgument(topic)}\` to list current IDs.`,
+        `Topic "${topic}" has no job with ID ${missing.join(' or ')}.`,
+        `Acknowledged jobs cannot be canceled. Run \`rrmq peek ${topicArgument(topic)}\` to list current IDs.`,
       );
     });
 }
@@ -103,7 +103,7 @@ async function cancelKey(
     client.topic(topic).cancelKey(key, { ...call, dryRun: isDryRun });
   if (!dryRun && !yes) {
     const preview = await cancel(true);
-    const what = `${formatQuantity(preview.cancelled, 'message')} with key "${key}" in "${topic}"`;
+    const what = `${formatQuantity(preview.cancelled, 'job')} with key "${key}" in "${topic}"`;
     await confirm(io, withCascade(`Cancel ${what}?`, preview));
   }
   return { ...(await cancel(dryRun === true)), missing: [] };

@@ -89,7 +89,7 @@ async function showCauses(
     if (state === undefined && groups.causes.length > 0) await output.text('\n');
     await printCauses(session, groups, each);
     if (state === each && groups.causes.length === 0)
-      await output.note(`There are no ${matching}${each} messages.`);
+      await output.note(`There are no ${matching}${each} jobs.`);
   }
 }
 

@@ -34,8 +34,8 @@ const parseTtl = (text: string): number | 'never' =>
 export function addChangeCommand(program: RrmqCommand): void {
   const command = program
     .command('change <topic> <id>')
-    .description('Edit a ready, delayed or waiting message')
-    .argument('[message]', 'New message body, or - to read standard input');
+    .description('Edit a ready, delayed or waiting job')
+    .argument('[message]', 'New job body, or - to read standard input');
   addBodyOptions(command)
     .option(
       '--priority <n>',
@@ -44,7 +44,7 @@ export function addChangeCommand(program: RrmqCommand): void {
     )
     .option(
       '--delay <duration>',
-      'New delivery delay, counted from now; 0s makes the message ready immediately (default: unchanged)',
+      'New delivery delay, counted from now; 0s makes the job ready immediately (default: unchanged)',
       parseDelay,
     )
     .addOption(
@@ -67,7 +67,7 @@ export function addChangeCommand(program: RrmqCommand): void {
     )
     .addOption(new Option('--clear-attributes', 'Remove all attributes').conflicts('attribute'))
     .details(`
-The message keeps its ID, its key and any field that you do not specify. Copies
+The job keeps its ID, its key and any field that you do not specify. Copies
 in subscribed topics are not changed. The body is parsed as in \`rrmq publish\`.
 
 ${ID_HELP}
@@ -94,13 +94,13 @@ async function change(
   const hasBody = (text ?? file ?? contentType) !== undefined;
   if (!hasBody && isEmpty(fields)) {
     throw usageFailure(
-      `No changes were specified for message ${id}.`,
+      `No changes were specified for job ${id}.`,
       'Pass a new body or an option such as --priority. Run `rrmq change --help` for usage.',
     );
   }
   const body = hasBody ? await readBody(io, text, options) : {};
   const { client, output, call } = connect();
   await client.topic(topic).change(id, { ...body, ...fields }, call);
-  if (output.isInteractive) return output.note(`Updated message ${id} in "${topic}".`);
+  if (output.isInteractive) return output.note(`Updated job ${id} in "${topic}".`);
   return output.record({ topic, id }, [field('id')]);
 }

@@ -27,18 +27,18 @@ interface ConsumeOptions {
 export function addConsumeCommand(program: RrmqCommand): void {
   program
     .command('consume <topic>')
-    .description('Print and acknowledge messages as they arrive (at-least-once delivery)')
+    .description('Print and acknowledge jobs as they arrive (at-least-once delivery)')
     .option(
       '-n, --number <n>',
-      'Exit after this many messages (default: no limit)',
+      'Exit after this many jobs (default: no limit)',
       parseInteger(1, 1e12),
     )
-    .option('--until-empty', 'Exit when the topic has no ready or leased messages')
+    .option('--until-empty', 'Exit when the topic has no ready or leased jobs')
     .details(`
-Each message is acknowledged after it is printed. If the command crashes or its
-output is closed, unprinted messages return to the queue. No message is lost,
-but the last messages printed may be delivered again. Use \`rrmq pop\` if you
-would rather lose a message than see it twice.
+Each job is acknowledged after it is printed. If the command crashes or its
+output is closed, unprinted jobs return to the queue. No job is lost,
+but the last jobs printed may be delivered again. Use \`rrmq pop\` if you
+would rather lose a job than see it twice.
 
 Examples:
   $ rrmq consume orders
@@ -125,15 +125,15 @@ interface PopOptions {
 export function addPopCommand(program: RrmqCommand): void {
   program
     .command('pop <topic>')
-    .description('Remove the next messages and print them (at-most-once delivery)')
-    .option('-n, --number <n>', 'Maximum number of messages (default: 1)', parseInteger(1, 1e12))
-    .option('--all', 'Pop messages until the topic is empty')
+    .description('Remove the next jobs and print them (at-most-once delivery)')
+    .option('-n, --number <n>', 'Maximum number of jobs (default: 1)', parseInteger(1, 1e12))
+    .option('--all', 'Pop jobs until the topic is empty')
     .details(`
-Each message is printed before the next one is removed. Delivery is at most
+Each job is printed before the next one is removed. Delivery is at most
 once: if the output is closed or the command exits with code 5 (unknown
-outcome), one message may have been removed without being printed. If the topic
+outcome), one job may have been removed without being printed. If the topic
 is empty, the command exits with code 3 (or 0 with --all). Use -o jsonl to print
-exactly one line per message.
+exactly one line per job.
 
 Examples:
   $ rrmq pop orders
@@ -149,8 +149,8 @@ Examples:
       const popped = await popUpTo(connect(EXACT_BODIES), topic, all ? Infinity : (number ?? 1));
       if (popped > 0 || all) return;
       throw new Failure(
-        `Topic "${topic}" has no messages to pop.`,
-        `Publish one with \`rrmq publish ${topicArgument(topic)}\`, or wait for messages with \`rrmq consume ${topicArgument(topic)}\`.`,
+        `Topic "${topic}" has no jobs to pop.`,
+        `Publish one with \`rrmq publish ${topicArgument(topic)}\`, or wait for jobs with \`rrmq consume ${topicArgument(topic)}\`.`,
         exitCodes.notFound,
       );
     });
@@ -177,7 +177,7 @@ async function popUpTo(session: Session, topic: string, max: number): Promise<nu
 }
 
 function unprinted(topic: string, error: unknown): Failure {
-  const what = `Cannot write the output: ${reasonOf(error)}. The last message popped from "${topic}" is lost.`;
+  const what = `Cannot write the output: ${reasonOf(error)}. The last job popped from "${topic}" is lost.`;
   return new Failure(
     what,
     'Before you pop again, make sure that the output is writable and the disk is not full.',

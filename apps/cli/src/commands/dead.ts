@@ -19,7 +19,7 @@ export function addDeadCommands(program: RrmqCommand): void {
   addListOptions(list, 'dead letters', LISTED_DEFAULT)
     .details(`
 A terminal shows each dead letter with its last failure reason in full. Piped
-output contains only the message bodies.
+output contains only the job bodies.
 
 Examples:
   $ rrmq dead ls orders
@@ -35,7 +35,7 @@ Examples:
     .command('reasons <topic>')
     .description('Count dead letters by the root cause of their last failure')
     .details(`
-To list the messages of one group, pass its reason to
+To list the jobs of one group, pass its reason to
 \`rrmq dead ls TOPIC --cause REASON\`.
 
 Examples:
@@ -54,7 +54,7 @@ Examples:
 
   dead
     .command('cancel <topic>')
-    .description('Stop a running redrive; messages already moved are not moved back')
+    .description('Stop a running redrive; jobs already moved are not moved back')
     .details(`
 Examples:
   $ rrmq dead cancel orders`)

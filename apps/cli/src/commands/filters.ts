@@ -36,7 +36,7 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
   return command
     .option(
       '--search <text>',
-      'Only include messages that contain this text, ignoring case (default: no search)',
+      'Only include jobs that contain this text, ignoring case (default: no search)',
       parseText,
     )
     .choice(
@@ -46,17 +46,17 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
     )
     .option(
       '--since <time>',
-      'Only include messages that failed, completed or (if unfinished) were published since this time, e.g. 3pm, yesterday, "2h ago" or 2027-01-31T09:00Z (default: any time)',
+      'Only include jobs that failed, completed or (if unfinished) were published since this time, e.g. 3pm, yesterday, "2h ago" or 2027-01-31T09:00Z (default: any time)',
       (text) => parseTimeBound(text),
     )
     .option(
       '--until <time>',
-      'Only include messages from before this time (default: any time)',
+      'Only include jobs from before this time (default: any time)',
       (text) => parseTimeBound(text),
     )
     .option(
       '--reason <text>',
-      'Only include messages whose last failure contains this text outside its stack frames (default: any reason)',
+      'Only include jobs whose last failure contains this text outside its stack frames (default: any reason)',
       parseText,
     )
     .option(
@@ -64,10 +64,10 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
       'Only include the group with this reason in `rrmq dead causes` (default: any cause)',
       parseText,
     )
-    .option('-k, --key <key>', 'Only include messages with this key (default: any key)', parseKey)
+    .option('-k, --key <key>', 'Only include jobs with this key (default: any key)', parseKey)
     .option(
       '-a, --attribute <filter>',
-      'Only include messages with this attribute, given as name or name=value',
+      'Only include jobs with this attribute, given as name or name=value',
       parseText,
     )
     .option(

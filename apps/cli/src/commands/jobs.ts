@@ -179,7 +179,7 @@ async function reject(
   const { state = ids.length > 0 ? 'all' : undefined, recordedReason, yes } = options;
   if (state === undefined)
     throw usageFailure(
-      'Pass either message IDs or --state.',
+      'Pass either job IDs or --state.',
       'To reject every unfinished job that matches, pass --state all.',
     );
   // `rrmq reject` records the text of its --reason.
@@ -219,7 +219,7 @@ function checkIds(
   const missing = new Set(ids).size - matched;
   if (missing <= 0) return;
   throw new Failure(
-    `${formatQuantity(missing, 'ID')} matched no ${state} message in topic "${topic}".`,
+    `${formatQuantity(missing, 'ID')} matched no ${state} job in topic "${topic}".`,
     `Run \`rrmq show ${topicArgument(topic)} ID\` to see the state of a job.`,
     exitCodes.notFound,
   );

@@ -29,12 +29,12 @@ const columns: readonly Column<MoveTask>[] = [
 export function addMoveCommands(program: RrmqCommand): void {
   const move = program
     .command('move')
-    .description('Move messages out of a dead-letter topic or any other topic');
+    .description('Move jobs out of a dead-letter topic or any other topic');
 
   move
     .command('start <topic>')
-    .description("Move a topic's ready messages back to their origin or to another topic")
-    .option('--to <topic>', 'Destination topic (default: the origin of each message)')
+    .description("Move a topic's ready jobs back to their origin or to another topic")
+    .option('--to <topic>', 'Destination topic (default: the origin of each job)')
     .option(...RATE_OPTION)
     .details(`
 The command waits until the task finishes. If you press Ctrl-C, the task
@@ -59,7 +59,7 @@ Examples:
 
   move
     .command('cancel <topic>')
-    .description('Stop the running move task; messages already moved are not moved back')
+    .description('Stop the running move task; jobs already moved are not moved back')
     .details(`
 Examples:
   $ rrmq move cancel failed-orders`)
@@ -70,18 +70,18 @@ Examples:
 
 /** What stopped a task, by its `failure`. */
 const problems: Readonly<Record<string, string>> = {
-  'no-origin': 'the next message has no origin',
+  'no-origin': 'the next job has no origin',
   'unknown-target': 'the destination topic does not exist',
   paused: 'the destination topic is paused',
   'topic-full': 'the destination topic is full',
-  'message-too-large': 'the next message is too large for the destination topic',
+  'message-too-large': 'the next job is too large for the destination topic',
 };
 
 async function start(session: Session, topic: string, { to, rate }: StartOptions): Promise<void> {
   const { client, output, call } = session;
   const request = { ...call, ...defined({ to, ratePerSecond: rate && Math.floor(rate) }) };
   const task = await untilEnded(session, topic, await client.topic(topic).moves.start(request));
-  const moved = formatQuantity(task.moved, 'message');
+  const moved = formatQuantity(task.moved, 'job');
   if (!output.isInteractive) await output.record(task, [field('moved')]);
   else await output.note(`Moved ${moved} from "${topic}".`);
   if (task.state === 'completed') return;
@@ -95,7 +95,7 @@ async function start(session: Session, topic: string, { to, rate }: StartOptions
   const fix = failure === 'no-origin' ? ' with --to for their destination' : '';
   throw new Failure(
     `The move task stopped after ${moved} because ${problems[failure] ?? failure}.`,
-    `To move the remaining messages, run \`rrmq move start ${again.join(' ')}\`${fix}.`,
+    `To move the remaining jobs, run \`rrmq move start ${again.join(' ')}\`${fix}.`,
   );
 }
 

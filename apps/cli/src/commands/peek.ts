@@ -63,19 +63,19 @@ const LISTED_DEFAULT = 10;
 export function addPeekCommand(program: RrmqCommand): void {
   const command = program
     .command('peek [topic]')
-    .description('Show, search or export messages without removing them')
+    .description('Show, search or export jobs without removing them')
     .addOption(
       new DependentOption(
         '--state <state>',
-        'Show messages in this state; delayed messages are either retrying or scheduled, step-retrying jobs wait for the retry of a step, and "all" omits completed messages',
+        'Show jobs in this state; delayed jobs are either retrying or scheduled, step-retrying jobs wait for the retry of a step, and "all" omits completed jobs',
       )
         .yieldsTo('--id')
         .choices(STATE_FILTERS)
         .default('ready'),
     );
-  addListOptions(command, 'messages', LISTED_DEFAULT)
+  addListOptions(command, 'jobs', LISTED_DEFAULT)
     .addOption(
-      new Option('--id <id>', 'Show one message with its details and failure history').conflicts([
+      new Option('--id <id>', 'Show one job with its details and failure history').conflicts([
         'search',
         'in',
         'key',
@@ -91,9 +91,9 @@ export function addPeekCommand(program: RrmqCommand): void {
       ]),
     )
     .details(`
-A terminal shows a table with one row per message, followed by the message's
+A terminal shows a table with one row per job, followed by the job's
 result, progress or last failure reason. The total follows a list that was cut
-short. Piped output contains only the message bodies.
+short. Piped output contains only the job bodies.
 
 To import an export, use \`rrmq publish --messages\`. If a JSON body has line
 breaks or surrounding whitespace, the field "bodyText" holds its exact text.
@@ -128,7 +128,7 @@ export function addShowCommand(program: RrmqCommand): void {
       ).needs('--follow'),
     )
     .details(`
-If the job has not started, the output says why. An acked message can be shown
+If the job has not started, the output says why. An acked job can be shown
 only if its topic has retention. -o json has step results and errors in full.
 
 The timeline of a durable job marks a step as added, removed or moved if a
@@ -166,7 +166,7 @@ export function addListOptions(command: RrmqCommand, noun: string, listed: numbe
   command.addOption(
     new Option(
       '--order <order>',
-      `Which ${noun} come first (default: oldest, but newest for completed messages)`,
+      `Which ${noun} come first (default: oldest, but newest for completed jobs)`,
     )
       .choices(['oldest', 'newest'])
       .conflicts(['allTopics', 'export']),

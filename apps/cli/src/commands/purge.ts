@@ -24,16 +24,16 @@ export interface DestroyOptions {
 export function addPurge(topic: RrmqCommand): void {
   const command = topic
     .command('purge <topic>')
-    .description('Delete messages but keep the topic')
+    .description('Delete jobs but keep the topic')
     .choice(
       '--state <state>',
-      'Only delete messages in this state (default: all except completed)',
+      'Only delete jobs in this state (default: all except completed)',
       allMessageStates,
     );
   addPurgeOptions(command)
     .details(`
-Without --state, dead letters are deleted too, but completed messages are kept.
-The age of a completed message counts from its completion. The command waits
+Without --state, dead letters are deleted too, but completed jobs are kept.
+The age of a completed job counts from its completion. The command waits
 until the purge finishes. If you press Ctrl-C, the purge continues in the
 cluster, unless it has filters other than --state and --older-than.
 
@@ -47,11 +47,11 @@ export function addPurgeOptions(command: RrmqCommand): RrmqCommand {
   return addFilters(command)
     .option(
       '--older-than <duration>',
-      'Only delete messages published at least this long ago, e.g. 7d (default: any age)',
+      'Only delete jobs published at least this long ago, e.g. 7d (default: any age)',
       parseLongDuration,
     )
     .option('--yes', 'Skip the confirmation prompt')
-    .option('--dry-run', 'Count the messages without deleting them');
+    .option('--dry-run', 'Count the jobs without deleting them');
 }
 
 export interface PurgeOptions extends DestroyOptions, FilterOptions {

@@ -16,11 +16,11 @@ interface ReceiveOptions {
 export function addReceiveCommand(program: RrmqCommand): void {
   program
     .command('receive <topic>')
-    .description('Lease messages and print them with their lease tokens')
-    .option('-n, --number <n>', 'Maximum number of messages', parseInteger(1, 1000), 1)
+    .description('Lease jobs and print them with their lease tokens')
+    .option('-n, --number <n>', 'Maximum number of jobs', parseInteger(1, 1000), 1)
     .option(
       '--wait <duration>',
-      'How long to wait for a message, up to 55s (default: 20s)',
+      'How long to wait for a job, up to 55s (default: 20s)',
       parseDurationWithin('1ms', '55s'),
     )
     .option(
@@ -28,11 +28,11 @@ export function addReceiveCommand(program: RrmqCommand): void {
       "Lease duration, 1s to 12h (default: the topic's lease duration)",
       parseDurationWithin('1s', '12h'),
     )
-    .option('--same-key', 'Lease the following messages of a key together with its first one')
+    .option('--same-key', 'Lease the following jobs of a key together with its first one')
     .details(`
-Settle each message with \`rrmq ack\`, \`nack\`, \`release\` or \`reject\` before its
+Settle each job with \`rrmq ack\`, \`nack\`, \`release\` or \`reject\` before its
 lease expires, or renew the lease with \`rrmq extend\`. An expired lease counts as
-a failure, and the message is redelivered. Exits with code 3 if no message
+a failure, and the job is redelivered. Exits with code 3 if no job
 arrives in time.
 
 Examples:
@@ -64,9 +64,9 @@ const recordWithLease = (delivery: Delivery): object => ({
 });
 
 function noMessages(topic: string): Failure {
-  const hint = `Run \`rrmq topic show ${topicArgument(topic)}\` to check for delayed or leased messages.`;
+  const hint = `Run \`rrmq topic show ${topicArgument(topic)}\` to check for delayed or leased jobs.`;
   return new Failure(
-    `Timed out waiting for a message from topic "${topic}".`,
+    `Timed out waiting for a job from topic "${topic}".`,
     hint,
     exitCodes.notFound,
   );

@@ -10,10 +10,10 @@ interface Replayed {
 export function addReplayCommand(program: RrmqCommand): void {
   program
     .command('replay <topic> <id...>')
-    .description('Publish copies of completed messages')
+    .description('Publish copies of completed jobs')
     .option('--to <topic>', 'Destination topic (default: the same topic)')
     .details(`
-Prints the ID of each copy, and stops at the first error. The completed messages
+Prints the ID of each copy, and stops at the first error. The completed jobs
 are kept. To retry a dead letter, use \`rrmq dead redrive\` instead.
 
 ${ID_HELP}

@@ -38,23 +38,23 @@ export function addSearchCommand(program: RrmqCommand): void {
     .option('-n, --number <n>', 'Maximum number of results', parseInteger(1, 10_000), 20)
     .choice(
       '--state <state>',
-      'Only include this state; "all" omits completed messages (default: every state)',
+      'Only include this state; "all" omits completed jobs (default: every state)',
       STATE_FILTERS,
     )
     .addOption(
       new Option(
         '--exact',
-        'Only match a whole ID, dedup ID or key, which avoids scanning completed messages',
+        'Only match a whole ID, dedup ID or key, which avoids scanning completed jobs',
       ).conflicts('in'),
     );
   addFilters(addAllTopics(command))
     .details(`
-In one topic, unfinished messages and dead letters come first, followed by
-completed messages, newest first. With --all-topics or --exact, results include
+In one topic, unfinished jobs and dead letters come first, followed by
+completed jobs, newest first. With --all-topics or --exact, results include
 flows and are printed as they are found.
 
 Piped output has the ID, state, time, body, and result or last failure of each
-message. --all-topics and --exact add the topic. To export the matches, use
+job. --all-topics and --exact add the topic. To export the matches, use
 \`rrmq peek\` with the same filters. In JSON output, a flow has "kind": "flow".
 
 Examples:
@@ -113,8 +113,8 @@ async function searchTopic(
   if (!output.isTable) return output.records(rows, plainColumns);
   const wanted = filter.search === undefined ? 'the filters' : `"${filter.search}"`;
   if (rows.length > 0) await showMessageTable(session, rows, 'all');
-  else await output.note(`No message in topic "${topic}" matches ${wanted}.`);
+  else await output.note(`No job in topic "${topic}" matches ${wanted}.`);
   if (rows.length === options.number) await output.note(MORE);
   else if (!hasHistory)
-    await output.note('Acked messages are gone, because the topic has no retention.');
+    await output.note('Acked jobs are gone, because the topic has no retention.');
 }

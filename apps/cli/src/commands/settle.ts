@@ -25,22 +25,22 @@ interface SettleOptions {
 export function addSettleCommands(program: RrmqCommand): void {
   addSettle(program, {
     name: 'ack',
-    description: 'Acknowledge that messages were processed',
+    description: 'Acknowledge that jobs were processed',
     done: 'acked',
     body: ackRequest,
     examples: ['--result \'{"pages":3}\'', '--publish next-steps.json'],
   })
     .option(
       '--result <value>',
-      'Result to store, as JSON or text, if the topic has retention or the message is a flow step (default: none)',
+      'Result to store, as JSON or text, if the topic has retention or the job is a flow step (default: none)',
     )
     .option(
       '--publish <file>',
-      'Atomically publish the messages in this file, which is an array or has one {"topic": ..., "body": ...} per line; - means standard input (default: none)',
+      'Atomically publish the jobs in this file, which is an array or has one {"topic": ..., "body": ...} per line; - means standard input (default: none)',
     );
   addSettle(program, {
     name: 'nack',
-    description: 'Report messages as failed so that they are retried',
+    description: 'Report jobs as failed so that they are retried',
     done: 'nacked',
     body: (tokens, { delay: delayMs, reason }) => ({
       nack: tokens.map((token) => ({ token, delayMs, reason })),
@@ -54,7 +54,7 @@ export function addSettleCommands(program: RrmqCommand): void {
     .option('--reason <text>', 'Reason to record in the failure history (default: none)');
   addSettle(program, {
     name: 'release',
-    description: 'Return messages to the queue without counting a failure',
+    description: 'Return jobs to the queue without counting a failure',
     done: 'released',
     body: (tokens, { delay: delayMs }) => ({
       release: delayMs ? tokens.map((token) => ({ token, delayMs })) : tokens,
@@ -62,18 +62,18 @@ export function addSettleCommands(program: RrmqCommand): void {
     examples: ['--delay 5m'],
   }).option(
     '--delay <duration>',
-    'Delay before the messages are ready again, e.g. 5m (default: none)',
+    'Delay before the jobs are ready again, e.g. 5m (default: none)',
     parseDelay,
   );
   addSettle(program, {
     name: 'reject',
-    description: 'Move messages to the dead-letter queue without retrying',
+    description: 'Move jobs to the dead-letter queue without retrying',
     done: 'rejected',
     body: (tokens, { reason }) => ({ reject: tokens.map((token) => ({ token, reason })) }),
   }).option('--reason <text>', 'Reason to record in the failure history (default: none)');
   addSettle(program, {
     name: 'extend',
-    description: 'Extend the leases of messages that need more time',
+    description: 'Extend the leases of jobs that need more time',
     done: 'extended',
     body: (tokens, { lease: leaseMs }) => ({
       extend: tokens.map((token) => ({ token, leaseMs })),
@@ -101,14 +101,14 @@ async function ackRequest(
     options.result === undefined ? undefined : valueOf(io, options.result, 'The result');
   if (options.publish === undefined) return { ack: [{ token, result }] };
   const { messages: publish } = await readMessageFile<FollowUp>(io, options.publish, {
-    noun: 'Message',
+    noun: 'Job',
     problemOf: ({ messages = null, ...others }) => {
       const [unknown] = Object.keys(others);
       if (unknown !== undefined) return `has the unknown field "${unknown}"`;
       const parsed = parseBody(settleBodySchema, { ack: [{ token, publish: messages }] });
       return parsed.ok ? undefined : parsed.text.replace(/^ack\.0\.publish/, 'messages');
     },
-    hint: 'Nothing was acked. Write each message like {"topic": "emails", "body": {"to": "ada"}}.',
+    hint: 'Nothing was acked. Write each job like {"topic": "emails", "body": {"to": "ada"}}.',
   });
   return { ack: [{ token, result, publish }] };
 }
@@ -125,7 +125,7 @@ export const LEASE_TOKEN_VARIABLE = 'RRMQ_LEASE_TOKEN';
 export function addProgressCommand(program: RrmqCommand): void {
   program
     .command('progress <topic>')
-    .description('Report the progress of a leased message')
+    .description('Report the progress of a leased job')
     .argument('<value>', 'Progress as JSON or text, up to 4 KiB')
     .argument('[token]', `Lease token, which defaults to ${LEASE_TOKEN_VARIABLE}`, parseToken)
     .details(`
@@ -174,14 +174,14 @@ function addSettle(program: RrmqCommand, verb: Verb): Command {
     .argument('<token...>', 'Lease tokens printed by `rrmq receive`', collectTokens)
     .details(`
 Put -- before the tokens, because a token can start with a dash. It is safe to
-repeat the command. If some tokens fail, the messages for the remaining tokens
+repeat the command. If some tokens fail, the jobs for the remaining tokens
 are still ${done}.
 
 Examples:
   $ rrmq ${name} orders -- "$token"${more}`)
     .runConnected(async (session, topic: string, tokens: string[], options: SettleOptions) => {
       const count = await settle(session, topic, name, await body(tokens, options, session.io));
-      await session.output.note(`${capitalize(done)} ${formatQuantity(count, 'message')}.`);
+      await session.output.note(`${capitalize(done)} ${formatQuantity(count, 'job')}.`);
     });
 }
 
@@ -214,7 +214,7 @@ function settleFailure(
   total: number,
 ): Failure {
   const codes = new Set(failed.map((settlement) => (settlement.ok ? '' : settlement.code)));
-  const what = `Cannot ${verb} ${failed.length} of ${formatQuantity(total, 'message')} in topic "${topic}". [${[...codes].join(', ')}]`;
+  const what = `Cannot ${verb} ${failed.length} of ${formatQuantity(total, 'job')} in topic "${topic}". [${[...codes].join(', ')}]`;
   return new Failure(what, settleHint(codes, topicArgument(topic)));
 }
 
@@ -223,8 +223,8 @@ function settleHint(codes: ReadonlySet<string>, topic: string): string {
   if (codes.has('lease-lost')) {
     return 'The lease has expired. Next time, pass a longer --lease to `rrmq receive`, or run `rrmq extend` before the lease expires.';
   }
-  if (codes.has('cancelled')) return 'The message was canceled, so there is nothing left to do.';
+  if (codes.has('cancelled')) return 'The job was canceled, so there is nothing left to do.';
   return codes.has('settled-otherwise')
-    ? 'The message was already settled in a different way, so there is nothing left to do.'
-    : 'A message in --publish was rejected, so nothing was published and the lease is still held. Check the topics with `rrmq topic ls`, then ack again.';
+    ? 'The job was already settled in a different way, so there is nothing left to do.'
+    : 'A job in --publish was rejected, so nothing was published and the lease is still held. Check the topics with `rrmq topic ls`, then ack again.';
 }

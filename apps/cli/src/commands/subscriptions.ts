@@ -32,17 +32,17 @@ export function addSubscriptionCommands(topic: RrmqCommand): void {
 function addSubscribe(topic: RrmqCommand): void {
   topic
     .command('subscribe')
-    .description('Copy new messages from a source topic into a topic (fan-out)')
+    .description('Copy new jobs from a source topic into a topic (fan-out)')
     .argument('<topic>', 'Topic that receives the copies')
-    .argument('<source>', 'Topic to copy messages from')
+    .argument('<source>', 'Topic to copy jobs from')
     .repeatable(
       '--filter <name=value>',
-      'Only copy messages with this attribute (repeatable)',
+      'Only copy jobs with this attribute (repeatable)',
       collectFilter,
     )
     .option(
       '--match <json>',
-      'Only copy messages whose "attributes" or "body" match a pattern (default: any message)',
+      'Only copy jobs whose "attributes" or "body" match a pattern (default: any job)',
       parseMatch,
     )
     .choice(
@@ -57,9 +57,9 @@ function addSubscribe(topic: RrmqCommand): void {
     .option('--record-source', 'Describe the original in a typed attribute of each copy')
     .option('--keep-if-missing', 'Keep the subscription while the subscriber does not exist')
     .details(`
-A message matches if it has every attribute in the filter, each with one of the
+A job matches if it has every attribute in the filter, each with one of the
 listed values. Subscribing again replaces all of these options. The source
-topic keeps the original messages unless its --on-copied setting is "remove".
+topic keeps the original jobs unless its --on-copied setting is "remove".
 
 Examples:
   $ rrmq topic subscribe audit orders
@@ -77,7 +77,7 @@ Examples:
       if (!output.isInteractive) return output.record(subscription, columns);
       const only = filterText(subscription) && ` that matches ${filterText(subscription)}`;
       return output.note(
-        `Topic "${name}" now receives a copy of each new message in "${source}"${only}.`,
+        `Topic "${name}" now receives a copy of each new job in "${source}"${only}.`,
       );
     });
 }
@@ -85,9 +85,9 @@ Examples:
 function addUnsubscribe(topic: RrmqCommand): void {
   topic
     .command('unsubscribe')
-    .description('Remove a subscription, keeping the messages already copied')
+    .description('Remove a subscription, keeping the jobs already copied')
     .argument('<topic>', 'Topic that receives the copies')
-    .argument('<source>', 'Topic to copy messages from')
+    .argument('<source>', 'Topic to copy jobs from')
     .details(`
 Examples:
   $ rrmq topic unsubscribe emails orders`)

@@ -20,13 +20,13 @@ interface TailOptions {
 export function addTailCommand(program: RrmqCommand): void {
   program
     .command('tail <topic>')
-    .description('Print new messages as they arrive, without removing them')
-    .option('-n, --number <n>', 'Number of recent messages to show first', parseInteger(0, 1e6), 10)
+    .description('Print new jobs as they arrive, without removing them')
+    .option('-n, --number <n>', 'Number of recent jobs to show first', parseInteger(0, 1e6), 10)
     .option('--interval <duration>', 'Polling interval (default: 500ms)', parseDuration, 500)
     .details(`
-Runs until you press Ctrl-C, and does not affect consumers. Messages that are
+Runs until you press Ctrl-C, and does not affect consumers. Jobs that are
 published and acknowledged between two polls cannot be shown. The command
-reports on standard error how many messages it missed.
+reports on standard error how many jobs it missed.
 
 Examples:
   $ rrmq tail orders
@@ -56,7 +56,7 @@ async function tail(session: Session, name: string, options: TailOptions): Promi
     if (missed > 0)
       await write(
         io.stderr,
-        `(Skipped ${formatQuantity(missed, 'message')} that had already left the topic.)\n`,
+        `(Skipped ${formatQuantity(missed, 'job')} that had already left the topic.)\n`,
       );
   });
 }

@@ -13,7 +13,7 @@ import { reportChange, withCascade } from './cascades.ts';
 export function addDelete(topic: RrmqCommand): void {
   topic
     .command('delete <topic...>')
-    .description('Delete topics and all their messages')
+    .description('Delete topics and all their jobs')
     .option('--yes', 'Skip the confirmation prompt')
     .option('--dry-run', 'Show what would be deleted without deleting it')
     .details(`

@@ -27,7 +27,7 @@ interface Bounds {
 const SOON_MS = 3_600_000;
 
 /** The question to ask after printing the results of `findLosses` as warnings. */
-export const LOSSES_QUESTION = 'Change the settings and delete the messages in the warnings above?';
+export const LOSSES_QUESTION = 'Change the settings and delete the jobs in the warnings above?';
 
 const isLower = (after: Bound, before: Bound): after is number =>
   (after ?? Infinity) < (before ?? Infinity);
@@ -116,7 +116,7 @@ function historyLosses({ settings, stats }: TopicInfo, { retention }: DeletingSe
     losses.push(`gets a retention limit of ${formatMessages(maxMessages)}, which deletes ${lost}`);
   }
   if (isLower(maxBytes, settings.retention.maxBytes) && maxBytes < completedBytes) {
-    const lost = `at least ${formatBytes(completedBytes - maxBytes)} of completed messages`;
+    const lost = `at least ${formatBytes(completedBytes - maxBytes)} of completed jobs`;
     losses.push(`gets a retention limit of ${formatBytes(maxBytes)}, which deletes ${lost}`);
   }
   return losses;
@@ -204,7 +204,7 @@ async function expiryLoss(
   const expiring = await countExpiring(session, topic);
   if (expiring === 0) return undefined;
   const lost = expiring === undefined ? `up to ${formatMessages(live)}` : formatMessages(expiring);
-  return `stops dead-lettering expired messages, which deletes ${lost} on expiry`;
+  return `stops dead-lettering expired jobs, which deletes ${lost} on expiry`;
 }
 
 /** Topics up to this size are read in a few requests. Statistics do not show which messages have a TTL. */

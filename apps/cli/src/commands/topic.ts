@@ -54,9 +54,9 @@ Examples:
 function addList(topic: RrmqCommand): void {
   topic
     .command('ls')
-    .description('List topics with their message counts, oldest first')
+    .description('List topics with their job counts, oldest first')
     .details(`
-Retrying messages are part of the delayed ones. Rates are averages over the last
+Retrying jobs are part of the delayed ones. Rates are averages over the last
 minute. Piped output contains only the topic names. Use -o json or -o jsonl to
 get the counts, or \`rrmq top\` for a live view.
 
@@ -130,7 +130,7 @@ function addShow(topic: RrmqCommand): void {
     .description("Show a topic's settings and counts, and what holds it back")
     .details(`
 Settings that are off by default, such as retention, rate limits and tags, are
-shown only if they are set. "Held back" counts ready messages that a limit is
+shown only if they are set. "Held back" counts ready jobs that a limit is
 blocking.
 
 Examples:
@@ -300,7 +300,7 @@ function addSet(topic: RrmqCommand): void {
     .command('set <topic>')
     .description("Change a topic's settings")
     .option('--dry-run', 'Show what would change without changing it')
-    .option('--yes', 'Skip the confirmation prompt for settings that delete messages');
+    .option('--yes', 'Skip the confirmation prompt for settings that delete jobs');
   addSettingOptions(set)
     .repeatable('--remove-tag <name>', 'Remove a tag (repeatable)', collectKeys)
     .repeatable(
@@ -311,7 +311,7 @@ function addSet(topic: RrmqCommand): void {
     .details(`
 Settings that you omit keep their current values. Pass "default" to reset a
 numeric setting to the default shown above, or "none" to remove a limit.
-The command asks for confirmation if the new settings delete stored messages,
+The command asks for confirmation if the new settings delete stored jobs,
 for example because retention is lowered or dead letters get a limit.
 
 Examples:

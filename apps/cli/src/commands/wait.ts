@@ -23,10 +23,10 @@ export function addWaitTimeout(command: RrmqCommand): RrmqCommand {
 export function addWaitCommand(program: RrmqCommand): void {
   const command = program
     .command('wait <topic> <id>')
-    .description('Wait until a message is completed, and print its result');
+    .description('Wait until a job is completed, and print its result');
   addWaitTimeout(command)
     .details(`
-The topic needs retention. The command exits with code 1 if the message becomes
+The topic needs retention. The command exits with code 1 if the job becomes
 a dead letter or expires, and with code 3 if it was canceled or is gone. It also
 exits with code 1 if the job completed but its result could not be stored.
 
@@ -39,7 +39,7 @@ Examples:
       if (options.waitTimeout === undefined)
         await requireContact(
           session.client.topics.get(topic, session.call),
-          `message ${id}`,
+          `job ${id}`,
           `rrmq wait ${topicArgument(topic)} ${idArgument(id)}`,
         );
       await waitForResult(session, topic, id, options);
@@ -75,13 +75,13 @@ export async function waitForResult(
           'Change the handler so that it returns a result that can be stored.',
         );
       if (!(error instanceof JobFailed))
-        throw unfinished(error, `message ${id}`, `rrmq wait ${address}`);
+        throw unfinished(error, `job ${id}`, `rrmq wait ${address}`);
       const hint = error.job.removed
         ? 'The job no longer exists. To retry it, publish it again.'
         : `Run \`rrmq show ${address}\` to see its failure history.`;
       throw new Failure(onOneLine(error.message), hint);
     });
-  await printResult(output, { topic, id, result }, `Message ${id} completed without a result.`);
+  await printResult(output, { topic, id, result }, `Job ${id} completed without a result.`);
 }
 
 /** Replaces an error that only ended the wait with one that says how to resume. Returns other errors unchanged. */

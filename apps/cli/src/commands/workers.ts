@@ -6,11 +6,11 @@ import { formatSince } from '../units.ts';
 export function addWorkersCommand(program: RrmqCommand): void {
   program
     .command('workers')
-    .description('List the connected workers and the messages that they hold')
+    .description('List the connected workers and the jobs that they hold')
     .option('--topic <topic>', 'Only list the workers of this topic (default: all topics)')
     .details(`
 The leader keeps this list in memory, so the counts restart after a failover.
-Use -o json to get each worker's address and the IDs of its messages. To name
+Use -o json to get each worker's address and the IDs of its jobs. To name
 the workers of \`rrmq work\` and \`rrmq forward\`, pass --name to those commands.
 
 Examples:

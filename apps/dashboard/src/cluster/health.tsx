@@ -17,7 +17,7 @@ function healthOf(sample: ClusterSample) {
   const online = members.filter(({ report }) => report !== undefined).length;
   const count = `${online} of ${plural(members.length, 'node')} online`;
   if (leader === undefined) {
-    return { tone: 'bad', text: `No leader. Messages cannot be published or received. ${count}.` };
+    return { tone: 'bad', text: `No leader. Jobs cannot be published or received. ${count}.` };
   }
   const tone = online < members.length ? 'warn' : 'good';
   return { tone, count, text: `Node ${leader.id} is the leader. ${count}.` };

@@ -86,9 +86,7 @@ export function MemberActions({ member, isLeader }: { member: WatchedMember; isL
               submit={transfer}
               onClose={onClose}
             >
-              <p>
-                Requests wait briefly while the current leader hands over. No messages are lost.
-              </p>
+              <p>Requests wait briefly while the current leader hands over. No jobs are lost.</p>
             </Dialog>
           )}
         />

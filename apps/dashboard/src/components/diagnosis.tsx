@@ -10,7 +10,7 @@ export function DiagnosisBanner({ topic, diagnosis }: { topic: string; diagnosis
       <p>
         <b>{summary}</b> {advice}{' '}
         {messageId !== undefined && (
-          <a href={messageHref(topic, messageId)}>View message {messageId}</a>
+          <a href={messageHref(topic, messageId)}>View job {messageId}</a>
         )}
         {subscriber !== undefined && <a href={topicHref(subscriber)}>View the subscriber</a>}
       </p>

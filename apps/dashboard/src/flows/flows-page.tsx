@@ -89,8 +89,8 @@ function NoFlows({ state, after, nextCursor }: Query & FlowPage) {
   return (
     <Empty title="No flows.">
       <p>
-        A flow is a set of messages in which each step waits for the steps that it depends on.
-        Publish one from a terminal:
+        A flow is a set of jobs in which each step waits for the steps that it depends on. Publish
+        one from a terminal:
       </p>
       <CommandLine line={curlLine('POST', 'flows', EXAMPLE)} />
     </Empty>

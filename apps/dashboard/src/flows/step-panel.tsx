@@ -124,7 +124,7 @@ function Links({ step: { topic, id, state }, isRetained }: { step: Step; isRetai
           <Name text={topic} />
         </a>
       </dd>
-      <dt>Message</dt>
+      <dt>Job</dt>
       <dd>
         {state === 'removed' || (state === 'completed' && !isRetained) ? (
           id

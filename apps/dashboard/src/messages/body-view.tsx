@@ -40,7 +40,7 @@ export function BodyView({ message, fileName }: { message: Content; fileName: st
       </div>
       {isJson && !isRaw && <JsonTree source={bodyText} />}
       {imageType && !isRaw && (
-        <img class="picture" alt="Message body" src={`data:${imageType};base64,${bodyBase64}`} />
+        <img class="picture" alt="Job body" src={`data:${imageType};base64,${bodyBase64}`} />
       )}
       {(isRaw || (!isJson && !imageType)) && <pre>{plain}</pre>}
     </section>

@@ -56,7 +56,7 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
       {open?.action === 'download' && (
         <DownloadDialog
           name={`${topic}.jsonl`}
-          lineNoun="message"
+          lineNoun="job"
           load={(signal) => loadLines({ topic, chosen: open.chosen }, signal)}
           onClose={close}
         />

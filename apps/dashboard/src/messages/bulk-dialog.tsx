@@ -35,14 +35,14 @@ export const ACTIONS = {
     suffix: '',
     done: 'Redrove',
     meaning:
-      'Redriven messages leave the dead-letter queue and run again. Their original IDs keep working, and their recorded steps are kept.',
+      'Redriven jobs leave the dead-letter queue and run again. Their original IDs keep working, and their recorded steps are kept.',
   },
   replay: {
     label: 'Replay',
     verb: 'Replay',
     suffix: '',
     done: 'Replayed',
-    meaning: 'A copy of each message is published with a new ID. The completed messages are kept.',
+    meaning: 'A copy of each job is published with a new ID. The completed jobs are kept.',
   },
   'run-now': {
     label: 'Run now',
@@ -50,22 +50,21 @@ export const ACTIONS = {
     suffix: ' now',
     done: 'Queued',
     meaning:
-      'The messages become ready without waiting for the rest of their delay. They keep their failure counts, so fix the cause of any failures first.',
+      'The jobs become ready without waiting for the rest of their delay. They keep their failure counts, so fix the cause of any failures first.',
   },
   reject: {
     label: 'Reject',
     verb: 'Reject',
     suffix: '',
     done: 'Rejected',
-    meaning:
-      'Rejected messages move to the dead-letter queue. Any active leases on them are canceled.',
+    meaning: 'Rejected jobs move to the dead-letter queue. Any active leases on them are canceled.',
   },
   delete: {
     label: 'Delete',
     verb: 'Delete',
     suffix: '',
     done: 'Deleted',
-    meaning: 'Deleted messages cannot be recovered. Any active leases on them are canceled.',
+    meaning: 'Deleted jobs cannot be recovered. Any active leases on them are canceled.',
   },
 } as const;
 
@@ -120,9 +119,9 @@ function usePreview(topic: string, action: Action, chosen: MessageSelection): Pr
 /** Describes the selection, such as `3 ready messages that match “x”`. The count is omitted until it is known. */
 function describeSelection(chosen: MessageSelection, { count, isComplete }: Preview): string {
   const { ids, state, search, in: field = 'anywhere' } = chosen;
-  if (ids?.length === 1) return `message ${ids[0]}`;
+  if (ids?.length === 1) return `job ${ids[0]}`;
   const kind = ids === undefined ? state : 'selected';
-  const noun = { all: 'message', dead: 'dead letter' }[kind] ?? `${kind} message`;
+  const noun = { all: 'job', dead: 'dead letter' }[kind] ?? `${kind} job`;
   const what = isComplete ? plural(count, noun) : `${noun}s`;
   if (search === undefined) return ids === undefined && count > 1 ? `all ${what}` : what;
   return `${what} matching “${search}”${field === 'anywhere' ? '' : ` in the ${field}`}`;
@@ -133,8 +132,8 @@ function Count({ topic, preview }: { topic: string; preview: Preview }) {
   if (error !== undefined) return <Problem error={error} />;
   return (
     <p class="banner" role="status">
-      {isComplete ? 'This affects' : 'Counting… So far, this affects'}{' '}
-      <b>{plural(count, 'message')}</b> in <bdi>{topic}</bdi>.
+      {isComplete ? 'This affects' : 'Counting… So far, this affects'} <b>{plural(count, 'job')}</b>{' '}
+      in <bdi>{topic}</bdi>.
     </p>
   );
 }
@@ -143,13 +142,13 @@ function resultOf(action: Action, totals: BulkTotals): string {
   const { matched, changed, blocked } = totals;
   const why = republishes(action)
     ? 'the destination topic is paused or full'
-    : 'the message state changed';
+    : 'the job state changed';
   const refused = matched - changed - blocked;
   const skipped = refused > 0 ? ` Skipped ${formatCount(refused)} because ${why}.` : '';
   const waiting =
     blocked > 0 ? ` Skipped ${formatCount(blocked)} that must wait for another job.` : '';
   return withCascade(
-    `${ACTIONS[action].done} ${plural(changed, 'message')}.${skipped}${waiting}`,
+    `${ACTIONS[action].done} ${plural(changed, 'job')}.${skipped}${waiting}`,
     totals,
   );
 }
@@ -208,7 +207,7 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
         <>
           <progress aria-label="Progress" value={done.step.progress} />
           <p>
-            {past} {plural(done.totals.changed, 'message')} so far. Keep this dialog open until the
+            {past} {plural(done.totals.changed, 'job')} so far. Keep this dialog open until the
             operation finishes.
           </p>
         </>
@@ -242,7 +241,7 @@ function ActionFields({
 
 export function ReasonField() {
   return (
-    <Field label="Reason" hint="Recorded in the history of each message.">
+    <Field label="Reason" hint="Recorded in the history of each job.">
       <input name="reason" autocomplete="off" />
     </Field>
   );

@@ -50,10 +50,10 @@ function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
     const body = encodeMessage(content, changedFields(form, message));
     if (body === '{}') return 'No changes to save.';
     await patch(props, body);
-    return 'Message updated.';
+    return 'Job updated.';
   };
   return (
-    <Dialog title={`Edit message ${message.id}`} action="Save" submit={submit} onClose={onClose}>
+    <Dialog title={`Edit job ${message.id}`} action="Save" submit={submit} onClose={onClose}>
       <MessageFields original={message}>
         <NumberField name="priority" label="Priority" value={message.priority} required />
       </MessageFields>
@@ -83,7 +83,7 @@ function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
         )}
       </div>
       <p class="muted">
-        A new delay or time to live starts when you save. The message keeps its ID and key.
+        A new delay or time to live starts when you save. The job keeps its ID and key.
       </p>
     </Dialog>
   );

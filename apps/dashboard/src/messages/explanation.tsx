@@ -11,7 +11,7 @@ const DEAD_LETTER_REASONS = {
   failures: "it reached the topic's failure limit",
   rejected: 'it was rejected',
   expired: 'it expired before it was processed',
-  overflow: 'the topic was full and needed space for newer messages',
+  overflow: 'the topic was full and needed space for newer jobs',
 };
 
 function deathText(
@@ -55,13 +55,13 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
   const explanations = {
     dead:
       diagnosis?.cause === 'blocked-by-failure'
-        ? 'This message is in the dead-letter queue.'
-        : `This message is in the dead-letter queue because ${death && deathText(death.reason, message)}.`,
-    leased: `${runningText(message)} The lease expires in ${state === 'leased' && formatAge(until)} unless the consumer settles the message or extends the lease.`,
-    delayed: `This message is delayed for another ${state === 'delayed' && formatAge(until)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
-    waiting: `This message is waiting for ${plural(message.waitingFor ?? 0, 'step')} of its flow`,
-    completed: `This message was completed in ${formatDuration(runMsOf(message) ?? 0)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
-    ready: 'This message is ready to be delivered.',
+        ? 'This job is in the dead-letter queue.'
+        : `This job is in the dead-letter queue because ${death && deathText(death.reason, message)}.`,
+    leased: `${runningText(message)} The lease expires in ${state === 'leased' && formatAge(until)} unless the consumer settles the job or extends the lease.`,
+    delayed: `This job is delayed for another ${state === 'delayed' && formatAge(until)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
+    waiting: `This job is waiting for ${plural(message.waitingFor ?? 0, 'step')} of its flow`,
+    completed: `This job was completed in ${formatDuration(runMsOf(message) ?? 0)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
+    ready: 'This job is ready to be delivered.',
   };
   return (
     <p class={`banner ${TONES[state] ?? ''}`}>
@@ -78,7 +78,7 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
         <>
           {' '}
           <a href={topicHref(topic.name, { search: key, in: 'key' })}>
-            Earlier messages with the same key
+            Earlier jobs with the same key
           </a>{' '}
           are delivered first{keyConcurrencyText(topic.settings, key)}.
         </>
@@ -91,8 +91,8 @@ function runningText(message: Loaded['message']): string {
   const ms = runMsOf(message);
   const on = message.worker === undefined ? '' : ` on worker “${firstLineOf(message.worker)}”`;
   return ms === undefined
-    ? `This message is leased to a consumer${on}.`
-    : `This message is leased, and has been running for ${formatDuration(ms)}${on}.`;
+    ? `This job is leased to a consumer${on}.`
+    : `This job is leased, and has been running for ${formatDuration(ms)}${on}.`;
 }
 
 function keyConcurrencyText({ keys }: TopicBody['settings'], key: string): string {

@@ -73,7 +73,7 @@ export function MessageList({ topic, query }: Props) {
   // The list does not reflect a search that was typed but not submitted, so it is unclear which messages the user means.
   const isAmbiguous = isSearchEdited && ids.length === 0;
   return (
-    <section class="card flush" aria-label="Messages">
+    <section class="card flush" aria-label="Jobs">
       <div class="toolbar">
         <States topic={topic} query={query} />
         <SearchForm
@@ -131,8 +131,8 @@ function countText({ topic, query }: Props, { messages, cursor, total }: Found):
       : total;
   const isWhole = cursor === null && query.after === undefined;
   if (isWhole || all === undefined || all.count < messages.length)
-    return plural(messages.length, 'message');
-  return `${messages.length} of ${all.complete ? '' : 'at least '}${plural(all.count, 'message')}`;
+    return plural(messages.length, 'job');
+  return `${messages.length} of ${all.complete ? '' : 'at least '}${plural(all.count, 'job')}`;
 }
 
 function Order({ topic: { name }, query }: Props) {
@@ -144,11 +144,11 @@ function Pager({ topic, query, found }: Props & { readonly found: Found }) {
   const { name } = topic;
   const { cursor, isSearching } = found;
   return (
-    <nav class="pager" aria-label="Message pagination">
+    <nav class="pager" aria-label="Job pagination">
       <span class="muted" role="status">
         {isSearching
           ? 'Searching…'
-          : `Showing ${countText({ topic, query }, found)}, ${orderOf(query)} first. Viewing does not consume messages.`}
+          : `Showing ${countText({ topic, query }, found)}, ${orderOf(query)} first. Viewing does not consume jobs.`}
       </span>
       <button class="quiet" onClick={noteChange}>
         Refresh
@@ -167,7 +167,7 @@ function Pager({ topic, query, found }: Props & { readonly found: Found }) {
 function scopeText(ids: readonly string[], { search, state }: Query, isAmbiguous: boolean): string {
   if (ids.length > 0) return `${ids.length} selected:`;
   if (isAmbiguous) return 'Submit the search to use these actions:';
-  return `All ${search === undefined ? '' : 'matching '}${state === undefined ? '' : `${state} `}messages, on all pages:`;
+  return `All ${search === undefined ? '' : 'matching '}${state === undefined ? '' : `${state} `}jobs, on all pages:`;
 }
 
 /** Returns the states that the selected messages may be in. */
@@ -242,7 +242,7 @@ function SearchForm(props: Props & { readonly onEdit: (isEdited: boolean) => voi
       <input
         name="search"
         type="search"
-        aria-label="Search messages"
+        aria-label="Search jobs"
         placeholder={
           query.state === 'completed' ? 'Body, result, worker…' : 'Order number, key, error…'
         }
@@ -262,10 +262,10 @@ function SearchForm(props: Props & { readonly onEdit: (isEdited: boolean) => voi
 
 function NoRetention({ topic }: { topic: TopicBody }) {
   return (
-    <Empty title="This topic does not keep completed messages.">
+    <Empty title="This topic does not keep completed jobs.">
       <p>
-        Turn on retention to keep acked messages with their results and timings. You can then search
-        and replay them here.
+        Turn on retention to keep acked jobs with their results and timings. You can then search and
+        replay them here.
       </p>
       {may('manage', topic.name) && (
         <DialogButton
@@ -285,26 +285,24 @@ function NoMessages({ topic, query }: Props) {
   const { name, stats, settings } = topic;
   if (query.state === 'completed' && !settings.retention) return <NoRetention topic={topic} />;
   const { expired, overflow, purged } = stats.discarded;
-  if (query.after !== undefined) return <Empty title="No more messages." />;
+  if (query.after !== undefined) return <Empty title="No more jobs." />;
   if (query.search !== undefined) {
     return (
-      <Empty title={`No ${query.state ?? ''} messages match your search.`}>
+      <Empty title={`No ${query.state ?? ''} jobs match your search.`}>
         {query.state !== undefined && (
           <p>
             <a href={topicHref(name, { ...query, state: undefined })}>
-              Search unfinished messages and dead letters
+              Search unfinished jobs and dead letters
             </a>
           </p>
         )}
         {query.state !== 'completed' && settings.retention && (
           <p>
-            <a href={topicHref(name, { ...query, state: 'completed' })}>
-              Search completed messages
-            </a>
+            <a href={topicHref(name, { ...query, state: 'completed' })}>Search completed jobs</a>
           </p>
         )}
         <p>
-          Messages that have left the topic cannot be searched. Totals for this topic:{' '}
+          Jobs that have left the topic cannot be searched. Totals for this topic:{' '}
           {formatCount(stats.acked)} acked, {formatCount(expired)} discarded on expiry,{' '}
           {formatCount(overflow)} dropped on overflow, {formatCount(purged)} purged or deleted, and{' '}
           {formatCount(stats.redriven)} redriven.
@@ -313,9 +311,9 @@ function NoMessages({ topic, query }: Props) {
     );
   }
   if (query.state !== undefined && query.state !== 'ready')
-    return <Empty title={`No ${query.state} messages.`} />;
+    return <Empty title={`No ${query.state} jobs.`} />;
   return (
-    <Empty title="No messages to process.">
+    <Empty title="No jobs to process.">
       <p>Publish one from this page or from a terminal:</p>
       <CommandLine
         line={curlLine('POST', `${topicPath(name)}/messages`, '{"body":{"hello":"world"}}')}

@@ -42,11 +42,11 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
         {seen && <MessageActions {...seen} />}
       </div>
       {hasCode(error, 'unknown-message') ? (
-        <Empty title="Message not found.">
+        <Empty title="Job not found.">
           <p>
-            The message may have been cancelled or discarded. An acked message is kept only within
-            its topic's <a href={topicHref(name, { state: 'completed' })}>retention</a>. If the job
-            was redriven or moved, use the ID that it was published with, or{' '}
+            The job may have been cancelled or discarded. An acked job is kept only within its
+            topic's <a href={topicHref(name, { state: 'completed' })}>retention</a>. If the job was
+            redriven or moved, use the ID that it was published with, or{' '}
             <a href={searchHref({ search: id })}>search all topics</a>.
           </p>
         </Empty>
@@ -61,7 +61,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           )}
           {seen.isGone ? (
             <p class="banner warn">
-              This message is no longer in its topic. This page shows its last known state.
+              This job is no longer in its topic. This page shows its last known state.
             </p>
           ) : (
             <Explanation {...seen} />
@@ -90,7 +90,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
 function Whereabouts({ message, topic }: Loaded) {
   return (
     <p class="muted">
-      This job was redriven or moved, and continues as message {message.id} in{' '}
+      This job was redriven or moved, and continues as job {message.id} in{' '}
       <a href={topicHref(topic.name)}>
         <Name text={topic.name} />
       </a>

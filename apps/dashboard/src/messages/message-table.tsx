@@ -230,14 +230,14 @@ export function MessageTable({ topic, state, messages, ids, onChoose }: Props) {
   const toggle = (id: string) =>
     onChoose(ids.includes(id) ? ids.filter((each) => each !== id) : [...ids, id]);
   return (
-    <div class="scrolls" role="region" aria-label="Message table" tabIndex={0}>
+    <div class="scrolls" role="region" aria-label="Job table" tabIndex={0}>
       <table class="messages stacks">
         <thead>
           <tr>
             <td>
               <input
                 type="checkbox"
-                aria-label="Select all messages on this page"
+                aria-label="Select all jobs on this page"
                 checked={isAll}
                 onChange={() => onChoose(isAll ? [] : messages.map(({ id }) => id))}
               />
@@ -252,7 +252,7 @@ export function MessageTable({ topic, state, messages, ids, onChoose }: Props) {
               <td>
                 <input
                   type="checkbox"
-                  aria-label={`Select message ${row.id}`}
+                  aria-label={`Select job ${row.id}`}
                   checked={ids.includes(row.id)}
                   onChange={() => toggle(row.id)}
                 />

@@ -64,10 +64,10 @@ export function PublishDialog({ topic, original, onClose }: Props) {
     });
     const [{ id, duplicate, replaced } = {}] = messages;
     // The original may be the job that has the deduplication ID, so it must not be deleted.
-    if (replaced) return `Replaced message ${id}.`;
+    if (replaced) return `Replaced job ${id}.`;
     if (duplicate && textOf(form, 'dedupId') !== '')
-      return `Published nothing, because message ${id} has the same deduplication ID.`;
-    const result = `Published message ${id}.`;
+      return `Published nothing, because job ${id} has the same deduplication ID.`;
+    const result = `Published job ${id}.`;
     if (original === undefined || !form.has('replaces')) return result;
     const state = original.state === 'completed' ? 'completed' : 'all';
     const removal = { action: 'delete', state, ids: [original.id] };

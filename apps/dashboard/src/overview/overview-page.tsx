@@ -83,7 +83,7 @@ function FirstSteps() {
   }
   const steps = {
     'Create a topic': curlLine('PUT', 'topics/orders'),
-    'Publish a message': curlLine('POST', 'topics/orders/messages', '{"body":{"order":1}}'),
+    'Publish a job': curlLine('POST', 'topics/orders/messages', '{"body":{"order":1}}'),
     'Start a worker': workLine(),
   };
   return (

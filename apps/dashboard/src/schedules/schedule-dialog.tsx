@@ -96,7 +96,7 @@ function ScheduledMessageFields({ message }: { message: Schedule['message'] | un
   const { key = '', priority, delayMs, ttlMs } = message ?? {};
   return (
     <fieldset>
-      <legend>Message</legend>
+      <legend>Job</legend>
       <MessageFields original={message} rows={4}>
         <Field label="Key">
           <input name="key" defaultValue={key} {...VERBATIM} />

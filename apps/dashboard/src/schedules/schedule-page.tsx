@@ -116,12 +116,12 @@ function RunDialog({ name, topic, onClose }: DialogProps & Schedule) {
   const [options] = useState(() => idempotent());
   const submit = async () => {
     const { id } = await call<'runSchedule'>(`${schedulePath(name)}/run`, options);
-    return `Published message ${id}.`;
+    return `Published job ${id}.`;
   };
   return (
     <Dialog title={`Run ${name} now?`} action="Run" submit={submit} onClose={onClose}>
       <p>
-        This publishes the schedule's message to <bdi>{topic}</bdi>. Upcoming runs are not affected.
+        This publishes the schedule's job to <bdi>{topic}</bdi>. Upcoming runs are not affected.
       </p>
     </Dialog>
   );
@@ -142,7 +142,7 @@ function DeleteDialog(props: DialogProps & Managed) {
       submit={submit}
       onClose={onClose}
     >
-      <p>This permanently deletes the schedule. Messages that were already published are kept.</p>
+      <p>This permanently deletes the schedule. Jobs that were already published are kept.</p>
     </Dialog>
   );
 }
@@ -205,7 +205,7 @@ function Runs({ topic, runs, counts }: Schedule) {
           <table class="stacks">
             <thead>
               <tr>
-                {['Outcome', 'Message', 'Ran', 'Scheduled for'].map((title) => (
+                {['Outcome', 'Job', 'Ran', 'Scheduled for'].map((title) => (
                   <th key={title}>{title}</th>
                 ))}
               </tr>

@@ -57,8 +57,7 @@ export function SchedulesPage({ query: { topic, filter, after } }: { query: Quer
       {isEmpty && (
         <Empty title={filter === 'failing' ? 'No failing schedules.' : 'No schedules.'}>
           <p>
-            A schedule publishes a message to a topic on a cron schedule, at a fixed interval, or
-            once.
+            A schedule publishes a job to a topic on a cron schedule, at a fixed interval, or once.
           </p>
         </Empty>
       )}

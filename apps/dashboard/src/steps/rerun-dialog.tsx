@@ -63,7 +63,7 @@ function explainSkipped({ to }: Rerun, progress: BulkProgress | undefined): stri
   if (matched === 0) return HAS_CHANGED;
   return blocked > 0
     ? 'The job depends on a flow step that has not completed. Redrive that step first.'
-    : `Topic "${to}" does not accept the job. Check whether it is paused, is full or has a message size limit.`;
+    : `Topic "${to}" does not accept the job. Check whether it is paused, is full or has a job size limit.`;
 }
 
 interface Props extends DialogProps {

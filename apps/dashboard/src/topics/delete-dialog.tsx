@@ -75,7 +75,7 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
     });
     go(topicsHref());
     return withCascade(
-      `Deleted topic “${topic.name}” and its ${plural(messages, 'message')}.`,
+      `Deleted topic “${topic.name}” and its ${plural(messages, 'job')}.`,
       cascade,
     );
   };
@@ -88,7 +88,7 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
       submit={submit}
       onClose={onClose}
     >
-      <p>This permanently deletes the topic and its {plural(countIn(topic, 'all'), 'message')}.</p>
+      <p>This permanently deletes the topic and its {plural(countIn(topic, 'all'), 'job')}.</p>
       <CascadeNotice result={preview.result} error={error ?? preview.error} />
       <DependentList
         title={`Runs of ${plural(schedules.length, 'schedule')} will fail until the topic is created again:`}

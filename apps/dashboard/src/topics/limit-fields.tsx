@@ -25,7 +25,7 @@ export function LimitFields({ settings, onEdit }: Props) {
         <legend>Per-key limits</legend>
         <PairFields prefix="keys" pair={keys} />
         <small class="muted">
-          Messages with the same key stay in order only if the concurrency is 1.
+          Jobs with the same key stay in order only if the concurrency is 1.
         </small>
         <label class="check">
           <input

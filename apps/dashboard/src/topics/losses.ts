@@ -49,22 +49,22 @@ async function describeRelatives(
 
 function historyLosses({ settings, stats }: TopicBody, { retention }: TopicSettingsBody): Loss[] {
   const { completed = 0, completedBytes = 0 } = stats;
-  const all = plural(completed, 'completed message');
+  const all = plural(completed, 'completed job');
   if (completed === 0) return [];
   if (retention === undefined) return [[`Turning retention off permanently deletes ${all}.`]];
   const { maxMessages, maxBytes, completedMs } = retention;
   const texts: string[] = [];
   if (isLower(maxMessages, settings.retention?.maxMessages) && maxMessages < completed)
     texts.push(
-      `The new limit permanently deletes ${plural(completed - maxMessages, 'completed message')}.`,
+      `The new limit permanently deletes ${plural(completed - maxMessages, 'completed job')}.`,
     );
   if (isLower(maxBytes, settings.retention?.maxBytes) && maxBytes < completedBytes)
     texts.push(
-      `The new limit permanently deletes at least ${sizeText(completedBytes - maxBytes)} of completed messages.`,
+      `The new limit permanently deletes at least ${sizeText(completedBytes - maxBytes)} of completed jobs.`,
     );
   if (isLower(completedMs, settings.retention?.completedMs))
     texts.push(
-      `Messages that completed more than ${durationText(completedMs)} ago are permanently deleted. The topic has ${all}.`,
+      `Jobs that completed more than ${durationText(completedMs)} ago are permanently deleted. The topic has ${all}.`,
     );
   return texts.map((text) => [text]);
 }
@@ -97,11 +97,11 @@ function liveLosses({ settings, stats }: TopicBody, after: TopicSettingsBody): L
     (isLower(maxBytes, before?.maxBytes) && maxBytes < bytes);
   const losses: Loss[] = [];
   if (overflow === 'drop-oldest' && isExceeded) {
-    const text = `The topic holds ${plural(live, 'message')} and exceeds the new limit, so the next publish permanently deletes the excess.`;
+    const text = `The topic holds ${plural(live, 'job')} and exceeds the new limit, so the next publish permanently deletes the excess.`;
     losses.push([text, [{ state: 'ready' }]]);
   }
   if (after.onExpiry === 'discard' && settings.onExpiry !== 'discard' && live > 0) {
-    const text = `Messages with a time to live are permanently deleted when they expire. The topic holds ${plural(live, 'message')}.`;
+    const text = `Jobs with a time to live are permanently deleted when they expire. The topic holds ${plural(live, 'job')}.`;
     const waiting = waitingMessages > 0 ? ([{ state: 'waiting' }] as const) : [];
     losses.push([text, [{ state: 'ready' }, { state: 'delayed' }, ...waiting]]);
   }

@@ -16,11 +16,11 @@ export async function fetchLastMove(topic: string, signal: AbortSignal): Promise
 }
 
 const PROBLEMS: Readonly<Record<string, string>> = {
-  'no-origin': 'the next message has no origin',
+  'no-origin': 'the next job has no origin',
   'unknown-target': 'the destination topic does not exist',
   paused: 'the destination topic is paused',
   'topic-full': 'the destination topic is full',
-  'message-too-large': 'the next message is too large for the destination topic',
+  'message-too-large': 'the next job is too large for the destination topic',
 };
 
 /** Shows a task that is running or has failed. */
@@ -29,20 +29,19 @@ export function LastMove({ topic, task }: { topic: string; task: Task }) {
   if (failure !== undefined) {
     return (
       <p class="banner warn">
-        The last move stopped after {plural(moved, 'message')} because{' '}
-        {PROBLEMS[failure] ?? failure}.
+        The last move stopped after {plural(moved, 'job')} because {PROBLEMS[failure] ?? failure}.
       </p>
     );
   }
   if (state !== 'running') return null;
   const cancel = async () => {
     const ended = await call<'cancelMove'>(movesPath(topic), { method: 'DELETE' });
-    return `The move was stopped after ${plural(ended.moved, 'message')}.`;
+    return `The move was stopped after ${plural(ended.moved, 'job')}.`;
   };
   return (
     <p class="banner">
-      Messages are moving to {to === undefined ? 'their origin' : <bdi>{to}</bdi>}:{' '}
-      {formatCount(moved)} of {formatCount(total)} moved.{' '}
+      Jobs are moving to {to === undefined ? 'their origin' : <bdi>{to}</bdi>}: {formatCount(moved)}{' '}
+      of {formatCount(total)} moved.{' '}
       {may('manage', topic) && <button onClick={() => act(cancel)}>Stop move</button>}
     </p>
   );
@@ -56,22 +55,22 @@ export function MoveDialog({ topic, onClose }: DialogProps & { readonly topic: T
     const text = JSON.stringify(body);
     if (text !== sent.text) Object.assign(sent, { text, options: idempotent() });
     const { total } = await call<'startMove'>(movesPath(topic.name), { ...sent.options, body });
-    return `Started moving ${plural(total, 'message')}.`;
+    return `Started moving ${plural(total, 'job')}.`;
   };
   return (
     <Dialog
-      title={`Move the ready messages of ${topic.name}`}
-      action={`Move ${plural(topic.stats.ready, 'message')}`}
+      title={`Move the ready jobs of ${topic.name}`}
+      action={`Move ${plural(topic.stats.ready, 'job')}`}
       submit={submit}
       onClose={onClose}
     >
       <Field
         label="Destination topic"
-        hint="Leave this empty to return each dead-lettered message to the topic that it came from."
+        hint="Leave this empty to return each dead-lettered job to the topic that it came from."
       >
         <input name="to" autocomplete="off" autocapitalize="off" spellcheck={false} />
       </Field>
-      <NumberField name="rate" label="Messages per second" min={1} placeholder="no limit" />
+      <NumberField name="rate" label="Jobs per second" min={1} placeholder="no limit" />
     </Dialog>
   );
 }

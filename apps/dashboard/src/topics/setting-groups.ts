@@ -12,7 +12,7 @@ const select = (...paths: SettingPath[]): TopicSetting[] =>
 
 export const RETENTION: SettingGroup = {
   title: 'Retention',
-  summary: 'The oldest completed messages are removed as soon as any limit is reached.',
+  summary: 'The oldest completed jobs are removed as soon as any limit is reached.',
   settings: select('retention.completedMs', 'retention.maxMessages', 'retention.maxBytes'),
 };
 
@@ -33,7 +33,7 @@ export const SETTING_GROUPS: readonly SettingGroup[] = [
   {
     title: 'Dead letters',
     summary:
-      'Without a dead-letter topic, failed messages stay in this topic as dead letters. The oldest ones are deleted as soon as a limit is reached.',
+      'Without a dead-letter topic, failed jobs stay in this topic as dead letters. The oldest ones are deleted as soon as a limit is reached.',
     settings: select(
       'deadRetention.maxAgeMs',
       'deadRetention.maxMessages',
@@ -57,7 +57,7 @@ export const SETTING_GROUPS: readonly SettingGroup[] = [
   },
   {
     title: 'Capacity',
-    summary: 'Dead letters and completed messages do not count toward these limits.',
+    summary: 'Dead letters and completed jobs do not count toward these limits.',
     settings: select(
       'limits.maxMessages',
       'limits.maxBytes',

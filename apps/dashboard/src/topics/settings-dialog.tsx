@@ -242,7 +242,7 @@ function Retention({
           checked={isOn}
           onInput={(event) => setOn(event.currentTarget.checked)}
         />{' '}
-        Keep completed messages with their results
+        Keep completed jobs with their results
       </label>
       {isOn && (
         <GroupFields

@@ -85,13 +85,11 @@ export function Subscriptions(props: Fetched & { readonly topic: TopicBody }) {
       )}
       {settings.onCopied === 'remove-all' && (
         <p class="muted">
-          This topic only forwards messages. It discards those that no subscriber takes.
+          This topic only forwards jobs. It discards those that no subscriber takes.
         </p>
       )}
       {settings.onCopied === 'remove' && (
-        <p class="muted">
-          Messages are removed from this topic once they are copied to a subscriber.
-        </p>
+        <p class="muted">Jobs are removed from this topic once they are copied to a subscriber.</p>
       )}
     </section>
   );
@@ -118,7 +116,7 @@ function Row({
         </a>
       </th>
       <td class="wraps wide" data-label="Filter">
-        {conditions.length === 0 && match === undefined && <span class="muted">all messages</span>}
+        {conditions.length === 0 && match === undefined && <span class="muted">all jobs</span>}
         {conditions.map(([name, values]) => (
           <div key={name}>
             <bdi>{name}</bdi> ={' '}
@@ -209,7 +207,7 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
       {existing === undefined && (
         <Field
           label="Source topic"
-          hint="New messages published to the source are copied to this topic."
+          hint="New jobs published to the source are copied to this topic."
         >
           <input
             name="source"
@@ -222,7 +220,7 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
       )}
       <Field
         label="Filter (JSON)"
-        hint="A message must have every listed attribute, with one of the listed values. Leave empty to copy all messages."
+        hint="A job must have every listed attribute, with one of the listed values. Leave empty to copy all jobs."
       >
         <input
           name="filter"
@@ -277,7 +275,7 @@ function RemoveDialog(props: DialogProps & SubscriptionBody) {
       onClose={onClose}
     >
       <p>
-        <bdi>{topic}</bdi> will stop receiving copies from <bdi>{source}</bdi>. Messages that were
+        <bdi>{topic}</bdi> will stop receiving copies from <bdi>{source}</bdi>. Jobs that were
         already copied are kept.
       </p>
     </Dialog>

@@ -70,11 +70,11 @@ function PauseDialog({ topic: { name, paused }, onClose }: Props) {
   return (
     <Dialog title="Pause or resume topic" action="Apply" submit={submit} onClose={onClose}>
       <label class="check">
-        <input type="checkbox" name="publishing" /> Pause publishing (new messages are rejected)
+        <input type="checkbox" name="publishing" /> Pause publishing (new jobs are rejected)
       </label>
       <label class="check">
         <input type="checkbox" name="receiving" defaultChecked={!isPaused} /> Pause receiving
-        (consumers can still settle leased messages)
+        (consumers can still settle leased jobs)
       </label>
     </Dialog>
   );
@@ -93,18 +93,18 @@ function PurgeDialog({ topic, onClose }: Props) {
   const preview = useDryRun((signal) => purge({ ...DRY_RUN, signal }), state);
   const submit = async () => {
     const { purged, goesOn, ...cascade } = await purge(idempotent());
-    return withCascade(`Purged ${plural(purged, 'message')}${goesOn ? ' so far' : ''}.`, cascade);
+    return withCascade(`Purged ${plural(purged, 'job')}${goesOn ? ' so far' : ''}.`, cascade);
   };
   return (
     <Dialog
       title={`Purge ${topic.name}?`}
-      action={`Purge ${plural(countIn(topic, state), 'message')}`}
+      action={`Purge ${plural(countIn(topic, state), 'job')}`}
       isDangerous
       isBlocked={preview.result === undefined}
       submit={submit}
       onClose={onClose}
     >
-      <Field label="Message state">
+      <Field label="Job state">
         <select
           value={state}
           onChange={(event) => setState(STATES[event.currentTarget.selectedIndex] ?? 'all')}
@@ -115,9 +115,9 @@ function PurgeDialog({ topic, onClose }: Props) {
         </select>
       </Field>
       <p>
-        This permanently deletes every message in the chosen state, regardless of any search or
+        This permanently deletes every job in the chosen state, regardless of any search or
         selection. The topic and its settings are kept.
-        {state === 'all' && countIn(topic, 'completed') > 0 && ' So are its completed messages.'}
+        {state === 'all' && countIn(topic, 'completed') > 0 && ' So are its completed jobs.'}
       </p>
       <CascadeNotice {...preview} />
     </Dialog>

@@ -92,7 +92,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
             <MessageList topic={topic} query={query} />
           ) : (
             <p class="muted">
-              Viewing messages requires a token with the receive scope for this topic.
+              Viewing jobs requires a token with the receive scope for this topic.
             </p>
           )}
           <div class="columns rules">
@@ -117,8 +117,8 @@ function Health({
   const isListed = (side: string) => found.some(({ action }) => action === `resume-${side}`);
   const diagnosed = shown?.cause === 'paused' && (paused.receiving ? 'receiving' : 'publishing');
   const pauses = [
-    ['publishing', 'Publishing is paused, so new messages are rejected.'],
-    ['receiving', 'Receiving is paused, so no messages are delivered to consumers.'],
+    ['publishing', 'Publishing is paused, so new jobs are rejected.'],
+    ['receiving', 'Receiving is paused, so no jobs are delivered to consumers.'],
   ] as const;
   return (
     <>
@@ -176,7 +176,7 @@ function Ongoing({ name, purge, redrive }: TopicBody) {
     const { moved } = await call<'cancelRedrive'>(`${topicPath(name)}/dead/redrive`, {
       method: 'DELETE',
     });
-    return `The redrive was stopped after ${plural(moved, 'message')}.`;
+    return `The redrive was stopped after ${plural(moved, 'job')}.`;
   };
   return (
     <>

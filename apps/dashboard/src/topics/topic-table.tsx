@@ -37,7 +37,7 @@ export function TopicTable({ topics, problems = [], query }: Props) {
             {Object.entries(COLUMNS).map(([column, title]) => (
               <SortHead key={column} column={column} title={title} query={query} />
             ))}
-            {hasFlows && <th class="number">Waiting in flows</th>}
+            {hasFlows && <th class="number">Waiting</th>}
             <th class="number">Idle consumers</th>
           </tr>
         </thead>

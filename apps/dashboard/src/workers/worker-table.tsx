@@ -40,7 +40,7 @@ export function WorkerTable(props: { workers: readonly WorkerBody[]; isOneTopic:
           <tr>
             <th>Worker</th>
             <th>Status</th>
-            <th>Messages held</th>
+            <th>Jobs held</th>
             {['Acked', 'Failed', 'First seen', 'Last seen'].map((title) => (
               <th key={title} class="number">
                 {title}
@@ -104,7 +104,7 @@ function Status(worker: WorkerBody) {
 
 function Held(props: WorkerBody['topics'][number] & { isOneTopic: boolean }) {
   const { topic, held } = props;
-  const [ids, more] = useFirst(may('receive', topic) ? props.ids : [], SHOWN_IDS, 'message');
+  const [ids, more] = useFirst(may('receive', topic) ? props.ids : [], SHOWN_IDS, 'job');
   return (
     <div class="held">
       {!props.isOneTopic && (
@@ -112,7 +112,7 @@ function Held(props: WorkerBody['topics'][number] & { isOneTopic: boolean }) {
           <Name text={topic} />
         </a>
       )}
-      <span class="muted">{held === 0 ? 'no messages' : plural(held, 'message')}</span>
+      <span class="muted">{held === 0 ? 'no jobs' : plural(held, 'job')}</span>
       {ids.map((id) => (
         <a key={id} class="id" href={messageHref(topic, id)}>
           {id}

@@ -35,7 +35,7 @@ export function WorkersPage({ query: { search } }: { query: Query }) {
       <Problem error={error} />
       {list?.total === 0 && (
         <Empty title="No workers are connected.">
-          <p>A worker appears here as soon as it asks for messages. To start one, run:</p>
+          <p>A worker appears here as soon as it asks for jobs. To start one, run:</p>
           <CommandLine line={workLine()} />
         </Empty>
       )}
@@ -46,7 +46,7 @@ export function WorkersPage({ query: { search } }: { query: Query }) {
         <div class="card flush">
           <WorkerTable workers={workers} isOneTopic={false} />
           <p class="pager muted">
-            {summaryOf({ workers, total: workers.length })}. Held messages include prefetched ones.
+            {summaryOf({ workers, total: workers.length })}. Held jobs include prefetched ones.
             {list.total > list.workers.length &&
               ` Only the first ${formatCount(list.workers.length)} of ${formatCount(list.total)} workers are listed.`}
           </p>
@@ -63,7 +63,7 @@ function matches({ name, address, topics }: WorkerBody, search: string): boolean
 
 function summaryOf({ workers, total }: WorkerList): string {
   const held = workers.reduce((sum, worker) => sum + heldBy(worker), 0);
-  return `${plural(total, 'worker')} holding ${plural(held, 'message')}`;
+  return `${plural(total, 'worker')} holding ${plural(held, 'job')}`;
 }
 
 /** Number of names in the summary line of a topic's workers. */

@@ -87,7 +87,7 @@ function purgeLogger(logger: Logger): (topics: readonly string[], bytes: number)
     const isDue = performance.now() - warnedAt >= PURGE_WARNING_MS;
     if (isDue) warnedAt = performance.now();
     const [topic] = topics;
-    const text = `Disk space is low, so the leader is purging about ${Math.ceil(bytes / 2 ** 20)} MiB of the oldest completed messages, starting with topic ${JSON.stringify(topic)}. Enlarge the disk, or lower the retention of the topics.`;
+    const text = `Disk space is low, so the leader is purging about ${Math.ceil(bytes / 2 ** 20)} MiB of the oldest completed jobs, starting with topic ${JSON.stringify(topic)}. Enlarge the disk, or lower the retention of the topics.`;
     const fields = { event: 'history-purged', topic, topics: topics.length, bytes };
     logger[isDue ? 'warn' : 'debug'](fields, text);
   };

@@ -42,7 +42,7 @@ function describe(event: ReclaimEvent): string {
     case 'space-reclaimed':
       return `Reclaimed disk space: the state file shrank from ${mib(event.beforeBytes)} to ${mib(event.afterBytes)} in ${event.tookMs} ms`;
     case 'reclaim-postponed':
-      return `Cannot reclaim ${mib(event.unusedBytes)} from the state file, because copying its data needs ${mib(event.neededBytes)} of free disk space and only ${mib(event.freeBytes)} is free. The node still reuses that space. Enlarge the disk or remove more messages to reclaim it.`;
+      return `Cannot reclaim ${mib(event.unusedBytes)} from the state file, because copying its data needs ${mib(event.neededBytes)} of free disk space and only ${mib(event.freeBytes)} is free. The node still reuses that space. Enlarge the disk or remove more jobs to reclaim it.`;
     case 'reclaim-failed':
       return `Could not reclaim disk space from the state file: ${event.reason}. No data was lost. The node will retry in ${Math.ceil(event.retryMs / 1000)} s.`;
     default:

@@ -35,8 +35,8 @@ withBrowser('Cascades in a browser', () => {
       await page.getByRole('button', { name, exact: true }).click();
       await dialog.getByText('This also deletes 2 child jobs in "pages".').waitFor();
     }
-    await dialog.getByRole('button', { name: 'Purge 1 message' }).click();
-    await page.getByText('Purged 1 message. This also deleted 2 child jobs in "pages".').waitFor();
+    await dialog.getByRole('button', { name: 'Purge 1 job' }).click();
+    await page.getByText('Purged 1 job. This also deleted 2 child jobs in "pages".').waitFor();
     expect(errors).toEqual([]);
   });
 });

@@ -237,7 +237,7 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     const id = await publish('payments', {});
     await settle('payments', 'reject', { reason: 'Card declined' });
     await visit(`topics/payments/messages/${id}`);
-    await tab.sees(/continues as message \d+-1 in parked/);
+    await tab.sees(/continues as job \d+-1 in parked/);
     await region('Origin').getByText('Card declined').waitFor();
   });
 

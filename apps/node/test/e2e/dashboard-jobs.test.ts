@@ -87,8 +87,8 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.sees(`TypeError: ${MARKUP}`);
     await tab.follow(/^failed-payments$/);
     await tab.press('Move');
-    await tab.enter({ 'Messages per second': '1' });
-    await tab.confirm('Move 100 messages');
+    await tab.enter({ 'Jobs per second': '1' });
+    await tab.confirm('Move 100 jobs');
     await tab.press('Stop move');
     await tab.sees('The move was stopped after');
     const { body } = await v1(url, 'GET', 'topics/failed-payments/moves');
@@ -107,7 +107,7 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.enter({ Body: '2', Attributes: attributes, 'Deduplication ID': 'page-7' });
     await tab.choose('Duplicates', 'Replace the job until it starts');
     await tab.confirm('Publish');
-    await tab.sees('Replaced message');
+    await tab.sees('Replaced job');
     await seesRow(tab, /reindex <img/);
 
     await post('topics/pages/reject', { tokens: await lease('pages'), reason: 'no such page' });
@@ -146,7 +146,7 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.confirm('Preview');
     await tab.sees('Retention period: off → 7d');
     await tab.confirm('Apply');
-    await tab.sees('No completed messages.');
+    await tab.sees('No completed jobs.');
     expect((await v1(url, 'GET', 'topics/reports')).body['settings']).toMatchObject({
       retention: { completedMs: 604_800_000, maxMessages: null, maxBytes: 1_610_612_736 },
       maxFailures: null,
@@ -172,7 +172,7 @@ withBrowser('Jobs and flows in a browser', () => {
       'topics/reports/ack',
       `{"tokens":${JSON.stringify(tokens)},"runMs":1,"result":${result}}`,
     );
-    await tab.sees('This message was completed in 1 ms.');
+    await tab.sees('This job was completed in 1 ms.');
     await tab.sees('total: 9007199254740993');
     expect(await tab.accessibilityIssues()).toEqual([]);
 
@@ -180,11 +180,11 @@ withBrowser('Jobs and flows in a browser', () => {
     await seesRow(tab, /"march" \{"total":9007199254740993,"note":"<img .* 1 ms pod <img /);
     await tab.press('Replay');
     await tab.confirm('Replay');
-    await tab.sees('Replayed 1 message.');
+    await tab.sees('Replayed 1 job.');
     await tab.press('Settings');
-    await tab.page.getByLabel('Keep completed messages').uncheck();
+    await tab.page.getByLabel('Keep completed jobs').uncheck();
     await tab.confirm('Preview');
-    await tab.sees('permanently deletes 1 completed message');
+    await tab.sees('permanently deletes 1 completed job');
     expect(await tab.page.getByRole('dialog').getByText('→').count()).toBe(2);
     await expectOnlyText(tab);
   });
@@ -198,7 +198,7 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.press('Delete');
     await tab.page.getByLabel('Free deduplication IDs').check();
     await tab.confirm('Delete');
-    await tab.sees('Deleted 1 message.');
+    await tab.sees('Deleted 1 job.');
     const { messages } = await post('topics/reminders/messages', message);
     expect(messages[0]?.id).toMatch(/-2$/);
   });

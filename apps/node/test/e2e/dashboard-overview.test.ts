@@ -85,7 +85,7 @@ withBrowser('The overview, workers and charts in a browser', () => {
     await tab.press('Create topic');
     await tab.enter({ Name: 'orders' });
     await tab.confirm('Create');
-    await tab.sees('No messages to process.');
+    await tab.sees('No jobs to process.');
     expect(await tab.page.getByRole('figure').count()).toBe(0);
     expect(tab.errors).toEqual([]);
   });
@@ -134,8 +134,8 @@ withBrowser('The overview, workers and charts in a browser', () => {
     const ids = messages.map(({ id }) => id);
     await using tab = await open('workers?search=onerror');
     const { page } = tab;
-    await tab.sees('1 worker holding 6 messages');
-    await tab.press('Show 3 more messages');
+    await tab.sees('1 worker holding 6 jobs');
+    await tab.press('Show 3 more jobs');
     const links = page.getByRole('row', { name: MARKUP }).getByRole('link');
     expect(await links.allTextContents()).toEqual(['orders', ...ids]);
     expect(await tab.accessibilityIssues()).toEqual([]);
@@ -145,13 +145,13 @@ withBrowser('The overview, workers and charts in a browser', () => {
     await page.setViewportSize({ width: 1440, height: 900 });
     await tab.follow('orders');
     await page.getByRole('figure', { name: 'Failures' }).waitFor();
-    await region(tab, 'Message table').waitFor();
+    await region(tab, 'Job table').waitFor();
     // The rejected messages become a problem after a while, which moves the table down.
     const top = await page.evaluate<number>(
       `document.querySelector('.messages tbody').getBoundingClientRect().y - (document.querySelector('.problems')?.offsetHeight ?? 0)`,
     );
     expect(top).toBeLessThan(650);
-    await page.getByText('holding 6 messages').click();
+    await page.getByText('holding 6 jobs').click();
     await region(tab, 'Worker table').getByRole('rowheader', { name: MARKUP }).waitFor();
     expect(await page.locator('img').count()).toBe(0);
     expect(tab.errors).toEqual([]);
@@ -192,7 +192,7 @@ withBrowser('The overview, workers and charts in a browser', () => {
       /emails|reports|declined|payments/,
     );
     await tab.follow('Workers');
-    await tab.sees('holding 6 messages');
+    await tab.sees('holding 6 jobs');
     expect(await tab.page.locator('.held .id').count()).toBe(0);
     expect(tab.errors).toEqual([]);
   });
@@ -216,10 +216,10 @@ withBrowser('The overview, workers and charts in a browser', () => {
 
   it('tells retrying jobs from scheduled ones, and runs or rejects those that match', async () => {
     await using tab = await open('topics/payments?state=retrying');
-    await tab.sees('Showing 50 of 60 messages, oldest first');
+    await tab.sees('Showing 50 of 60 jobs, oldest first');
     await tab.follow('Show newest first');
-    await tab.sees('Showing 50 of 60 messages, newest first');
-    const firstId = region(tab, 'Message table').getByRole('link').first();
+    await tab.sees('Showing 50 of 60 jobs, newest first');
+    const firstId = region(tab, 'Job table').getByRole('link').first();
     expect(await firstId.textContent()).toMatch(/-60$/);
 
     await tab.follow('Overview');

@@ -128,7 +128,7 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.page.getByText('Will expire').waitFor({ state: 'detached' });
     await tab.press('Run now');
     await tab.confirm('Run now');
-    await tab.sees('This message is ready to be delivered.');
+    await tab.sees('This job is ready to be delivered.');
     await tab.press('Edit');
     await tab.enter({ Body: '{"order": 9007199254740993}', Attributes: '' });
     await tab.confirm('Save');
@@ -251,7 +251,7 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.sees('Enter a duration such as');
     await tab.enter({ Delay: '1h30m', 'Time to live': '1w' });
     await tab.confirm('Publish');
-    await tab.sees('Published message');
+    await tab.sees('Published job');
     const copy = JSON.parse(await textAt('topics/exact/export?state=delayed')) as Record<
       string,
       string
@@ -271,19 +271,19 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     for (const body of ['apple', 'apple pie', 'pear']) await publish('fruit', { body });
     await using tab = await open('topics/fruit');
     const remove = tab.page.getByRole('button', { name: 'Delete', exact: true });
-    const search = tab.page.getByLabel('Search messages');
-    await tab.sees('Showing 3 messages');
+    const search = tab.page.getByLabel('Search jobs');
+    await tab.sees('Showing 3 jobs');
     await search.fill('apple');
     await tab.sees('Submit the search to use these actions');
     expect(await remove.isDisabled()).toBe(true);
     await tab.press('Search');
-    await tab.sees('Showing 2 messages');
+    await tab.sees('Showing 2 jobs');
     await remove.click();
-    await tab.sees('Delete 2 messages matching “apple”?');
+    await tab.sees('Delete 2 jobs matching “apple”?');
     expect(await tab.accessibilityIssues()).toEqual([]);
     await publish('fruit', { body: 'late apple' });
     await tab.confirm('Delete');
-    await tab.sees('Deleted 2 messages.');
+    await tab.sees('Deleted 2 jobs.');
     expect((await textAt('topics/fruit/export')).match(/pear|[a-z ]*apple/g)).toEqual([
       'pear',
       'late apple',
@@ -331,7 +331,7 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await main.getByRole('button', { name: 'Pause' }).click();
     await tab.sees('Schedule paused.');
     await tab.follow('own');
-    await tab.sees('all messages');
+    await tab.sees('all jobs');
     expect(await main.getByRole('table').getByRole('button').count()).toBe(0);
     expect(tab.errors).toEqual([]);
   });

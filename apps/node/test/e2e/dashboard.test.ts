@@ -108,7 +108,7 @@ withBrowser('The dashboard in a browser', () => {
     await v1(url, 'POST', 'topics/orders/messages', { body: { order: 'A-1043' } });
     await fail('orders', 'card declined');
     await tab.follow('dead 1');
-    await page.getByLabel('Search messages').fill('a-1042');
+    await page.getByLabel('Search jobs').fill('a-1042');
     await page.keyboard.press('Enter');
     await tab.sees('card declined');
     expect(await tab.accessibilityIssues()).toEqual([]);
@@ -124,14 +124,14 @@ withBrowser('The dashboard in a browser', () => {
 
     await tab.press('Redrive');
     await tab.confirm('Redrive');
-    await tab.sees('Redrove 1 message.');
-    await tab.sees('continues as message 1-3');
+    await tab.sees('Redrove 1 job.');
+    await tab.sees('continues as job 1-3');
     await tab.press('Republish');
     const body = page.getByRole('dialog').getByLabel('Body');
     await body.fill((await body.inputValue()).replace('A-1042', 'A-1042b'));
     await page.getByLabel('Delete the original').check();
     await tab.confirm('Publish');
-    await tab.sees('Published message 1-4. The original was deleted.');
+    await tab.sees('Published job 1-4. The original was deleted.');
     expect(await (await fetch(`${url}/v1/topics/orders/messages/1-4`)).text()).toMatch(
       /A-1042b",\s*"account": 9007199254740993/,
     );
@@ -140,8 +140,8 @@ withBrowser('The dashboard in a browser', () => {
     await page.keyboard.press('Escape');
     await tab.follow('ready 2');
     await tab.press('Purge');
-    await tab.confirm('Purge 2 messages');
-    await tab.sees('No messages to process.');
+    await tab.confirm('Purge 2 jobs');
+    await tab.sees('No jobs to process.');
     await tab.follow('Topics');
     await page.getByRole('link', { name: 'orders' }).waitFor();
     expect(await tab.accessibilityIssues()).toEqual([]);
@@ -198,13 +198,13 @@ withBrowser('The dashboard in a browser', () => {
       expect(await images()).toBe(index === 3 ? 1 : 0);
       await page.goBack();
     }
-    await page.getByLabel('Search messages').fill(MARKUP);
+    await page.getByLabel('Search jobs').fill(MARKUP);
     await page.keyboard.press('Enter');
-    await tab.sees('Showing 2 messages');
+    await tab.sees('Showing 2 jobs');
     await tab.press('Delete');
-    await tab.sees(`Delete 2 messages matching “${MARKUP}”?`);
+    await tab.sees(`Delete 2 jobs matching “${MARKUP}”?`);
     await tab.confirm('Delete');
-    await tab.sees('Deleted 2 messages.');
+    await tab.sees('Deleted 2 jobs.');
     expect({ images: await images(), errors: tab.errors, origins: [...tab.origins] }).toEqual({
       images: 0,
       errors: [],
@@ -221,15 +221,15 @@ withBrowser('The dashboard in a browser', () => {
     for (const row of [1, 2]) await tab.page.getByRole('checkbox').nth(row).check();
     for (const count of ['2', '2,998']) {
       await tab.press('Reject');
-      await tab.sees(`This affects ${count} messages in many.`);
+      await tab.sees(`This affects ${count} jobs in many.`);
       await tab.confirm('Reject');
-      await tab.sees(`Rejected ${count} messages.`);
-      await tab.sees('All messages, on all pages');
+      await tab.sees(`Rejected ${count} jobs.`);
+      await tab.sees('All jobs, on all pages');
     }
     await tab.press('Redrive');
     await tab.page.getByLabel('Destination topic').fill('other');
     await tab.confirm('Redrive');
-    await tab.sees('Redrove 3,000 messages.');
+    await tab.sees('Redrove 3,000 jobs.');
     expect((await v1(url, 'GET', 'topics/other')).body).toMatchObject({ stats: { ready: 3000 } });
   });
 

@@ -27,7 +27,7 @@ export function findMissingScope(grant: Grant, { from, to }: Transfer): MissingS
 
 const ANY_ORIGIN = new ErrorReply(
   'forbidden',
-  'Returning messages to their origin requires the scope "publish:*". Name a target topic with "to", or use a token that has this scope.',
+  'Returning jobs to their origin requires the scope "publish:*". Name a target topic with "to", or use a token that has this scope.',
   [],
   'access',
 );

@@ -43,11 +43,11 @@ export const groupErrors: Readonly<Record<Exclude<RefusalReason, 'not-leader'>, 
   ),
   'disk-full': new ErrorReply(
     'disk-full',
-    'The cluster is low on disk space. Consume or purge messages, or add disk space.',
+    'The cluster is low on disk space. Consume or purge jobs, or add disk space.',
   ),
   'too-large': new ErrorReply(
     'body-too-large',
-    'The request is too large to fit in one log entry. Send fewer or smaller messages.',
+    'The request is too large to fit in one log entry. Send fewer or smaller jobs.',
   ),
   stopping: new ErrorReply(
     'shutting-down',

@@ -73,10 +73,10 @@ const details = {
     `${s.kind === 'receive' || s.kind === 'pop' ? 'Receiving from' : 'Publishing to'} topic ${topicOf(s)} is paused. Resume the topic with POST ${pathOf(s)}/resume.`,
   'topic-full': (s) =>
     isChange(s)
-      ? `The new body of ${s.kind === 'change-leased' ? 'the job' : `message ${messageOf(s)}`} would put topic ${topicOf(s)} over limits.maxBytes. Send a smaller body, or raise the limit.`
-      : `Topic ${topicOf(s)} is full, so nothing was published. Retry after messages have been consumed, or raise the topic's limits.${s.kind === 'replay' ? '' : " Depending on the topic's overflow policy, some older messages may have been removed."}`,
+      ? `The new body of ${s.kind === 'change-leased' ? 'the job' : `job ${messageOf(s)}`} would put topic ${topicOf(s)} over limits.maxBytes. Send a smaller body, or raise the limit.`
+      : `Topic ${topicOf(s)} is full, so nothing was published. Retry after jobs have been consumed, or raise the topic's limits.${s.kind === 'replay' ? '' : " Depending on the topic's overflow policy, some older jobs may have been removed."}`,
   'message-too-large': (s) =>
-    `A message body is larger than limits.maxMessageBytes for topic ${topicOf(s)}, so nothing was ${isChange(s) ? 'changed' : 'published'}. Send a smaller body, or raise the limit.`,
+    `A job body is larger than limits.maxMessageBytes for topic ${topicOf(s)}, so nothing was ${isChange(s) ? 'changed' : 'published'}. Send a smaller body, or raise the limit.`,
   'in-progress': (s) => {
     if (s.kind === 'purge')
       return `Topic ${topicOf(s)} is already being purged. Wait for the purge to finish.`;
@@ -93,9 +93,9 @@ const details = {
   'producer-gap': (s) =>
     `Sequence number ${s.producer?.sequence} is not the next one for producer ${producerOf(s)}. Send the requests with the missing numbers first. A new producer or epoch must start at 1.`,
   'stale-producer': (s) =>
-    `Producer ${producerOf(s)} has published with an epoch above ${s.producer?.epoch}, or sequence number ${s.producer?.sequence} is too old to deduplicate. Continue with a higher epoch or a new producer ID. Messages that an earlier attempt published would then be published twice if you send them again.`,
+    `Producer ${producerOf(s)} has published with an epoch above ${s.producer?.epoch}, or sequence number ${s.producer?.sequence} is too old to deduplicate. Continue with a higher epoch or a new producer ID. Jobs that an earlier attempt published would then be published twice if you send them again.`,
   'step-reused': (s) =>
-    `Producer ${producerOf(s)} already used sequence number ${s.producer?.sequence} for a different number of messages. Use the next sequence number.`,
+    `Producer ${producerOf(s)} already used sequence number ${s.producer?.sequence} for a different number of jobs. Use the next sequence number.`,
   restoring: () => 'A backup is being restored. Retry when the restore has finished.',
   // A value that does not look like a token ID may be a secret sent by mistake, so such a value is not echoed.
   'unknown-token': ({ id = '' }) =>
@@ -103,9 +103,9 @@ const details = {
   'too-many-tokens': () =>
     `The cluster has reached its limit of ${CLIENT_TOKENS_MAX} client tokens. Delete unused tokens with DELETE /v1/tokens/{id}.`,
   'unknown-message': (s) =>
-    `Message ${messageOf(s)} is not in topic ${topicOf(s)}. Check the ID. The message may have been acked or removed.`,
+    `Job ${messageOf(s)} is not in topic ${topicOf(s)}. Check the ID. The job may have been acked or removed.`,
   'not-waiting': (s) =>
-    `Message ${messageOf(s)} in topic ${topicOf(s)} is leased, dead-lettered or expired. Only ready, delayed or waiting messages can be changed, but you can still cancel this message.`,
+    `Job ${messageOf(s)} in topic ${topicOf(s)} is leased, dead-lettered or expired. Only ready, delayed or waiting jobs can be changed, but you can still cancel this job.`,
   'unknown-subscription': (s) =>
     `Topic ${topicOf(s)} is not subscribed to ${sourceOf(s)}. List the topic's subscriptions with GET ${pathOf(s)}/subscriptions.`,
   'subscription-loop': (s) =>
@@ -115,7 +115,7 @@ const details = {
   'too-many-subscriptions': (s) =>
     `Subscribing ${topicOf(s)} to ${sourceOf(s)} would give a topic more than ${SUBSCRIPTIONS_MAX} subscribers or sources, counting indirect subscriptions. Remove a subscription first.`,
   'too-many-copies': (s) =>
-    `This publish would send more than ${COPIES_MAX} copies to the subscribers of topic ${topicOf(s)} or give their patterns too much data to match, so nothing was published. Each KiB of attributes counts as an extra copy. Send fewer messages per request, or smaller ones.`,
+    `This publish would send more than ${COPIES_MAX} copies to the subscribers of topic ${topicOf(s)} or give their patterns too much data to match, so nothing was published. Each KiB of attributes counts as an extra copy. Send fewer jobs per request, or smaller ones.`,
   'unknown-flow': ({ id = '' }) =>
     `Flow ${quote(id)} does not exist. Check the ID, which looks like "flow-12". A finished flow is deleted after its retentionMs.`,
   'lease-lost': (s) =>

@@ -47,7 +47,7 @@ function addLoad(
     .option('-d, --duration <duration>', 'How long to run (default: 5s)', parseDuration, 5000)
     .option(
       '--size <size>',
-      'Size of each message, in bytes or with a unit such as 1KiB (default: 100B)',
+      'Size of each job, in bytes or with a unit such as 1KiB (default: 100B)',
       parseBytes,
       100,
     ).details(`

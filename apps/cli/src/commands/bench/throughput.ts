@@ -49,7 +49,7 @@ export async function benchPut(session: Session, load: Load): Promise<void> {
     plain: `put: ${concurrency} publishes at once, ${size} B each`,
   });
   const measured = session.output.wording({
-    table: 'Publish latency, until the message is on disk on a majority of the nodes:',
+    table: 'Publish latency, until the job is on disk on a majority of the nodes:',
     plain: 'from the call until it is on disk on a majority:',
   });
   await report(session, { bench: 'put', title, measured }, results);

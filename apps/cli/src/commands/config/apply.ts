@@ -74,7 +74,7 @@ function warningsOf(change: Change): string[] {
   const hasEmptyHistory =
     before?.fields['retention'] !== undefined && !before.info?.stats.completed;
   if (hasEmptyHistory && after['retention'] === undefined)
-    return [`${subject} loses its retention, so it will no longer keep completed messages.`];
+    return [`${subject} loses its retention, so it will no longer keep completed jobs.`];
   const { at } = after;
   const isOverdue =
     typeof at === 'string' && at !== before?.fields['at'] && Date.parse(at) < Date.now();
@@ -102,7 +102,7 @@ async function confirmDeletions(
   const what = `${formatQuantity(topics.length, 'topic')} and ${formatContents(messages, completed)}`;
   await confirm(
     io,
-    `Delete ${what}${hasLosses ? ', as well as the messages in the warnings above' : ''}?`,
+    `Delete ${what}${hasLosses ? ', as well as the jobs in the warnings above' : ''}?`,
   );
 }
 

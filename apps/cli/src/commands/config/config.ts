@@ -17,7 +17,7 @@ function addExport(program: RrmqCommand): void {
     .details(`
 The output is a configuration file for \`rrmq apply\`. It omits settings that have
 their default values, and one-off schedules that have already run. It contains
-no messages, pauses or tokens. To print JSON, pass -o json.
+no jobs, pauses or tokens. To print JSON, pass -o json.
 
 Examples:
   $ rrmq export > rrmq.yaml
@@ -42,7 +42,7 @@ function addApply(program: RrmqCommand): void {
     )
     .option('--dry-run', 'Validate the files and print a diff without changing anything')
     .option('--prune', 'Delete the topics, subscriptions and schedules that are not in any file')
-    .option('--yes', 'Skip the confirmation prompt before deleting topics or messages')
+    .option('--yes', 'Skip the confirmation prompt before deleting topics or jobs')
     .details(`
 A file has the format that \`rrmq export\` prints. Settings that it omits return
 to their defaults. Several files form one configuration, in which each resource
@@ -50,7 +50,7 @@ is defined once. Paused topics and schedules stay paused. If any file is
 invalid, nothing is changed.
 
 The command asks for confirmation before it deletes a topic, or changes a
-setting that deletes stored messages, such as a lower retention. With --prune,
+setting that deletes stored jobs, such as a lower retention. With --prune,
 each YAML file must end with the line "...", which shows that the file is not
 truncated.
 

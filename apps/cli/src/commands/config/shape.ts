@@ -57,7 +57,7 @@ function bodyProblem(value: Value, isJson: boolean): string | undefined {
   if (value.kind !== 'scalar' || value.unquoted === undefined || isJson) return undefined;
   if (value.unquoted === '') return `The value is missing. Write null or "". ${QUOTE_HASH}`;
   if (!AMBIGUOUS_TEXT.test(value.unquoted)) return undefined;
-  return `The value ${excerpt(value.unquoted)} is ambiguous in a message body. Write true, false or a plain decimal number, or put the value in quotes.`;
+  return `The value ${excerpt(value.unquoted)} is ambiguous in a job body. Write true, false or a plain decimal number, or put the value in quotes.`;
 }
 
 const QUOTE_HASH = 'Put a value that starts with "#" in quotes.';

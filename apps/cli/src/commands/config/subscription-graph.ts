@@ -12,7 +12,7 @@ export class SubscriptionGraph {
   add({ name, source = '' }: Identity): string | undefined {
     const [below, above] = [reach(this.#subscribers, name), reach(this.#sources, source)];
     if (below.has(source))
-      return `would create a cycle, because messages of ${JSON.stringify(name)} already reach ${JSON.stringify(source)}`;
+      return `would create a cycle, because jobs of ${JSON.stringify(name)} already reach ${JSON.stringify(source)}`;
     const exceeds = (links: Links, from: Set<string>, added: Set<string>): boolean =>
       [...from].some(
         (each) => new Set([...reach(links, each), ...added]).size - 1 > SUBSCRIPTIONS_MAX,

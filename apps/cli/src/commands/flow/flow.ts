@@ -33,7 +33,7 @@ import { reportChange, withCascade } from '../cascades.ts';
 export function addFlowCommands(program: RrmqCommand): void {
   const flow = program
     .command('flow')
-    .description('Publish and inspect messages that depend on each other');
+    .description('Publish and inspect jobs that depend on each other');
   addPublish(flow);
   addList(flow);
   flow
@@ -124,7 +124,7 @@ function addPublish(flow: RrmqCommand): void {
 The file holds an array of steps, one step per line, or {"messages": [...]}.
 Each step needs "name", "topic" and "body". A step waits for the steps that it
 names in "after", and fails if one of them fails, unless "runAnyway" is true.
-Steps also accept message fields such as "key", "delayMs" and "maxFailures".
+Steps also accept job fields such as "key", "delayMs" and "maxFailures".
 Whitespace is removed from their JSON bodies.
 
   [

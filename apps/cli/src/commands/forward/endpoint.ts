@@ -137,6 +137,6 @@ function networkErrorText(error: unknown): string {
 function gone({ origin }: URL): Failure {
   return new Failure(
     `The endpoint at ${origin} responded with 410 Gone, so forwarding has stopped.`,
-    'Check the URL. If the status applies only to single messages, add 410 to --reject-status.',
+    'Check the URL. If the status applies only to single jobs, add 410 to --reject-status.',
   );
 }

@@ -19,7 +19,7 @@ const REJECTED_DEFAULT = [413, 415, 422];
 export function addForwardCommand(program: RrmqCommand): void {
   const command = program
     .command('forward <topic> <url>')
-    .description('Send each message to a URL as a signed webhook')
+    .description('Send each job to a URL as a signed webhook')
     .option(
       '--secret-file <file>',
       `File with one signing secret per line (default: the secrets in ${SECRET_VARIABLE})`,
@@ -37,7 +37,7 @@ export function addForwardCommand(program: RrmqCommand): void {
     .addOption(
       new RepeatableOption(
         '--reject-status <list>',
-        `Statuses that dead-letter a message without a retry, or "none"; repeatable (default: ${REJECTED_DEFAULT.join(',')})`,
+        `Statuses that dead-letter a job without a retry, or "none"; repeatable (default: ${REJECTED_DEFAULT.join(',')})`,
         collectStatuses,
       ).default(REJECTED_DEFAULT),
     );
@@ -71,21 +71,21 @@ function parseStatuses(text: string): number[] {
 }
 
 const help = `
-Each message body is sent as an HTTP POST and signed according to Standard
+Each job body is sent as an HTTP POST and signed according to Standard
 Webhooks. With several secrets, each request carries a signature for each.
 
-The response determines what happens to the message:
-  2xx              The message is acked, with the response as its result.
-  --reject-status  The message becomes a dead letter.
+The response determines what happens to the job:
+  2xx              The job is acked, with the response as its result.
+  --reject-status  The job becomes a dead letter.
   410              The attempt fails, and the command exits with code 1.
-  other, or none   The attempt fails. The message is retried after its backoff,
+  other, or none   The attempt fails. The job is retried after its backoff,
                    or after Retry-After if that is longer.
 Redirects are not followed. All requests pause for Retry-After (1s by default,
-1m at most) after a 429, after a 503 with Retry-After, or when five new messages
+1m at most) after a 429, after a 503 with Retry-After, or when five new jobs
 in a row get 502, 503 or 504.
 
 On Ctrl-C or SIGTERM, running requests get --grace to finish. Slower ones are
-aborted, and their messages are released without counting a failure.
+aborted, and their jobs are released without counting a failure.
 
 Examples:
   $ export ${SECRET_VARIABLE}="whsec_$(openssl rand -base64 32)"

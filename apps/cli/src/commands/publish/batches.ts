@@ -33,11 +33,11 @@ export async function publishAll(
   await ids?.end();
   // Outside an import, a duplicate is the expected result of repeating a command with --dedup-id.
   if (tally.duplicates > 0 && source.isImport === true) {
-    const what = formatQuantity(tally.duplicates, 'message');
+    const what = formatQuantity(tally.duplicates, 'job');
     warn(io, `Skipped ${what} with a deduplication ID that is already in use in "${topic}".`);
   }
   const publishedTotal = skipped + progress.count;
-  const resume = `The command published ${formatQuantity(publishedTotal, 'message')} before it stopped. ${howToResume(publishedTotal, tally.uncertain)}`;
+  const resume = `The command published ${formatQuantity(publishedTotal, 'job')} before it stopped. ${howToResume(publishedTotal, tally.uncertain)}`;
   if (error !== undefined) {
     if (publishedTotal === 0) throw error;
     const invocation = { command: 'rrmq publish', flags: [], names: { topic } };
@@ -56,19 +56,19 @@ export async function publishAll(
   if (only && (only.replaced || tally.duplicates > 0))
     return output.note(describeDuplicate(only, topic));
   const added = progress.count - tally.duplicates;
-  const what = only ? `message ${only.id}` : formatQuantity(added, 'message');
+  const what = only ? `job ${only.id}` : formatQuantity(added, 'job');
   await output.note(`Published ${what} to "${topic}"${rate}.`);
 }
 
 function howToResume(published: number, uncertain: number): string {
   if (uncertain === 0) return `Add --skip ${published} to resume.`;
-  return `It may also have published the next ${formatQuantity(uncertain, 'message')}. To resume, add --skip ${published} plus the number of those that are in the topic or have been consumed.`;
+  return `It may also have published the next ${formatQuantity(uncertain, 'job')}. To resume, add --skip ${published} plus the number of those that are in the topic or have been consumed.`;
 }
 
 const describeDuplicate = ({ id, replaced }: PublishReceipt, topic: string): string =>
   replaced
-    ? `Replaced message ${id} in "${topic}".`
-    : `Published nothing, because message ${id} in "${topic}" has the same deduplication ID.`;
+    ? `Replaced job ${id} in "${topic}".`
+    : `Published nothing, because job ${id} in "${topic}" has the same deduplication ID.`;
 
 interface Tally {
   readonly progress: Progress;

@@ -13,7 +13,7 @@ const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 
 export const ONE_PER_LINE_HINT =
-  "Put each message on a single line, for example with `jq -c .`, or `jq -c '.[]'` for an array.";
+  "Put each job on a single line, for example with `jq -c .`, or `jq -c '.[]'` for an array.";
 
 /** Returns the phrase that error messages use for an input file or for standard input. */
 export function inputName(file: string | undefined): string {
@@ -137,6 +137,6 @@ function bareCarriageReturns(name: string): Failure {
 
 function tooLarge(what: string, bytesMax = BODY_BYTES_MAX): Failure {
   const hint =
-    'Split the data into smaller messages. The limit is 8 MiB per message. Text counts with its JSON escapes.';
+    'Split the data into smaller jobs. The limit is 8 MiB per job. Text counts with its JSON escapes.';
   return new Failure(`${what} is larger than ${bytesMax} bytes.`, hint);
 }

@@ -23,7 +23,7 @@ export interface BodyOptions {
 
 export function addBodyOptions(command: RrmqCommand): RrmqCommand {
   return command
-    .option('-f, --file <file>', 'Read the message body from this file')
+    .option('-f, --file <file>', 'Read the job body from this file')
     .option(
       '--content-type <type>',
       'Treat the input as raw bytes of this media type, e.g. image/png (default: text or JSON)',
@@ -96,7 +96,7 @@ export async function readBody(
   if (text === '-' && file !== undefined) throw usageFailure(STDIN_AND_FILE, ONE_WAY_HINT);
   if (!isInput && (file !== undefined || contentType !== undefined)) {
     throw usageFailure(
-      'A message argument cannot be combined with --file or --content-type.',
+      'A job argument cannot be combined with --file or --content-type.',
       ONE_WAY_HINT,
     );
   }

@@ -33,29 +33,26 @@ interface PublishOptions extends WaitOptions {
 export function addPublishCommand(program: RrmqCommand): void {
   const publish = program
     .command('publish <topic>')
-    .description('Publish messages from arguments, a file or standard input')
-    .argument(
-      '[message...]',
-      'Message bodies; to read standard input, omit this argument or pass -',
-    )
+    .description('Publish jobs from arguments, a file or standard input')
+    .argument('[message...]', 'Job bodies; to read standard input, omit this argument or pass -')
     .repeatable(
       '-f, --file <file>',
       'Read from this file; repeatable, and the files are published in order (default: standard input)',
       collectTexts,
     )
-    .option('--lines', 'Publish each input line as a message')
-    .option('--jsonl', 'Parse each input line as JSON and publish it as a message')
+    .option('--lines', 'Publish each input line as a job')
+    .option('--jsonl', 'Parse each input line as JSON and publish it as a job')
     .option(
       '--messages',
-      'Read each line as a complete message (body, key, priority and so on), as written by `rrmq peek --export` or -o jsonl',
+      'Read each line as a complete job (body, key, priority and so on), as written by `rrmq peek --export` or -o jsonl',
     )
     .option(
       '--content-type <type>',
-      'Publish each input as one message of this media type, e.g. image/png (default: text or JSON)',
+      'Publish each input as one job of this media type, e.g. image/png (default: text or JSON)',
     )
     .option(
       '--skip <n>',
-      'Number of messages to skip at the start of the input, counted across all files',
+      'Number of jobs to skip at the start of the input, counted across all files',
       parseInteger(0, 1e15),
       0,
     );
@@ -66,9 +63,9 @@ export function addPublishCommand(program: RrmqCommand): void {
   );
   addFieldOptions(publish, 'publish')
     .addOption(
-      new Option('--print-ids', 'Print the ID of each message').conflicts(['wait', 'waitTimeout']),
+      new Option('--print-ids', 'Print the ID of each job').conflicts(['wait', 'waitTimeout']),
     )
-    .option('--wait', 'Wait until the message is completed, and print its result');
+    .option('--wait', 'Wait until the job is completed, and print its result');
   addWaitTimeout(publish)
     .details(help)
     .run(async ({ io, connect }, topic: string, texts: string[], options: PublishOptions) => {
@@ -129,27 +126,27 @@ async function publishAndWait(
 
 const help = `
 A JSON object or array is published as JSON, and any other text as a string. By
-default each whole input is one message, including its final newline, and must
+default each whole input is one job, including its final newline, and must
 not be empty. With --lines, the line ending (\\n or \\r\\n) is removed, and a blank
-line is an empty message. --jsonl and --messages skip blank lines.
+line is an empty job. --jsonl and --messages skip blank lines.
 
 Text must be UTF-8, or UTF-16 with a byte order mark. Input that looks like JSON
 but does not parse is published as text, with a warning. It is an error if you
 declare the input as JSON with --jsonl, --content-type or a .json file name.
 Windows shells strip quotes, so on Windows write "{\\"id\\":1}" or use a file.
 
---messages keeps each message's body, content type, key, priority, attributes,
+--messages keeps each job's body, content type, key, priority, attributes,
 deduplication ID, retry settings, delivery time and expiry time, unless an
 option overrides it. It also reads exports of the dashboard and the HTTP API.
-Imported messages get new IDs and publish times, and lose their state and
+Imported jobs get new IDs and publish times, and lose their state and
 failure history. Those that were dead or completed get the topic's default TTL.
 If you have edited "body" so that it differs from "bodyText", "body" is used.
 
 --wait needs a topic with retention, and has the exit codes of \`rrmq wait\`.
 A duplicate is not an error. --print-ids -o json reports it as "duplicate".
 
-Messages are published in order, and retries do not create duplicates. If one
-message fails, the command stops and prints the --skip value to resume with.
+Jobs are published in order, and retries do not create duplicates. If one
+job fails, the command stops and prints the --skip value to resume with.
 After Ctrl-C, the command waits briefly for the request in flight to finish.
 
 Examples:
@@ -163,7 +160,7 @@ Examples:
   $ rrmq publish orders --jsonl -f monday.jsonl -f tuesday.jsonl
   $ rrmq publish pictures --content-type image/png -f cat.png
   $ rrmq peek orders --export - | rrmq publish copies --messages
-  $ rrmq publish orders -- -1        # a message that starts with a dash`;
+  $ rrmq publish orders -- -1        # a job that starts with a dash`;
 
 /** @throws {Failure} if the arguments and options conflict. */
 async function sourceOf(
@@ -181,7 +178,7 @@ async function sourceOf(
   const isOne = isInput ? isWhole && files.length <= 1 : messages.length === 1;
   if ((dedupId !== undefined || waits(options)) && !isOne) {
     const flag = dedupId === undefined ? '--wait' : '--dedup-id';
-    throw usageFailure(`${flag} can only be used with a single message.`, seeHelp);
+    throw usageFailure(`${flag} can only be used with a single job.`, seeHelp);
   }
   if (waits(options) && options.skip > 0)
     throw usageFailure('--wait cannot be combined with --skip.', seeHelp);
@@ -190,13 +187,13 @@ async function sourceOf(
   if (isInput) throw usageFailure(STDIN_AND_FILE, seeHelp);
   if (files.length > 0 || format !== 'whole') {
     throw usageFailure(
-      'Message arguments cannot be combined with --file, --lines, --jsonl, --messages or --content-type.',
+      'Job arguments cannot be combined with --file, --lines, --jsonl, --messages or --content-type.',
       seeHelp,
     );
   }
   if (messages.includes('-'))
     throw usageFailure(
-      'The argument "-" (standard input) cannot be combined with other messages.',
+      'The argument "-" (standard input) cannot be combined with other jobs.',
       seeHelp,
     );
   return fromArguments(io, messages);

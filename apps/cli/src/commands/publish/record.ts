@@ -39,10 +39,10 @@ export function recordParser(io: Io): (line: string, what: string) => NewMessage
       Object.entries(record).filter(([name]) => !OMITTED.has(name)),
     );
     if (record['topic'] !== undefined)
-      warnOnce('has a "topic", which is ignored. Every message goes to the topic in the command.');
+      warnOnce('has a "topic", which is ignored. Every job goes to the topic in the command.');
     const ttlMs = remainingTtlMs(record, what);
     if (ttlMs !== undefined && ttlMs < 1)
-      warnOnce('has already expired. Expired messages expire again unless you pass --ttl.');
+      warnOnce('has already expired. Expired jobs expire again unless you pass --ttl.');
     const isDelayed =
       record['state'] === 'delayed' && (record['delayMs'] ?? record['deliverAt']) === undefined;
     return {
@@ -81,7 +81,7 @@ function bytesOf(record: Fields, what: string): NewMessage | undefined {
       `${what} must be an object with either "body" or "bodyBase64".`,
       Array.isArray(record)
         ? ONE_PER_LINE_HINT
-        : 'To publish each line as a message body, use --jsonl instead of --messages.',
+        : 'To publish each line as a job body, use --jsonl instead of --messages.',
     );
   }
   if (typeof bodyBase64 !== 'string') return undefined;

@@ -37,7 +37,7 @@ export function fromArguments(io: Io, texts: readonly string[]): Source {
     const toMessage = textParser(io);
     for (const [at, text] of texts.entries()) {
       // Strip the byte order mark, which can end up in an argument such as `"$(cat file)"`.
-      yield toMessage(text.replace(/^\uFEFF/, ''), `Message ${at + 1}`);
+      yield toMessage(text.replace(/^\uFEFF/, ''), `Job ${at + 1}`);
     }
   })();
   return { messages, share: () => undefined };
@@ -49,7 +49,7 @@ export async function fromInput(io: Io, options: SourceOptions): Promise<Source>
   const total = file === undefined ? io.stdinBytes : await sizeOf(file);
   let read = 0;
   const isOne = format === 'whole' || format === 'bytes';
-  const input = await openInput(io, file, isOne ? 'one message' : 'one message per line');
+  const input = await openInput(io, file, isOne ? 'one job' : 'one job per line');
   const counted = (async function* count() {
     for await (const bytes of input) {
       read += bytes.length;
@@ -164,11 +164,11 @@ function emptyInput(file: string | undefined): Failure {
   if (file !== undefined)
     return usageFailure(
       `File "${file}" is empty.`,
-      'Put the message body in the file, or choose another file.',
+      'Put the job body in the file, or choose another file.',
     );
   return usageFailure(
     'Standard input is empty.',
-    "Pass the message as an argument or pipe it in. To publish an empty message, pass ''.",
+    "Pass the job as an argument or pipe it in. To publish an empty job, pass ''.",
   );
 }
 
@@ -177,7 +177,7 @@ function invalidJson(text: string, name: string): Failure {
   const { line, column, why } = findJsonError(text);
   const what = `${capitalize(name)} is not valid JSON at line ${line}, column ${column}: ${why}.`;
   const hint =
-    'Fix the JSON, or add --jsonl if each line is a message. To publish the content as text, pipe it to standard input.';
+    'Fix the JSON, or add --jsonl if each line is a job. To publish the content as text, pipe it to standard input.';
   return new Failure(what, hint);
 }
 

@@ -34,7 +34,7 @@ export function addPut(schedule: RrmqCommand): void {
   const command = schedule
     .command('put <schedule> <topic>')
     .description('Create or replace a schedule')
-    .argument('[message]', 'Message body; to read standard input, omit this argument or pass -')
+    .argument('[message]', 'Job body; to read standard input, omit this argument or pass -')
     .option('--cron <expression>', "Run on a cron schedule, e.g. '30 2 * * MON-FRI'")
     .option('--time-zone <zone>', 'Time zone for --cron, e.g. Europe/Berlin (default: UTC)')
     .option(

@@ -7,7 +7,7 @@ import { reportSchedule, scheduleColumns, showSchedule } from './views.ts';
 export function addScheduleCommands(program: RrmqCommand): void {
   const schedule = program
     .command('schedule')
-    .description('Publish messages on a cron schedule, at intervals or at a set time');
+    .description('Publish jobs on a cron schedule, at intervals or at a set time');
   addPut(schedule);
   addList(schedule);
   addShow(schedule);
@@ -48,7 +48,7 @@ function addShow(schedule: RrmqCommand): void {
     .command('show <schedule>')
     .description('Show a schedule with its next ten and last ten runs')
     .details(`
-Past runs are listed newest first, each with the ID of the message it published.
+Past runs are listed newest first, each with the ID of the job it published.
 A table and JSON output also say how each job ended.
 
 Examples:
@@ -74,15 +74,15 @@ Examples:
 function addRun(schedule: RrmqCommand): void {
   schedule
     .command('run <schedule>')
-    .description("Publish a schedule's message now, even if the schedule is paused")
+    .description("Publish a schedule's job now, even if the schedule is paused")
     .details(`
-Prints the ID of the published message. The next scheduled run is not affected.
+Prints the ID of the published job. The next scheduled run is not affected.
 
 Examples:
   $ rrmq schedule run nightly`)
     .runConnected(async ({ client, output, call }, name: string) => {
       const { id } = await client.schedules.run(name, call);
-      if (output.isInteractive) return output.note(`Schedule "${name}" published message ${id}.`);
+      if (output.isInteractive) return output.note(`Schedule "${name}" published job ${id}.`);
       return output.record({ schedule: name, id }, [field('id')]);
     });
 }
@@ -90,7 +90,7 @@ Examples:
 function addDelete(schedule: RrmqCommand): void {
   schedule
     .command('delete <schedule>')
-    .description('Delete a schedule, keeping the messages it has published')
+    .description('Delete a schedule, keeping the jobs it has published')
     .details(`
 Examples:
   $ rrmq schedule delete nightly`)

@@ -15,7 +15,7 @@ export function addTopCommand(program: RrmqCommand): void {
     .option('--interval <duration>', 'Refresh interval (default: 1s)', parseDuration, 1000)
     .details(`
 Shows the worst problems, the role, term, lag and free disk space of each node,
-and the message counts and rates of each topic. The last column charts the
+and the job counts and rates of each topic. The last column charts the
 recent publish rate. Press q to quit, s to change the sort order, and the arrow
 keys to scroll. If the output is piped, the command waits one interval, prints
 the screen once and exits.

@@ -13,7 +13,7 @@ type WorkOptions = WorkerOptions & Omit<HandlerSettings, 'topic' | 'handler' | '
 export function addWorkCommand(program: RrmqCommand): void {
   const command = program
     .command('work <topic>')
-    .description('Run a program for each message')
+    .description('Run a program for each job')
     .argument('<handler...>', 'Program to run and its arguments, after --')
     .option(
       '--retry-after <duration>',
@@ -28,7 +28,7 @@ export function addWorkCommand(program: RrmqCommand): void {
     )
     .option(
       '--result',
-      "Store the handler's standard output as the message's result instead of printing it",
+      "Store the handler's standard output as the job's result instead of printing it",
     )
     .option(
       '--keep-output',
@@ -52,7 +52,7 @@ export function addWorkCommand(program: RrmqCommand): void {
 }
 
 const help = `
-The handler reads the message body from standard input. Metadata is passed in
+The handler reads the job body from standard input. Metadata is passed in
 environment variables: RRMQ_ID, RRMQ_KEY, RRMQ_TOPIC, RRMQ_CONTENT_TYPE,
 RRMQ_PUBLISHED_AT, RRMQ_ATTEMPT (starting at 1), RRMQ_FAILURES, RRMQ_CRASHES,
 RRMQ_DELIVERIES, RRMQ_ATTRIBUTES (as JSON), and RRMQ_ATTRIBUTE_<NAME> for each
@@ -60,12 +60,12 @@ attribute. The name of a job is in RRMQ_ATTRIBUTE_NAME. The handler also gets
 RRMQ_URL and RRMQ_LEASE_TOKEN, so that it can run other commands.
 RRMQ_ORIGINAL_ID stays the same after a redrive, so use it for idempotency.
 The lease is extended automatically while the handler runs. The handler is
-stopped if the message is canceled or the lease is lost. The command does not
-prefetch messages. On Windows, run a .bat or .cmd file with \`cmd /c\`.
+stopped if the job is canceled or the lease is lost. The command does not
+prefetch jobs. On Windows, run a .bat or .cmd file with \`cmd /c\`.
 
 With --result, the handler's output becomes the result, as JSON if it is valid
 JSON and as a string otherwise. If the output exceeds 1 MiB or is not UTF-8, the
-message is acked without a result, but a flow step becomes a dead letter.
+job is acked without a result, but a flow step becomes a dead letter.
 
 To report its progress, a handler can run \`rrmq progress "$RRMQ_TOPIC" VALUE\`.
 A flow step gets RRMQ_FLOW, RRMQ_STEP and RRMQ_RESULTS_FILE, a JSON file with
@@ -76,20 +76,20 @@ output, up to 8 MiB across all attempts. Bytes that are not UTF-8 are replaced.
 Together with --result, only standard error is stored as output. Many programs
 buffer their output in a pipe. To see it live, turn that off, as in python3 -u.
 
-The handler's exit code determines what happens to the message:
-  0      Success. The message is acknowledged.
-  75     Failure. The message is retried after --retry-after.
-  other  Failure. The message is retried after the topic's backoff.
+The handler's exit code determines what happens to the job:
+  0      Success. The job is acknowledged.
+  75     Failure. The job is retried after --retry-after.
+  other  Failure. The job is retried after the topic's backoff.
 The last 3,000 bytes of standard error become the reason for a failure. A
-message that reaches the topic's --max-failures becomes a dead letter. A handler
+job that reaches the topic's --max-failures becomes a dead letter. A handler
 that is killed has also failed. Only an expired lease, as when this command is
 killed, counts toward --max-crashes.
 
 On Ctrl-C or SIGTERM, the command waits up to --grace for running handlers to
 finish. Any that are still running then receive SIGTERM, followed by SIGKILL
-after 5s, and their messages are released without counting a failure. The
+after 5s, and their jobs are released without counting a failure. The
 command exits at most 2s later. A second Ctrl-C kills the handlers and waits up
-to 1s to release their messages. A third Ctrl-C exits immediately. Windows
+to 1s to release their jobs. A third Ctrl-C exits immediately. Windows
 has no SIGTERM, so a handler that must stop is terminated at once.
 
 Examples:

@@ -9,7 +9,7 @@ export function checkIds(ids: readonly string[] = []): ErrorReply | undefined {
   return index === -1
     ? undefined
     : invalidBody(
-        `ids.${index} must be a message ID, such as "7-1041", or a dedup ID, such as "dedup:order-7".`,
+        `ids.${index} must be a job ID, such as "7-1041", or a dedup ID, such as "dedup:order-7".`,
       );
 }
 

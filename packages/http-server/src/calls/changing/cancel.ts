@@ -71,6 +71,6 @@ function notCancelled({ node }: Call, { topic, sequence }: JobLocation, id: stri
   if (node.queue.message(topic, sequence)?.state !== 'completed') return unknownMessage(topic, id);
   return new ErrorReply(
     'unknown-message',
-    `Message ${quote(id)} has already completed, so it cannot be cancelled. To delete it from the history, use POST ${topicPath(topic)}/bulk with the body ${JSON.stringify({ action: 'delete', state: 'completed', ids: [id] })}.`,
+    `Job ${quote(id)} has already completed, so it cannot be cancelled. To delete it from the history, use POST ${topicPath(topic)}/bulk with the body ${JSON.stringify({ action: 'delete', state: 'completed', ids: [id] })}.`,
   );
 }

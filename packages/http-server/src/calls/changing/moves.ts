@@ -13,7 +13,7 @@ import { afterPurge, commit, confirm, withTopic } from '../../request/proposals.
 export const moveCalls = {
   startMove(call, { topic, body }) {
     if (body.to === topic)
-      return invalidBody('to must not be the topic that the messages are moved from.');
+      return invalidBody('to must not be the topic that the jobs are moved from.');
     const start = () =>
       commit(call, { kind: 'start-move', topic, ...body }, 'redriven', (_, at) =>
         startedReply(call, topic, at),

@@ -16,7 +16,7 @@ export const replayMessage: Handlers['replayMessage'] = (call, { topic, body }) 
     const state = lookUpJob(queue, topic, id)?.peeked.state;
     if (state === undefined) return unknownMessage(topic, id);
     const advice = state === 'dead' ? 'Redrive it instead.' : 'Wait until it has been acked.';
-    const detail = `Message ${quote(id)} in topic ${quote(topic)} is ${state}, and only completed messages can be replayed.`;
+    const detail = `Job ${quote(id)} in topic ${quote(topic)} is ${state}, and only completed jobs can be replayed.`;
     return new ErrorReply('not-completed', `${detail} ${advice}`);
   };
   return changeJob(call, {

@@ -34,8 +34,8 @@ export function explainPause(
     cause: 'paused',
     summary:
       what === 'receiving'
-        ? 'Receiving is paused, so the topic delivers no messages.'
-        : 'Publishing is paused, so the topic accepts no messages.',
+        ? 'Receiving is paused, so the topic delivers no jobs.'
+        : 'Publishing is paused, so the topic accepts no jobs.',
     advice: `Resume ${what}.`,
     command: `rrmq topic resume ${shellWord(topic.name)} --only ${what}`,
   };
@@ -49,7 +49,7 @@ export function explainTopicLimit(subject: Subject): Diagnosis | undefined {
   } = subject;
   const { obstacles } = node.queue;
   const { concurrency = Infinity, limits, rate } = topic.settings;
-  const backlog = formatCount(stats.ready, 'ready message');
+  const backlog = formatCount(stats.ready, 'ready job');
   const leasesMax = Math.min(concurrency, limits.maxInFlight);
   if (stats.leased >= leasesMax) {
     const [setting, flag] =
@@ -58,7 +58,7 @@ export function explainTopicLimit(subject: Subject): Diagnosis | undefined {
         : ['limits.maxInFlight', '--max-in-flight'];
     return {
       cause: 'concurrency-limit',
-      summary: `The topic's limit of ${formatCount(leasesMax, 'message')} in flight holds back ${backlog}.`,
+      summary: `The topic's limit of ${formatCount(leasesMax, 'job')} in flight holds back ${backlog}.`,
       advice: 'Raise the limit, or make the handler faster.',
       command: setCommand(subject, `${flag} ${doubled(leasesMax)}`),
       setting,
@@ -83,13 +83,13 @@ export function explainTopicLimit(subject: Subject): Diagnosis | undefined {
 }
 
 export function explainConsumers({ call: { node }, topic: { name }, stats }: Subject): Diagnosis {
-  const backlog = formatCount(stats.ready, 'ready message');
+  const backlog = formatCount(stats.ready, 'ready job');
   if (node.receives.waitingFor(name) > 0)
-    return { cause: 'none', summary: 'A consumer is about to receive the ready messages.' };
+    return { cause: 'none', summary: 'A consumer is about to receive the ready jobs.' };
   if (stats.leased > 0) {
     return {
       cause: 'workers-busy',
-      summary: `All workers are busy, with ${formatCount(stats.leased, 'message')} in flight and ${backlog}.`,
+      summary: `All workers are busy, with ${formatCount(stats.leased, 'job')} in flight and ${backlog}.`,
       advice: 'Start more workers, or raise their concurrency.',
       command: `rrmq work ${shellWord(name)} -- <program>`,
     };
@@ -133,7 +133,7 @@ export function explainKey(
   const name = mayRead ? `Key ${quote(key)}` : 'One key';
   const others =
     heldBack > ready ? `, and other keys hold back ${formatNumber(heldBack - ready)} more` : '';
-  const backlog = `${formatCount(ready, 'ready message')}${others}`;
+  const backlog = `${formatCount(ready, 'ready job')}${others}`;
   const forKey =
     isMainKey || hasException ? `--for-key ${mayRead ? shellWord(key, 'key') : '<key>'} ` : '';
   if (by === 'hold') {
@@ -149,8 +149,8 @@ export function explainKey(
   if (by === 'retry') {
     return {
       cause: 'blocked-key',
-      summary: `${name} is waiting to retry a failed message, which holds back ${backlog}.`,
-      advice: 'Retry the failed message now, or cancel it.',
+      summary: `${name} is waiting to retry a failed job, which holds back ${backlog}.`,
+      advice: 'Retry the failed job now, or cancel it.',
       command: runNowCommand(subject, fields.messageId),
       setting: 'backoff.maxMs',
       ...fields,
@@ -169,8 +169,8 @@ export function explainKey(
   const concurrency = limits.concurrency ?? IN_FLIGHT_MAX;
   return {
     cause: ready * 2 > subject.stats.ready ? 'dominant-key' : 'key-concurrency-limit',
-    summary: `${name} runs only ${formatCount(concurrency, 'message')} at a time, which holds back ${backlog}.`,
-    advice: `Raise the concurrency per key${concurrency === 1 ? ' if the messages do not have to run in order' : ''}.`,
+    summary: `${name} runs only ${formatCount(concurrency, 'job')} at a time, which holds back ${backlog}.`,
+    advice: `Raise the concurrency per key${concurrency === 1 ? ' if the jobs do not have to run in order' : ''}.`,
     command: setCommand(subject, `${forKey}--key-concurrency ${doubled(concurrency)}`),
     setting: hasException ? 'keys.exceptions' : 'keys.concurrency',
     ...fields,

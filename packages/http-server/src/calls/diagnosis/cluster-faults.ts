@@ -112,7 +112,7 @@ const REFUSALS: Readonly<Record<string, readonly [error: string, fix: string]>> 
   'unknown-topic': ['The topic does not exist.', 'Create the topic'],
   paused: ['Publishing is paused.', 'Resume publishing'],
   'topic-full': ['The topic is full.', 'Drain the topic or raise its limit'],
-  'message-too-large': ['The message is too large.', "Raise the topic's size limit"],
+  'message-too-large': ['The job is too large.', "Raise the topic's size limit"],
 };
 
 export function findScheduleFault(node: ServingNode, schedule: Schedule): Finding | undefined {

@@ -56,7 +56,7 @@ function explainParked({ call, topic }: Subject, { state, message }: PeekedMessa
   return {
     cause: 'failed',
     summary: `${summary}.`,
-    advice: `Fix the cause of the failure, and then ${isLinked ? 'redrive the job' : 'move the messages of that topic back'}.`,
+    advice: `Fix the cause of the failure, and then ${isLinked ? 'redrive the job' : 'move the jobs of that topic back'}.`,
     command: isLinked
       ? `rrmq dead redrive ${shellWord(source.name)} ${idText(message.job?.links?.original ?? { topicNumber: topic.number, sequence: message.sequence })}`
       : `rrmq move start ${shellWord(topic.name)}`,

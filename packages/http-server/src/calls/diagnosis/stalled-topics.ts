@@ -52,7 +52,7 @@ function findFullTopic(examined: Examined): Finding | undefined {
   const bytes = stats.bytes + stats.bytes / Math.max(count, 1);
   if (overflow !== 'reject' || (count < maxMessages && bytes <= maxBytes)) return undefined;
   const limit =
-    count < maxMessages ? `${formatNumber(maxBytes)} bytes` : formatCount(maxMessages, 'message');
+    count < maxMessages ? `${formatNumber(maxBytes)} bytes` : formatCount(maxMessages, 'job');
   return {
     fields: {
       kind: 'topic-full',

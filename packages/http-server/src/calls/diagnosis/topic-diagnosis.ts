@@ -44,7 +44,7 @@ function explainSubscriber({ call: { node, grant }, topic }: Subject): Diagnosis
   const state = found.isPaused ? 'paused' : 'full';
   return {
     cause: `${state}-subscriber`,
-    summary: `${name} is ${state}, so this topic rejects the messages that it would copy there.`,
+    summary: `${name} is ${state}, so this topic rejects the jobs that it would copy there.`,
     advice: `${found.isPaused ? 'Resume the subscriber' : 'Drain the subscriber, raise its limits'}, or subscribe with --when-full dead-letter.`,
     command: found.isPaused
       ? `rrmq topic resume ${word} --only publishing`
@@ -75,7 +75,7 @@ function explainReady(subject: Subject): Diagnosis | undefined {
   const kind = topic.settings.keys?.rate ? 'rate' : 'concurrency';
   return {
     cause: `key-${kind}-limit`,
-    summary: `The limits per key hold back ${formatCount(held, 'ready message')}.`,
+    summary: `The limits per key hold back ${formatCount(held, 'ready job')}.`,
     advice: 'Raise the limits per key.',
     setting: `keys.${kind}`,
   };
@@ -88,7 +88,7 @@ function explainRetries(subject: Subject): Diagnosis | undefined {
   const count = call.node.queue.countRetrying(topic.name) ?? stats.delayed;
   return {
     cause: 'retry-backoff',
-    summary: `The topic has ${formatCount(count, 'failed message')} waiting for the next attempt.`,
+    summary: `The topic has ${formatCount(count, 'failed job')} waiting for the next attempt.`,
     advice: 'Fix the cause of the failures. Then run the retrying jobs now, or let them wait.',
     command: `rrmq peek ${shellWord(topic.name)} --state retrying`,
     setting: 'backoff.maxMs',
@@ -109,7 +109,7 @@ function explainHolder(subject: Subject): Diagnosis | undefined {
   if (origins.length === 0 || origins.includes(undefined)) return undefined;
   return {
     cause: 'no-consumer',
-    summary: `This dead-letter topic has no consumer, and holds jobs that failed in other topics (${formatCount(stats.ready, 'ready message')}).`,
+    summary: `This dead-letter topic has no consumer, and holds jobs that failed in other topics (${formatCount(stats.ready, 'ready job')}).`,
     advice: FIX_AND_REDRIVE,
     command: `rrmq dead causes ${shellWord(topic.name)}`,
   };
@@ -125,7 +125,7 @@ function describeParked(subject: Subject): string | undefined {
     const origins = sampleOrigins(subject, holder);
     const count = origins.filter((origin) => origin === topic.name).length;
     const name = `its dead-letter topic ${quote(holder.name)}`;
-    if (origins.length < ready) return `${name} has ${formatCount(ready, 'ready message')}`;
+    if (origins.length < ready) return `${name} has ${formatCount(ready, 'ready job')}`;
     if (count > 0) return `${name} holds ${formatCount(count, 'failed job')} from it`;
   }
   return undefined;

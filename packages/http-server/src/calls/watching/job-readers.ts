@@ -129,7 +129,7 @@ export function jobReader(
     if (removal === 'cancelled' || removal === 'purged')
       return new ErrorReply(
         'unknown-message',
-        `Message ${quote(id)} of topic ${quote(topic)} ${REMOVALS[removal]}, so it has no result.`,
+        `Job ${quote(id)} of topic ${quote(topic)} ${REMOVALS[removal]}, so it has no result.`,
       );
     const peeked = readableMessage(call.request, found.peeked);
     if (peeked === undefined) return unknownMessage(topic, id);
@@ -149,7 +149,7 @@ export function jobReader(
 const noRetention = (topic: string): ErrorReply =>
   new ErrorReply(
     'no-retention',
-    `Topic ${quote(topic)} does not keep completed messages, so a request cannot wait for one. Set "retention" with PATCH ${topicPath(topic)}.`,
+    `Topic ${quote(topic)} does not keep completed jobs, so a request cannot wait for one. Set "retention" with PATCH ${topicPath(topic)}.`,
   );
 
 /** Finds the job in the request's path, without reading its steps. */
