@@ -570,7 +570,7 @@ describe('the list of problems', () => {
       return (await observe(t, ms, check)).flat().map(({ kind }) => kind);
     };
     for (let part = 0; part < 3; part += 1) expect(await run(100_000)).toEqual([]);
-    expect(await run(10_000)).toEqual(['job-stuck']);
+    expect(await run(15_000)).toEqual(['job-stuck']);
   });
 
   it('allows five minutes of silence to a busy worker that does not check its leases', async () => {

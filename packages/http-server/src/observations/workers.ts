@@ -74,6 +74,7 @@ interface Holding extends TokenRange {
   readonly name?: string;
   /** Log time of the delivery, or of the latest progress, step or output. Extensions do not count as progress. */
   activeAt: number;
+  extendedAt?: number;
   unsettled: number;
 }
 
@@ -287,14 +288,16 @@ export class Workers {
     return { at: isWaiting ? this.#now() : work.seenAt, checksLeases: work.checksLeases };
   }
 
-  /** Returns up to `limit` leases that have shown no progress since `since`, and are beyond their worker's timeout. */
-  findQuiet(topic: string, since: number, limit: number): QuietLease[] {
+  /** Returns up to `limit` leases that have shown no progress for `quietMs`, and are beyond their worker's timeout. */
+  findQuiet(topic: string, quietMs: number, limit: number): QuietLease[] {
     const work = this.#workOf(topic);
     const found: QuietLease[] = [];
     if (work === undefined) return found;
     for (const holding of work.holdings.values()) {
-      const { activity, count, deliveredAt, activeAt } = holding;
-      if (activeAt > Math.min(since, this.#now() - (activity?.timeoutMs ?? 0) - TIMEOUT_SLACK_MS))
+      const { activity, count, deliveredAt, activeAt, extendedAt = 0 } = holding;
+      // The job of a worker that has crashed is not running, and its lease is about to expire.
+      const heardAt = Math.max(extendedAt, activity?.lastSeenAt ?? 0);
+      if (heardAt - activeAt < Math.max(quietMs, (activity?.timeoutMs ?? 0) + TIMEOUT_SLACK_MS))
         continue;
       let { sequence } = holding;
       while (sequence < holding.sequence + count && !this.#isLeased(work, sequence, holding))
@@ -381,6 +384,7 @@ export class Workers {
         const [activeAt, unsettled] = [startedAt ?? queue.time, range.count];
         this.#hold(work, { ...range, activity, deliveredAt: undefined, activeAt, unsettled });
       } else if (action === 'progress' || prefetch === true) holding.activeAt = queue.time;
+      else holding.extendedAt = queue.time;
     } else if (holding !== undefined) {
       holding.activeAt = queue.time;
       holding.unsettled -= count;

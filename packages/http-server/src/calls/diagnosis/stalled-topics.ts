@@ -178,7 +178,7 @@ function findStuckJob(examined: Examined): Finding | undefined {
   const { node, topic, stats, now } = examined;
   if (stats.leased === 0) return undefined;
   const quietMs = Math.max(STUCK_MS_MIN, topic.settings.leaseMs);
-  const stuck = node.workers.findQuiet(topic.name, now - quietMs, SAMPLE.limit).filter((lease) => {
+  const stuck = node.workers.findQuiet(topic.name, quietMs, SAMPLE.limit).filter((lease) => {
     const { message } = node.queue.message(topic.name, lease.sequence) ?? {};
     return message && now - lease.activeAt > STUCK_RUNS * longestRunMs(examined, nameOf(message));
   });
@@ -240,7 +240,7 @@ function findGrowth(examined: Examined): Finding | undefined {
       topic: topic.name,
     },
     details: readyJobs(examined),
-    since: oldestReadyAt(examined),
+    since: now,
     graceMs: GROWTH_MS,
   };
 }
