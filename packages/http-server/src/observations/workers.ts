@@ -377,11 +377,8 @@ export class Workers {
     if (action !== 'release' && !endsRun(action)) {
       // After a failover, an extension or a progress report reveals who holds the lease.
       if (holding === undefined) {
-        const startedAt =
-          action === 'extend'
-            ? queue.attemptStart({ ...range, topicNumber: work.number })
-            : undefined;
-        const [activeAt, unsettled] = [startedAt ?? queue.time, range.count];
+        // The job may have reported progress to the earlier leader.
+        const [activeAt, unsettled] = [queue.time, range.count];
         this.#hold(work, { ...range, activity, deliveredAt: undefined, activeAt, unsettled });
       } else if (action === 'progress' || prefetch === true) holding.activeAt = queue.time;
       else holding.extendedAt = queue.time;
