@@ -118,6 +118,7 @@ describe('a job whose step waits for a retry', () => {
   it.each([
     { state: 'retrying' },
     { state: 'all', filter: { reason: 'provider' } },
+    { state: 'all', search: 'provider' },
     { state: 'waiting', filter: { cause: DOWN } },
   ])('is not deleted by %j', async (selection) => {
     await using t = await JobCalls.start();
@@ -153,6 +154,17 @@ describe('a job whose step waits for a retry', () => {
       await t.record(await t.lease(), steps, { ...SUSPEND, ordered: true });
       expect(await readField(t, 'phase')).toMatchObject({ charge: 'retrying' });
     }
+  });
+
+  it('runs now for a search of its error, but not for a token that may only publish', async () => {
+    await using t = await JobCalls.start();
+    await suspend(t, [charge()]);
+    const publisher = await bearerOf(t.node, 'publish:orders');
+    const signal = { name: 'rrmq:run-now:1' };
+    expect(
+      await t.send('POST', 'topics/orders/messages/1-1/signals', signal, publisher),
+    ).toMatchObject({ code: 'forbidden' });
+    expect(await bulk(t, { ...RUN_NOW, search: 'provider' })).toMatchObject({ changed: 1 });
   });
 
   it('becomes ready in a paused topic, and stays due on another node', async () => {

@@ -171,7 +171,7 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
 
 /** The options that narrow a destructive call. */
 const FILTER_NAMES =
-  'topic ids state olderThanMs search since until reason cause key attribute'.split(' ');
+  'topic ids state olderThanMs search since until reason cause key attribute waitsFor'.split(' ');
 
 /** Works like `typeof`, but tells plain objects from `null`, arrays, promises and other built-in objects. */
 export const describeType = (value: unknown): string =>

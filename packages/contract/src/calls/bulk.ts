@@ -42,7 +42,10 @@ const bulkFields = {
     messageIdsSchema.exactOptional(),
     'Select only messages with these current IDs, original IDs or `dedup:` references.',
   ],
-  search: [search.schema.exactOptional(), 'Select only messages that contain this text.'],
+  search: [
+    search.schema.exactOptional(),
+    'Select only messages that contain this text. The error of a retrying step counts only with `waitsFor` or the state `step-retrying`.',
+  ],
   in: [searchIn.schema.exactOptional(), searchIn.summary],
   filter: [
     filterSchema.exactOptional(),

@@ -1,6 +1,7 @@
 // Only other RRMQ packages use these names. They can change or disappear in any release.
 
 export type { StepPhase } from '../views/job-view.ts';
+export { RUN_NOW_PREFIX } from '../state/jobs/run-now-signals.ts';
 export type { FailureStreak } from '../views/failure-view.ts';
 export type { OutputEvent, OutputPosition } from '../views/output-view.ts';
 export type { JobOutput, OutputItem } from '../commands/append-output.ts';

@@ -6,7 +6,7 @@ import {
 } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import { bufferOf, isParked } from '@rrmq/queue';
-import { SIGNAL_RESERVE_OUTPUT_BYTES } from '@rrmq/queue/internal';
+import { RUN_NOW_PREFIX, SIGNAL_RESERVE_OUTPUT_BYTES } from '@rrmq/queue/internal';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
 import { queueError } from '../../request/queue-errors.ts';
@@ -115,7 +115,8 @@ function sendSignal(
   } = call;
   return changeJob(call, {
     topic,
-    scope: 'publish',
+    // Such a signal ends the backoff of the job's steps, like the action `run-now`.
+    scope: name.startsWith(RUN_NOW_PREFIX) ? 'manage' : 'publish',
     commandFor: (location) => ({
       kind: 'signal',
       ...location,

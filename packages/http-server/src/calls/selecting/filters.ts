@@ -78,7 +78,8 @@ export const filterTime = ({ completion, death, message }: PeekedMessage): numbe
 const isWithin = ({ since = -Infinity, until = Infinity }: Filter['bounds'], at: number): boolean =>
   at >= since && at < until;
 
-export function createFilter(fields: FilterFields, queue: QueueView): Filter {
+/** With `isChange`, a search omits the failures of steps unless the filter asks for steps. */
+export function createFilter(fields: FilterFields, queue: QueueView, isChange = false): Filter {
   const { search, searchIn, messageKey, attribute, reason, cause, waitsFor } = fields;
   const [since, until] = [fields.since, fields.until].map((time) =>
     time === undefined ? undefined : toLogTime(queue, Date.parse(time)),
@@ -95,7 +96,14 @@ export function createFilter(fields: FilterFields, queue: QueueView): Filter {
     asksForSteps ? (peeked, number) => test(withStepFailures(queue, peeked), number) : test;
   if (reason !== undefined) tests.push(onFailures(matchLastFailure(queue, reason)));
   if (cause !== undefined) tests.push(onFailures(matchCause(queue, cause)));
-  if (search !== undefined) tests.push(matchText(queue, search, searchIn));
+  if (search !== undefined) {
+    const test = matchText(queue, search, searchIn);
+    const inSteps: Matcher = (peeked, number) => {
+      const failed = withStepFailures(queue, peeked);
+      return failed !== peeked && test(failed, number);
+    };
+    tests.push(isChange && !asksForSteps ? test : (...job) => test(...job) || inSteps(...job));
+  }
   return { bounds, tests };
 }
 
@@ -155,9 +163,7 @@ function matchFailures(queue: QueueView, search: string): Matcher {
   const has = containing(search);
   const isGroup = matchGroupName(queue, search);
   return (peeked, topicNumber) =>
-    [...peeked.history, ...withStepFailures(queue, peeked).history].some(({ reason }) =>
-      has(reason),
-    ) ||
+    peeked.history.some(({ reason }) => has(reason)) ||
     has(peeked.message.job?.origin?.reason) ||
     has(explainFatalFailure(peeked)) ||
     has(findLabel(peeked)) ||
