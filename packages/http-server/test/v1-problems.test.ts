@@ -511,28 +511,25 @@ describe('the list of problems', () => {
   });
 
   it.each([
-    { failed: 19, acked: 10, kinds: [] },
-    { failed: 20, acked: 10, kinds: [] },
-    { failed: 21, acked: 10, kinds: ['jobs-failing'] },
+    { failed: 39, acked: 20, kinds: [] },
+    { failed: 42, acked: 20, kinds: ['jobs-failing'] },
   ])(
     'reports an outage only above two thirds of the attempts: $failed fail and $acked succeed',
     async ({ failed, acked, kinds }) => {
       await using t = await JobCalls.start(SLOW_RETRIES);
-      const lists = await observe(t, 30_000, async () => {
-        await publish(t, failed + acked);
-        await work(t, (_, index) => index < failed);
-      });
-      expect(lists.at(-1)?.map(({ kind }) => kind)).toEqual(kinds);
+      await publish(t, failed + acked);
+      await work(t, (_, index) => index < failed);
+      expect((await observe(t, 20_000)).at(-1)?.map(({ kind }) => kind)).toEqual(kinds);
     },
   );
 
   it.each([
     { failed: 2, acked: 0, kinds: [] },
     { failed: 3, acked: 0, kinds: ['jobs-failing'] },
-    { failed: 4, acked: 1, kinds: [] },
-    { failed: 5, acked: 1, kinds: ['jobs-failing'] },
+    { failed: 3, acked: 2, kinds: [] },
+    { failed: 4, acked: 1, kinds: ['jobs-failing'] },
   ])(
-    'needs three failures in a row or five in a burst: $failed fail and then $acked succeed',
+    'needs three failures that still outweigh the successes: $failed fail and then $acked succeed',
     async ({ failed, acked, kinds }) => {
       await using t = await JobCalls.start(SLOW_RETRIES);
       await publish(t, failed).then(() => failAll(t));
