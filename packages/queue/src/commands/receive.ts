@@ -15,7 +15,7 @@ import {
   type Settled,
   refused,
 } from '../results/result.ts';
-import type { LanePosition } from '../state/leases/lease-run.ts';
+import type { LanePosition } from '../views/queue-view.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';

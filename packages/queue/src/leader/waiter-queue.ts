@@ -1,7 +1,7 @@
 import { type Outcome, type RefusalReason, assert } from '@rrmq/raft';
 import type { Settlement } from '../commands/settlement.ts';
 import type { Delivery, LeasedNow, QueueRefusal, QueueResult, Settled } from '../results/result.ts';
-import type { LanePosition } from '../state/leases/lease-run.ts';
+import type { LanePosition } from '../views/queue-view.ts';
 
 /** A consumer's request for messages. */
 export interface ReceiveRequest {

@@ -3,8 +3,7 @@ import type { Completion } from '../views/job-view.ts';
 import { REASON_BYTES_MAX } from '../limits.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, NewMessage } from '../message/message.ts';
-import type { LanePosition } from '../state/leases/lease-run.ts';
-import type { Death } from '../views/queue-view.ts';
+import type { Death, LanePosition } from '../views/queue-view.ts';
 
 /** A message and its state in the reference model. */
 export interface ModelMessage {

@@ -9,7 +9,6 @@ import type { KeyLimits } from '../settings/limit-settings.ts';
 import type { RelationsView } from './relations-view.ts';
 import type { SchedulesView } from './schedule-view.ts';
 import type { Subscriber } from '../settings/subscribers.ts';
-import type { LanePosition } from '../state/leases/lease-run.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
 import type { ClockOffsets } from './clock-offsets.ts';
 
@@ -452,6 +451,14 @@ export interface RestoreStatus {
   readonly text: string;
   /** Number of the next expected chunk. */
   readonly nextChunk: number;
+}
+
+/** Identifies a receive request in a *lane*, which is a series of requests that a client sends one at a time. */
+export interface LanePosition {
+  /** A hash of the lane's random ID. */
+  readonly id: number;
+  /** The number of the request in the lane. */
+  readonly request: number;
 }
 
 /** What a receive request says about the earlier requests of its lane. */

@@ -534,7 +534,7 @@ export const goldenVersion20Commands: Row[] = [
   ],
   [
     'resume-job with a prefetched lease',
-    `01 2c 0400 ${LEASE_HEX}`,
+    `01 2c 0400 ${LEASE_HEX} 00`,
     { kind: 'resume-job', ...LEASE, prefetch: true },
   ],
 ];

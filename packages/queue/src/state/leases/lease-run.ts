@@ -1,13 +1,6 @@
 import type { MessageMeta } from '../../message/message.ts';
+import type { LanePosition } from '../../views/queue-view.ts';
 import { DELIVERED_ONCE, type DeliveryHistory } from '../../message/delivery-history.ts';
-
-/** Identifies a receive request in a *lane*, which is a series of requests that a client sends one at a time. */
-export interface LanePosition {
-  /** A hash of the lane's random ID. */
-  readonly id: number;
-  /** The number of the request in the lane. */
-  readonly request: number;
-}
 
 /** The fields that are shared by all leases granted by the same command. */
 export interface Grant {
