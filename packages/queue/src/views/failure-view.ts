@@ -23,7 +23,7 @@ export interface FailedAttempt {
   readonly reason: string;
   /** Whether the same job or step has failed before. */
   readonly isRepeat: boolean;
-  /** Whether a step has failed for good. */
+  /** Whether a step has failed its last attempt. */
   readonly isFinal?: boolean;
   /** The duration of a lease that has expired. */
   readonly leaseMs?: number;

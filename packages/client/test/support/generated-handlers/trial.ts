@@ -612,7 +612,7 @@ export class Trial {
           .catch(async (error: Error) => error);
         if (!(winner instanceof Error)) {
           this.#checkWinner(run, worker, name, Number(winner.key));
-          return String(winner.value);
+          return winner.value;
         }
         if (!/^\d$/.test(winner.message)) throw winner;
         this.#checkWinner(run, worker, name, Number(winner.message));
