@@ -40,7 +40,12 @@ export async function traceOf(plan: KeyPlan, traced: Traced): Promise<string[]> 
 /** Returns the parts of the portrait that version 6 had, because the checksums come from that version. */
 function stateOf(target: Target) {
   const { topics, ...rest } = portraitOf(target);
-  const older = topics.map((topic) => ({ ...topic, completed: undefined, moves: undefined }));
+  const older = topics.map((topic) => ({
+    ...topic,
+    completed: undefined,
+    moves: undefined,
+    lost: undefined,
+  }));
   return { ...rest, flows: undefined, outputs: undefined, topics: older };
 }
 
