@@ -12,6 +12,7 @@ export const COMPARE_FLAGS = {
   rounds: flag.count('Number of rounds, each of which measures every system', 100).or(5),
   seconds: flag.duration('Duration of each measurement, in seconds', 600).or(3),
   warmUpSeconds: flag.duration('Duration of each warm-up, in seconds', 60).or(4),
+  warmUpJobs: flag.count('Number of lone jobs that warm up the light workload', 100_000).or(3000),
   peers: flag.names('Systems to compare with', namesOf(PEERS)).or(['bullmq']),
   nodes: NODES_FLAG,
   from: flag.path('Path to a built checkout of another RRMQ commit to include in the comparison'),
@@ -50,7 +51,7 @@ async function compareKind(
 ) {
   const works = namesOf(WORKLOADS).filter((work) => options.work.includes(work));
   const entries = works.flatMap((work) =>
-    running.flatMap((each) => (each.lacks?.[work] ? [] : WORKLOADS[work](each, kind))),
+    running.flatMap((each) => (each.lacks?.[work] ? [] : WORKLOADS[work](each, kind, options))),
   );
   const tables = [...new Set(entries.map(({ table }) => table))].map((title) => ({
     title,

@@ -4,6 +4,7 @@ import { mean, MIB, type Row, sum } from '../figures.ts';
 import {
   clientUsOf,
   costCells,
+  formatValidRounds,
   type Measurement,
   medianOf,
   rateOf,
@@ -48,6 +49,7 @@ export const lightRows: Tabulate = (work, all) =>
       'p99 ratio': ratioOf(all[0] ?? each, each, p99Of),
       ...activityCells(measurements),
       ...memoryCells(measurements.at(-1)),
+      'valid rounds': formatValidRounds(measurements),
     };
   });
 

@@ -1,5 +1,11 @@
-import type { ClientJob } from '../load/client-load.ts';
-import { contender, type Contender, type Measurement, rateOf } from '../load/measurement.ts';
+import { type ClientJob, LIGHT_JOBS_PER_SECOND } from '../load/client-load.ts';
+import {
+  contender,
+  type Contender,
+  type Measurement,
+  rateOf,
+  rejectSharedWrites,
+} from '../load/measurement.ts';
 import { type MessageKind, messagesOf } from '../load/messages.ts';
 import { REAL_JOB } from '../load/queue-client.ts';
 import { Worker } from '../load/worker.ts';
@@ -28,6 +34,10 @@ export interface Entry {
   readonly drains?: boolean;
 }
 
+interface WorkOptions {
+  readonly warmUpJobs: number;
+}
+
 const CALLERS = [1, 32];
 const CONCURRENCIES = [1, 20];
 const IDLE_CONSUMERS = [0, 200];
@@ -53,7 +63,7 @@ export const WORKLOADS = {
   'round-trip': roundTripsOf,
   workers: workersOf,
   flow: flowOf,
-} satisfies Record<string, (system: Running, kind: MessageKind) => Entry[]>;
+} satisfies Record<string, (system: Running, kind: MessageKind, options: WorkOptions) => Entry[]>;
 
 type Job = Omit<ClientJob, 'ports' | 'client'>;
 
@@ -89,14 +99,12 @@ function realJobsOf(system: Running, messages: MessageKind): Entry[] {
   ];
 }
 
-/** Measures real jobs at a low rate. Such a rate would take minutes to warm up a node, so the warm-up runs at full speed. */
-function lightTrafficOf(system: Running, messages: MessageKind): Entry[] {
+/** Measures real jobs at a low rate. The warm-up has that rate too, because full speed leaves the code for lone jobs cold. */
+function lightTrafficOf(system: Running, messages: MessageKind, options: WorkOptions): Entry[] {
   const job = { ...REAL_JOB, messages, topic: TOPICS.real, messagesMax: Infinity };
-  const run = (seconds: number) => measureLight(system, { ...job, seconds });
-  const warmUp = async (seconds: number) => {
-    await measure(system, { ...job, seconds });
-    return run(seconds / 2);
-  };
+  const run = async (seconds: number) =>
+    rejectSharedWrites(await measureLight(system, { ...job, seconds }));
+  const warmUp = () => run(options.warmUpJobs / LIGHT_JOBS_PER_SECOND);
   const table = 'light traffic';
   return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUp }];
 }

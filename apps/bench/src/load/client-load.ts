@@ -48,7 +48,7 @@ export interface ClientJob extends ClientTarget {
 const END_TO_END_CALLERS = 32;
 
 /** The `light` workload spaces its jobs evenly, so that they do not share requests or log entries. */
-const LIGHT_JOBS_PER_SECOND = 50;
+export const LIGHT_JOBS_PER_SECOND = 50;
 
 /**
  * Time for idle consumers to connect and reach their usual rhythm. Their starts are spread over the first second, so

@@ -9,6 +9,8 @@ export interface Measurement extends UsageReport {
   readonly load: LoadResult;
   /** The activity of each RRMQ node, if the workload counts it. */
   readonly activity?: readonly Activity[] | undefined;
+  /** Explains why the round did not measure the intended workload. */
+  readonly rejection?: string;
 }
 
 /** The measurements of one system or operation, one per round. */
@@ -56,23 +58,34 @@ export async function runRounds(
   }
 }
 
-/** Returns whether there was at least one response and every request succeeded. */
-function isValid({ load }: Measurement): boolean {
-  return load.requests > 0 && load.errors === 0;
+/** A lone job takes one synced write for its publish, and one for its ack. */
+const WRITES_PER_LONE_JOB = 2;
+
+/** Rejects a round of light traffic in which jobs shared the leader's writes, because sharing makes jobs look cheaper. */
+export function rejectSharedWrites(measured: Measurement): Measurement {
+  const syncs = measured.activity?.[0]?.syncs ?? Infinity;
+  if (syncs >= WRITES_PER_LONE_JOB * measured.load.requests) return measured;
+  const rejection = `The leader synced only ${syncs} writes, so some jobs shared a write. The machine may be too busy.`;
+  return { ...measured, rejection };
 }
 
-/**
- * Prints a warning for each round that had errors or no responses. Fails the run if a system or operation has no valid
- * round.
- */
+/** Returns whether there was at least one response, every request succeeded, and the round was not rejected. */
+function isValid({ load, rejection }: Measurement): boolean {
+  return load.requests > 0 && load.errors === 0 && rejection === undefined;
+}
+
+export const formatValidRounds = (measurements: readonly Measurement[]): string =>
+  `${measurements.filter(isValid).length}/${measurements.length}`;
+
+/** Prints a warning for each invalid round. Fails the run if a system or operation has no valid round. */
 export function checkRounds(run: Pick<Run, 'print' | 'fail'>, all: readonly Rounds[]): void {
   for (const { title, measurements } of all) {
-    for (const { load } of measurements.filter((each) => !isValid(each))) {
-      const { requests, errors, firstError = '' } = load;
+    for (const { load, rejection = '' } of measurements.filter((each) => !isValid(each))) {
+      const { requests, errors, firstError = rejection } = load;
       const counts = `${requests} responses, ${errors} errors`;
       run.print(`! Ignoring a round of "${title}" (${counts}). ${firstError}`.trimEnd());
     }
-    if (!measurements.some(isValid)) run.fail(`No round of "${title}" completed without errors.`);
+    if (!measurements.some(isValid)) run.fail(`No round of "${title}" was valid.`);
   }
 }
 
@@ -135,7 +148,7 @@ export function costCells(measurements: readonly Measurement[]): Row {
     'other CPU %': medianBy((each) => each.othersCpuPercent),
     'private MiB': last.map(privateMib).map(Math.round),
     'mapped MiB': sum(last.map(mappedMib)),
-    'valid rounds': `${measurements.filter(isValid).length}/${measurements.length}`,
+    'valid rounds': formatValidRounds(measurements),
   };
 }
 
