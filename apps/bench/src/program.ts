@@ -5,6 +5,7 @@ import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { IMPORT_FLAGS, runImports } from './import-start.ts';
 import { KEYS_FLAGS, runKeys } from './keys.ts';
+import { MEMORY_FLAGS, runMemory } from './memory.ts';
 import { OUTPUT_FLAGS, runOutput } from './output/output.ts';
 import { REPORT_FLAGS, runReport } from './report.ts';
 import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
@@ -34,6 +35,12 @@ export function createProgram(): Command {
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);
   add('keys', 'Measure the CPU cost of keys in a backlog', KEYS_FLAGS, runKeys);
+  add(
+    'memory',
+    'Measure memory while keys, topics and connections change',
+    MEMORY_FLAGS,
+    runMemory,
+  );
   add(
     'output',
     'Measure the delay of job output and the memory cost of stalled readers',

@@ -10,17 +10,21 @@ const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
  * the two variants has its own warm-up.
  */
 const REAL = '--work real --seconds 3.5 --warm-up-seconds 6';
-const LIGHT = `${BULLMQ} --work light light-new --rounds 3 --seconds 5 --warm-up-seconds 6`;
+const LIGHT = `${BULLMQ} --work light --rounds 12 --seconds 4`;
+const LIGHT_NEW = `${BULLMQ} --work light-new --rounds 3 --seconds 5`;
 const IDLE = `${BULLMQ} --work idle --rounds 1 --seconds 8 --warm-up-seconds 2`;
 
 /** The command line for each table of the page. */
 const SECTIONS = {
   real: `${BULLMQ} --peers bullmq-replicas ${REAL} --rounds 4`,
   'real-one-node': `${BULLMQ} ${REAL} --rounds 3 --nodes 1`,
-  light: LIGHT,
+  light: `${LIGHT} --peers bullmq-replicas`,
   'light-one-node': `${LIGHT} --nodes 1`,
+  'light-new': LIGHT_NEW,
+  'light-new-one-node': `${LIGHT_NEW} --nodes 1`,
   idle: IDLE,
   'idle-one-node': `${IDLE} --nodes 1`,
+  memory: 'memory',
   import: 'import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
   steps: 'steps --rounds 5 --warm-up-seconds 20',

@@ -51,6 +51,14 @@ describe('the bench command', () => {
     expect(tables[0]?.[0]?.['consumed/s']).toBeGreaterThan(0);
     expect(readdirSync(data)).toEqual([]);
   });
+
+  it('memory samples the live heap after each part of its jobs', async () => {
+    const sizes = ['--lone-jobs=5', '--jobs=2000', '--samples=2', '--rest-seconds=0', '--nodes=1'];
+    const { code, output } = await run(['memory', ...sizes, `--directory=${data}`]);
+    expect(output).toMatch(/^5 lone jobs +\d.*\n1,000 jobs +\d.*\n2,000 jobs +\d/m);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
 });
 
 // `pnpm test:long bench` sets the variable.
@@ -79,8 +87,10 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
 
   it('compare counts the work of a light job, and measures idle consumers', async () => {
     const json = join(folder, 'light.json');
+    // At least one round must be free of shared writes.
+    const light = ['--warm-up-jobs=300', '--rounds=4'];
     const work = ['--peers=bullmq', '--work=idle,light,light-new', '--quiet-seconds=0', ...short];
-    const args = ['compare', ...work, `--directory=${data}`, `--json=${json}`];
+    const args = ['compare', ...work, ...light, `--directory=${data}`, `--json=${json}`];
     const { code, output } = await run(args, undefined, { PATH: folder });
     expect(output).toMatch(/^200 idle consumers +server CPU %.*\n.*\nRRMQ +\d/m);
     expect(code).toBe(0);
