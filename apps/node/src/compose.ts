@@ -100,6 +100,9 @@ const FIRST_LEADERSHIP_MS_MAX = 1_000;
  */
 const WARM_UP_AFTER_MS = 2_000;
 
+/** At 50 jobs per second, a follower applies about ten jobs at a time. */
+const APPLY_DELAY_MS = 200;
+
 /** Lets a standby receive up to 80 MiB per second over a link with a round-trip time of 200 ms. */
 const LEARNER_WINDOW = { appendsInFlightMax: 64, inflightBytesMax: 16_777_216 };
 
@@ -222,6 +225,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       heartbeatMs: settings.heartbeatMs,
       electionTimeoutMinMs: settings.electionTimeoutMs,
       electionTimeoutMaxMs: 2 * settings.electionTimeoutMs,
+      applyDelayMs: APPLY_DELAY_MS,
     },
     limits: { learnerWindow: LEARNER_WINDOW },
     heldVersion: plan.heldVersion,

@@ -15,7 +15,7 @@ import {
   SimRandom,
 } from '@rrmq/raft/testing';
 import { NEW, type Release } from './releases.ts';
-import { hasCompactions, isWorkflowSeed } from './seeds.ts';
+import { hasApplyDelay, hasCompactions, isWorkflowSeed } from './seeds.ts';
 
 export type Cluster = SimCluster<QueueResult, QueueMachine>;
 export type Boot = SimBoot<QueueResult, QueueMachine>;
@@ -96,7 +96,7 @@ function workflowOptions(base: SeedOptions): SeedOptions {
     size: base.size === 5 && random.chance(0.75) ? 3 : base.size,
     node: {
       ...base.node,
-      timing: { ...TIMING, heartbeatMs: 100 },
+      timing: { ...TIMING, heartbeatMs: 100, applyDelayMs: chooseApplyDelayMs(base.seed) },
       limits: {},
       flush: { ...base.node?.flush, ...flush },
       keepLogBytes: 0,
@@ -198,7 +198,10 @@ const retentionOf = (seed: number, keepLogBytes: number, chunkBytes: number) => 
   return { keepLogBytes, keepLogBytesMax: Math.max(keepLogBytes, isLow ? little : all) };
 };
 
+const chooseApplyDelayMs = (seed: number): number => (hasApplyDelay(seed) ? 200 : 0);
+
 const timingOf = (seed: number, factor: number) => ({
+  applyDelayMs: chooseApplyDelayMs(seed),
   heartbeatMs: new SimRandom(seed ^ 0xbea7).pick(HEARTBEAT_MS) * factor,
   electionTimeoutMinMs: TIMING.electionTimeoutMinMs * factor,
   electionTimeoutMaxMs: TIMING.electionTimeoutMaxMs * factor,

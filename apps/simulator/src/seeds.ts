@@ -25,6 +25,12 @@ export const hasUniqueJobs = (seed: number): boolean => isWorkflowSeed(seed) && 
 /** Whether the nodes of a seed keep compacting their stores. */
 export const hasCompactions = (seed: number): boolean => seed % 32 === 18 || seed % 32 === 19;
 
+/**
+ * Whether the followers of a seed defer their entries, as those of the server do. The other seeds use the default of the
+ * Raft library.
+ */
+export const hasApplyDelay = (seed: number): boolean => seed % 1000 >= 300;
+
 /** Remainders of a division by 32. They avoid the seeds that were recorded for other mutants and for regression cases. */
 const LONG_POLL_REMAINDERS = {
   regular: [20, 22, 24, 25, 26, 28, 29, 30],

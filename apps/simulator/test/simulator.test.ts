@@ -12,6 +12,7 @@ import {
 } from '../src/coverage.ts';
 import type { Report } from '../src/report.ts';
 import {
+  hasApplyDelay,
   hasChats,
   hasDurableJobs,
   hasJobs,
@@ -43,6 +44,14 @@ describe('simulated clusters', () => {
   it.each(SEEDS)('pass all checks for seed %i', async (seed) => {
     await expect(runShort({ seed })).resolves.toBeDefined();
   });
+
+  it.each([300, 301, 302, 303, 308, 310, ...[300, 309, 311, 313, 314].map(workflowSeed)])(
+    'pass all checks for seed %i, whose followers defer their entries',
+    async (seed) => {
+      expect(hasApplyDelay(seed)).toBe(true);
+      await expect(runShort({ seed })).resolves.toBeDefined();
+    },
+  );
 
   it('run without injected faults when no family is enabled', async () => {
     const { report } = await runShort({ seed: 1, families: [] });

@@ -137,7 +137,10 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   });
   const external = externalPort({ node, router, pages, pipeline }, options);
   const internal = new HttpPort(
-    (request, response) => router.serve('internal', request, response),
+    (request, response) => {
+      group.catchUp?.();
+      router.serve('internal', request, response);
+    },
     { ...limits, connectionsMax: limits.internalConnectionsMax },
     tls,
   );
@@ -193,6 +196,8 @@ function externalPort(
     return request;
   };
   const listener: RequestListener = (request, response) => {
+    // Even the check of a token uses the local state, so a follower catches up first.
+    node.group.catchUp?.();
     if (aws?.recognizes(request) === true) {
       pages.handleCors(request, response, () => aws.serve(response));
       return;
@@ -214,6 +219,7 @@ function externalPort(
   if (tls !== undefined) return port;
   port.openFastHttp({
     serve: (request, response) => {
+      node.group.catchUp?.();
       if (pages.needsCors(request.headers)) return false;
       if (aws?.recognizes(request) !== true)
         return isFast(unprefixed(request)) && router.serveDirect(request, response);

@@ -3,6 +3,7 @@ import type { Boot, Cluster } from '../cluster.ts';
 import type { Coverage } from '../coverage.ts';
 import { maybePick } from '../random.ts';
 import { ReadStale } from '../report.ts';
+import { hasApplyDelay } from '../seeds.ts';
 import { withTimeout } from './client.ts';
 
 /**
@@ -14,6 +15,8 @@ const PROBE_MS = 100;
 const UNCONTESTED_READ_CHANCE = 0.15;
 /** Probability that a background read goes to a random node while at most one node considers itself the leader. */
 const ANY_NODE_CHANCE = 0.4;
+/** Waits are short enough that a follower has none most of the time. */
+const WAIT_MS_MAX = 600;
 
 /** Performs linearizable reads (Raft paper, §8) on any node and checks that none of them is stale. */
 export class Reads {
@@ -21,7 +24,11 @@ export class Reads {
   readonly #cluster: Cluster;
   readonly #coverage: Coverage;
 
-  constructor(cluster: Cluster, coverage: Coverage) {
+  /** Whether the background requests include waits, which affect only followers that defer their entries. */
+  readonly #waits: boolean;
+
+  constructor(cluster: Cluster, coverage: Coverage, seed: number) {
+    this.#waits = hasApplyDelay(seed);
     this.#cluster = cluster;
     this.#coverage = coverage;
   }
@@ -42,8 +49,20 @@ export class Reads {
         isUncontested && random.chance(ANY_NODE_CHANCE) ? running : leaders,
       );
       if (target !== undefined) this.read(target, () => undefined);
+      if (this.#waits) this.#wait(random);
     }
     world.after(random.next() * PROBE_MS, () => this.probe(random, shouldStop));
+  }
+
+  /** Makes a random node catch up and stay current for a while, as a request that waits for a job does. */
+  #wait(random: SimRandom): void {
+    const { running, world } = this.#cluster;
+    const target = maybePick(random, running);
+    const waitMs = random.next() * WAIT_MS_MAX;
+    target?.process.run(() => {
+      target.node.catchUp();
+      world.after(waitMs, target.node.keepCurrent());
+    });
   }
 
   /**

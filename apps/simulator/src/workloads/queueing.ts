@@ -42,7 +42,7 @@ export class Queueing implements Workload {
   constructor(world: WorkloadWorld) {
     this.#world = world;
     this.#topics = workTopics(world.seed);
-    this.#reads = new Reads(world.cluster, world.coverage);
+    this.#reads = new Reads(world.cluster, world.coverage, world.seed);
   }
 
   async start(): Promise<void> {

@@ -31,14 +31,16 @@ export const TOO_MANY_WAITS = new ErrorReply(
  * client loses access.
  */
 export function admitWaiter(call: Call, end: (why: ErrorReply) => void): (() => void) | ErrorReply {
-  const { outcomeWaits, openCalls } = call.node;
+  const { group, outcomeWaits, openCalls } = call.node;
   const leave = outcomeWaits.admit(() => end(groupErrors.stopping));
   if (typeof leave === 'string')
     return leave === 'stopping' ? groupErrors.stopping : TOO_MANY_WAITS;
   const unwatch = openCalls.add(call.request, end);
+  const release = group.keepCurrent?.();
   call.clearDeadline();
   return () => {
     leave();
+    release?.();
     unwatch();
   };
 }

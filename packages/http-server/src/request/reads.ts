@@ -87,12 +87,17 @@ function asLeader(call: Call, then: () => MaybeReply): MaybeReply {
 function whenApplied(call: Call, index: number, then: () => undefined): undefined {
   const { group, queue } = call.node;
   if (queue.appliedIndex >= index) return then();
+  const release = group.keepCurrent?.();
   const endWatch = group.watchProgress(() => {
     if (queue.appliedIndex < index) return;
-    endWatch();
+    end();
     then();
   });
-  call.onDone(endWatch);
+  const end = (): void => {
+    endWatch();
+    release?.();
+  };
+  call.onDone(end);
 }
 
 interface PageRange {

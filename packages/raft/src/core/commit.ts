@@ -1,9 +1,11 @@
 // Commitment (§5.3, §5.4.2): how a leader advances its commit index and announces it to followers.
 import { heartbeatTo } from './leader-time.ts';
 import { logIndex } from './numbers.ts';
+import type { Progress } from './progress.ts';
 import { quorumValue } from './quorum.ts';
 import { confirmReads } from './reads.ts';
 import type { Leader } from './role.ts';
+import { NOTICES_AFTER_READ_MS } from './settings.ts';
 import type { CoreState } from './state.ts';
 import { maybeSendTimeoutNow } from './transfer.ts';
 
@@ -44,8 +46,15 @@ export function scheduleCommitNotice(core: CoreState, leader: Leader): void {
   const { commitNoticeMs } = core.settings;
   // Replies arrive between ticks, so the last tick may be older than the current reply.
   const nowMs = Math.max(core.now.monotonicMs, core.receivedAtMs);
-  if (commitNoticeMs === 0) sendCommitNotices(core, leader);
-  else if (leader.progress.size > 0) leader.noticeAtMs ??= nowMs + commitNoticeMs;
+  if (commitNoticeMs === 0) return sendCommitNotices(core, leader);
+  for (const progress of leader.progress.values())
+    if (wantsNotices(core, progress)) leader.noticeAtMs ??= nowMs + commitNoticeMs;
+}
+
+/** Checks whether a peer applies entries as soon as it learns of their commit. See `Settings.applyDelayMs`. */
+function wantsNotices({ settings, now }: CoreState, { readAtMs }: Progress): boolean {
+  const { applyDelayMs = 0 } = settings;
+  return applyDelayMs === 0 || now.monotonicMs - readAtMs < NOTICES_AFTER_READ_MS;
 }
 
 /**
@@ -67,7 +76,7 @@ function sendCommitNotices(core: CoreState, leader: Leader): void {
     // Skip peers with an append in flight. Another notice is scheduled when those peers reply.
     if (progress.state !== 'replicate' || progress.inflights.count > 0) continue;
     const commit = logIndex(Math.min(progress.match, core.committed));
-    if (commit <= progress.sentCommit) continue;
+    if (commit <= progress.sentCommit || !wantsNotices(core, progress)) continue;
     progress.sentCommit = commit;
     core.outbox.send(heartbeatTo(core, to, { commit, round: leader.rounds.newest }));
   }

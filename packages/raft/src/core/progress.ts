@@ -28,6 +28,8 @@ export class Progress {
   sentInRound = 0;
   /** The latest commit index sent to the peer. */
   sentCommit: LogIndex = logIndex(0);
+  /** Monotonic time of the peer's last ReadIndex request in this term. */
+  readAtMs = Number.NEGATIVE_INFINITY;
   /** Monotonic time of the peer's last reply in this term. */
   heardAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the peer had enough disk space for commands that grow the state, according to the peer's last reply. */

@@ -69,6 +69,8 @@ export function tickForwarded(core: CoreState, follower: Follower): void {
 /** Handles a follower's ReadIndex request in the same way as a local read on the leader. */
 export function onReadIndex(core: CoreState, rpc: ReadIndex): void {
   const { role } = core;
+  const progress = core.progressOf(rpc.from);
+  if (progress !== undefined) progress.readAtMs = core.receivedAtMs;
   const request = { id: rpc.read, origin: rpc };
   const leads = role.kind === 'leader' && rpc.term === core.term;
   const refusal = leads ? enqueueRead(core, role, request) : 'not-leader';

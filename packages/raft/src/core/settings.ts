@@ -15,6 +15,11 @@ export interface Settings {
    * heartbeat is needed. 0 disables the delay.
    */
   readonly commitNoticeMs: number;
+  /**
+   * How long a follower that serves no reads collects committed entries before it applies them. Such a follower also gets
+   * no commit notices, and learns the commit index from the next append or heartbeat. The default of 0 disables both.
+   */
+  readonly applyDelayMs?: number;
   /** Maximum size of the entries in one append. A single entry may exceed it. */
   readonly appendBytesMax: number;
   /** Maximum number of appends in flight to one peer. A low limit makes waiting entries coalesce into larger appends. */
@@ -50,6 +55,9 @@ export type InflightLimits = Pick<Settings, 'appendsInFlightMax' | 'inflightByte
  * heartbeat, so this number covers about 12 s.
  */
 export const SLOW_PEER_APPENDS_MAX = 256;
+
+/** With `applyDelayMs`, a follower gets commit notices for this long after each of its reads. */
+export const NOTICES_AFTER_READ_MS = 500;
 
 /** Default timing and limits. */
 export const DEFAULT_SETTINGS = {

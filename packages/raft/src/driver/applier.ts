@@ -54,7 +54,7 @@ interface ApplierOptions<Result> extends Pick<NodeContext, 'clock' | 'timers' | 
 /** Applies committed entries to the state machine in order and exactly once, yielding to the event loop regularly. */
 export class Applier<Result> {
   readonly #options: ApplierOptions<Result>;
-  /** Whether a call to `#run` is scheduled or a disk read is in progress. */
+  /** Whether a call to `#run` is running or scheduled, or a disk read is in progress. */
   #busy = false;
   #stopped = false;
   /** Continues with the batches that were already read from disk. Set while the applier is paused. */
@@ -78,13 +78,13 @@ export class Applier<Result> {
 
   /**
    * Applies newly committed entries, or resumes after a pause. Entries are applied synchronously until `ENTRIES_MAX` or
-   * `BUDGET_MS` is reached.
+   * `budgetMs` is reached.
    */
-  poke(): void {
+  poke(budgetMs = BUDGET_MS): void {
     if (this.#stopped) return;
     if (this.#resume !== undefined) {
       if (!this.#isPaused()) this.#resumeApplying();
-    } else if (!this.#busy) this.#run();
+    } else if (!this.#busy) this.#run(budgetMs);
   }
 
   /** Resets the applier after the state machine has switched to a snapshot that ends at `index`. */
@@ -99,7 +99,7 @@ export class Applier<Result> {
     this.#stopped = true;
   }
 
-  #run(): void {
+  #run(budgetMs = BUDGET_MS): void {
     this.#busy = false;
     const { core, timers, onApplied } = this.#options;
     if (this.#stopped || this.#isPaused() || core.applied >= core.committed) return;
@@ -108,12 +108,12 @@ export class Applier<Result> {
       void this.#readAndApply();
       return;
     }
-    this.#apply(batches);
+    // The callbacks run application code, which may call `poke` again.
+    this.#busy = true;
+    this.#apply(batches, budgetMs);
     onApplied();
-    if (core.applied < core.committed) {
-      this.#busy = true;
-      timers.afterIo(() => this.#run());
-    }
+    this.#busy = core.applied < core.committed;
+    if (this.#busy) timers.afterIo(() => this.#run());
   }
 
   async #readAndApply(): Promise<void> {
@@ -172,12 +172,12 @@ export class Applier<Result> {
   }
 
   /**
-   * Applies committed entries until `ENTRIES_MAX` or `BUDGET_MS` is reached, and returns the unfinished batches.
+   * Applies committed entries until `ENTRIES_MAX` or `budgetMs` is reached, and returns the unfinished batches.
    * Entries that were already applied are skipped rather than sliced off, because slicing copies the batch.
    */
-  #apply(batches: readonly EntryBatch[]): readonly EntryBatch[] {
+  #apply(batches: readonly EntryBatch[], budgetMs = BUDGET_MS): readonly EntryBatch[] {
     const { core, clock } = this.#options;
-    const deadline = clock.monotonicMs() + BUDGET_MS;
+    const deadline = clock.monotonicMs() + budgetMs;
     let count = 0;
     for (const [position, batch] of batches.entries()) {
       const from = logIndex(Math.max(batch.first, core.applied + 1));

@@ -137,6 +137,10 @@ export interface Group<Result> {
    * listener may propose and read. Returns a function that unsubscribes the listener.
    */
   watchProgress(listener: () => void): () => void;
+  /** Applies the entries that a follower has deferred because of `applyDelayMs`. Call it before using the local state. */
+  catchUp?(): void;
+  /** Makes a follower apply entries without `applyDelayMs`, until the returned function is called. */
+  keepCurrent?(): () => void;
 }
 
 /** Administrative operations on a group. */

@@ -87,7 +87,11 @@ export interface RaftNodeOptions<Result> {
   readonly timing?: Partial<
     Pick<
       Settings,
-      'heartbeatMs' | 'electionTimeoutMinMs' | 'electionTimeoutMaxMs' | 'commitNoticeMs'
+      | 'heartbeatMs'
+      | 'electionTimeoutMinMs'
+      | 'electionTimeoutMaxMs'
+      | 'commitNoticeMs'
+      | 'applyDelayMs'
     >
   >;
   /** Flow control and memory limits for replication. */

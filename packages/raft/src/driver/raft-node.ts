@@ -9,6 +9,7 @@ import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { DurableLog } from '../log/log.ts';
 import { Admin } from './admin.ts';
 import { Applier } from './applier.ts';
+import { ApplyPacer } from './apply-pacer.ts';
 import { CoarseTimer } from './coarse-timer.ts';
 import { CommitTimer } from './commit-timer.ts';
 import { Completions } from './completions.ts';
@@ -35,6 +36,9 @@ import { Snapshots } from './snapshots.ts';
 /** Time without writes after which an idle record is appended to the log. */
 const IDLE_MS = 1_000;
 
+/** Maximum time for which `catchUp` blocks the event loop. A deferred batch usually takes a few milliseconds. */
+const CATCH_UP_MS_MAX = 50;
+
 /**
  * A running member of a Raft group. It owns the core and performs the I/O that the core requests.
  *
@@ -48,6 +52,7 @@ export class RaftNode<Result> implements Group<Result> {
   readonly #completions = new Completions<Result>();
   readonly #reads = new Reads();
   readonly #applier: Applier<Result>;
+  readonly #pacer: ApplyPacer;
   readonly #flusher: Flusher;
   readonly #snapshots: Snapshots;
   readonly #diskSpace: DiskSpaceWatch;
@@ -88,13 +93,17 @@ export class RaftNode<Result> implements Group<Result> {
       emit: (event) => this.#emit(event),
       fail: (error) => this.#fail(error),
     };
+    this.#pacer = new ApplyPacer(this.#core, this.#settings.applyDelayMs);
     this.#applier = new Applier({
       ...node,
       machine,
       isPaused: () => this.#flusher.isFull || this.#flusher.awaitsLog,
       isAwaited: () => this.#completions.hasCallers,
       onResult: (entry, result) => this.#completions.committed(entry, result),
-      onApplied: () => this.#applied(),
+      onApplied: () => {
+        this.#pacer.applied();
+        this.#applied();
+      },
     });
     this.#flusher = new Flusher({
       ...node,
@@ -202,6 +211,21 @@ export class RaftNode<Result> implements Group<Result> {
     return this.#progress.add(listener);
   }
 
+  catchUp(): void {
+    try {
+      if (this.#pacer.isActive) this.#applier.poke(CATCH_UP_MS_MAX);
+    } catch (error) {
+      // An entry is partly applied, so the node must stop even if the caller catches the error.
+      this.#fail(error);
+      throw error;
+    }
+  }
+
+  keepCurrent(): () => void {
+    if (this.#pacer.isActive) this.#schedule();
+    return this.#pacer.hold();
+  }
+
   /**
    * Transfers leadership to the reachable voter with the longest log, if this node is the leader. Resolves to false if
    * this node is still the leader afterward, and to true otherwise.
@@ -217,6 +241,7 @@ export class RaftNode<Result> implements Group<Result> {
    * the next startup is fast, and the data directory is unlocked. A stopped node cannot be restarted.
    */
   async stop(): Promise<void> {
+    this.catchUp();
     const wasStopped = this.#stopped;
     this.#halt();
     if (wasStopped) return;
@@ -258,6 +283,7 @@ export class RaftNode<Result> implements Group<Result> {
     core.setMachine({ blocked: flusher.isFull, reached, aheadMs, version });
     if (flusher.isFull) this.#proposals.refuseAll(flusher.hitDiskFull ? 'disk-full' : 'overloaded');
     this.#offer(nowMs);
+    if (this.#pacer.takeRead(nowMs)) this.#reads.request(() => undefined);
     this.#reads.offer(nowMs, (id) => core.read(id));
     this.#commitTimer.poke(core, nowMs);
     this.#handle(core.ready());
@@ -284,7 +310,8 @@ export class RaftNode<Result> implements Group<Result> {
     for (const { id, reason } of ready.readRefusals) this.#reads.refused(id, reason);
     // Run the flusher first. If that unblocks the applier, entries can be applied in this iteration.
     this.#flusher.poke(this.#tickedAtMs);
-    this.#applier.poke();
+    const isAwaited = this.#reads.waiting > 0 || this.#completions.hasCallers;
+    if (isAwaited || !this.#pacer.defers(this.#tickedAtMs)) this.#applier.poke();
     this.#applied();
     this.#watchRole();
     this.#peers.watchConfiguration();
@@ -294,7 +321,9 @@ export class RaftNode<Result> implements Group<Result> {
 
   #write(write: ReadyWrite): void {
     this.#wroteAtMs = this.#tickedAtMs;
-    this.#flusher.wrote(bytesOf(write.batches));
+    const bytes = bytesOf(write.batches);
+    this.#flusher.wrote(bytes);
+    this.#pacer.wrote(bytes);
     this.#admin.wrote(write);
     this.#log.append(write, () => this.#persisted(write));
   }

@@ -7,6 +7,7 @@ import type {
 } from '@rrmq/contract';
 import type { ClientToken } from '@rrmq/queue';
 import { NO_ACCESS, newToken } from '../../access/tokens.ts';
+import type { Call } from '../../request/call.ts';
 import { commandError, queueError } from '../../request/queue-errors.ts';
 import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
@@ -72,6 +73,7 @@ export const tokenCalls = {
       if (token === undefined) return queueError('unknown-token', { id });
       return propose(call, { kind: 'delete-token', id }, (result, at) => {
         if (!result.ok) return commandError(result, { id });
+        announce(call);
         return jsonReply(200, tokenBody(token, at - queue.aheadMs));
       });
     });
@@ -97,11 +99,21 @@ export const tokenCalls = {
 
   putAccess(call, { body: { tokensRequired: required } }) {
     if (required && !call.grant.hasToken) return LOCKS_OUT;
-    return propose(call, { kind: 'require-tokens', required }, (result) =>
-      result.ok ? accessReply(required) : commandError(result, {}),
-    );
+    return propose(call, { kind: 'require-tokens', required }, (result) => {
+      if (!result.ok) return commandError(result, {});
+      announce(call);
+      return accessReply(required);
+    });
   },
 } satisfies Partial<Handlers>;
+
+/**
+ * Tells the followers at once that a change of access is committed, because they check tokens against their own state.
+ * A read starts a round of heartbeats, which carry the commit index.
+ */
+function announce({ node }: Call): void {
+  node.group.read(() => undefined);
+}
 
 function expiryOf({ ttlMs, expiresAt }: CreateTokenBody, now: number): number | undefined {
   if (ttlMs !== undefined) return now + ttlMs;
