@@ -1,6 +1,6 @@
 import { type Options, defineConfig } from 'tsup';
 import shared from '../../tsup.config.ts';
-import { licenseNotices } from '../../tsup.licenses.ts';
+import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 
 const server: Options = {
   ...(shared as Options),

@@ -7,8 +7,13 @@ import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
-import { licenseNotices } from '../../tsup.licenses.ts';
-import { type Plugin, computedFiles, lateFiles, leanGot } from '../../tsup.plugins.ts';
+import { licenseNotices } from '../../scripts/packing/license-notices.ts';
+import {
+  type Plugin,
+  computedFiles,
+  lateFiles,
+  leanGot,
+} from '../../scripts/packing/esbuild-plugins.ts';
 
 /** Uses `x.web.ts` wherever the source imports an `x.ts` that has such a counterpart. */
 const webFiles: Plugin = {

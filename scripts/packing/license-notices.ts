@@ -1,7 +1,7 @@
 // Collects the license notices of bundled libraries, which their licenses require every copy to carry.
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Plugin } from './tsup.plugins.ts';
+import type { Plugin } from './esbuild-plugins.ts';
 
 /** The notices by package name and version. All builds of a package run in one process, and share one file. */
 const notices = new Map<string, string>();
