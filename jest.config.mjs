@@ -1,12 +1,31 @@
-/** Tests that need no build and start no process. `npm run test:unit` runs them in under a minute. */
+/** Tests that need no build and start no server process. `npm test` runs them. */
 const UNIT = [
+  'packages/client/test/{calls,dns-cache,errors,failure-text,job-batcher,message-codec,options}',
+  'packages/client/test/{prefetch-size,raw-json,receive-window,response-parser,response-shapes,utf8}',
   'packages/contract/test/*',
+  'packages/http-server/test/{accept-header,body-writer,open-responses,receive-lanes,recent-max}',
+  'packages/http-server/test/{root-api,v1-publish}',
   'packages/queue/test/semantics/*',
-  'packages/raft/test/{core,driver,founding}/*',
+  'packages/queue/test/{cache,checksum,command-encoding,encoding,matched-set,result-encoding}',
+  'packages/queue/test/{sequence-set,sip-hash,sorted-list,state-hash,topic-record}',
+  'packages/raft/test/{core,driver,founding,log}/*',
+  'packages/sqs/test/{protocols,queues}',
+  'apps/bench/test/{ledger,measurement}',
+  'apps/cli/test/{drawing,hint-names,suggestions,time-bounds}',
   'apps/dashboard/test/*',
+  'apps/node/test/{config-file,event-log,join-flags,log-format,node-failure,settings}',
+  'apps/simulator/test/{job-audit,timeline}',
 ];
 
-/** `npm run test:slow` runs these tests, and `npm test` runs the others. */
+/** The other tests of `npm test`: a short simulation, a real cluster that loses its leader, and the integrations. */
+const SMOKE = [
+  'apps/node/test/e2e/{first-start,receive,retries}',
+  'apps/simulator/test/short-run',
+  'packages/nestjs/test/e2e/nestjs',
+  'packages/outbox/test/e2e/basics',
+];
+
+/** The longest tests. `npm run test:slow` runs them together with the integration tests. */
 const SLOW = [
   // Real clusters, programs and builds
   'apps/node/test/{chaos,e2e}/*',
@@ -36,14 +55,6 @@ const SLOW = [
   'packages/http-server/test/{fast-http,slow-clients,transfers,v1-backup,v1-large-results,wait-costs}',
   'packages/queue/test/{backlog,bounded-reads,deleted-topics,entry-budget,job-footprint,store-compactor}',
   'packages/queue/test/semantics/key-review',
-];
-
-/** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters and of every integration. */
-const BASIC = [
-  'apps/node/test/e2e/{first-start,receive,retries,sqs-sdk}',
-  'packages/client/test/e2e/{steps,generated-handlers}',
-  'packages/nestjs/test/e2e/nestjs',
-  'packages/outbox/test/e2e/basics',
 ];
 
 /** @param {string} pattern */
@@ -87,14 +98,14 @@ const suite = (displayName, testMatch) => ({
 const config = {
   projects: [
     suite('unit', [...UNIT.map(include), ...SLOW.map(exclude)]),
+    suite('smoke', SMOKE.map(include)),
     // This suite is the remainder, so every test file belongs to a suite.
     suite('integration', [
       '<rootDir>/{packages,apps}/*/test/**/*.test.ts',
       '<rootDir>/test/**/*.test.ts',
-      ...[...UNIT, ...SLOW].map(exclude),
-      ...BASIC.map(include),
+      ...[...UNIT, ...SMOKE, ...SLOW].map(exclude),
     ]),
-    suite('slow', [...SLOW.map(include), ...BASIC.map(exclude)]),
+    suite('slow', [...SLOW.map(include), ...SMOKE.map(exclude)]),
   ],
   reporters: ['default', '<rootDir>/scripts/count-reporter.mjs'],
   // Some tests start real clusters, so more workers would only slow them down.

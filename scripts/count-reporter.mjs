@@ -15,6 +15,7 @@ export default class CountReporter {
     const outcome = `${passed} passed, ${failed} failed`;
     // Jest prints its summary and its open-handle warning after the last reporter has finished.
     process.once('exit', () => {
+      if (process.env.RRMQ_CLOSING_HINT) console.log(process.env.RRMQ_CLOSING_HINT);
       if (steps.length > 0) console.log(`Failed before the tests: ${steps.join(', ')}`);
       console.log(skipped > 0 ? `${outcome}, ${skipped} skipped` : outcome);
     });

@@ -1,8 +1,8 @@
 /**
- * Runs the steps of `npm test`: the installation, the build, the checks of types and formatting, and all Jest suites except
- * the slow one. With `--slow`, runs the steps of `npm run test:slow` instead: the build with type declarations, the other
- * static checks, a short run on the recommended Node.js version, and the slow suite. A failed step fails the run but does
- * not stop later steps. Other arguments are passed to Jest, can select tests of any suite, and skip the short run.
+ * Runs the steps of `npm test`: the installation, the build, and the unit and smoke suites. With `--slow`, runs the steps of
+ * `npm run test:slow` instead: the build with type declarations, the static checks, a short run on the recommended Node.js
+ * version, and all other suites. A failed step fails the run but does not stop later steps. Other arguments are passed to
+ * Jest, can select tests of any suite, and skip the short run.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -49,22 +49,21 @@ function tryRecommendedNode() {
 }
 
 installDependencies();
-// Only the lint rules and some slow tests need the type declarations.
-const declarations = isSlow || jestArguments.length > 0 ? ['types'] : [];
-// The type check needs no build and uses only one core, so the two run at the same time.
-const tasks = ['build', ...declarations, ...(isSlow ? [] : ['check:types'])];
-const isBuilt = run(tasks.join('+'), [
+const isQuick = !isSlow && jestArguments.length === 0;
+// Only the lint rules and some slow tests need the type declarations and the benchmarks.
+const tasks = isQuick ? ['build', '--filter=!@rrmq/bench'] : ['build', 'types'];
+const isBuilt = run('build', [
   'exec',
   'turbo',
   'run',
   ...tasks,
   '--continue=dependencies-successful',
 ]);
-const checks = isSlow ? ['check:lint', 'check:unused'] : ['check:format'];
-run('check', ['exec', 'turbo', 'run', ...checks, '--continue']);
+if (isSlow) run('check', ['run', 'check']);
 if (isSlow && isBuilt && jestArguments.length === 0) tryRecommendedNode();
-// The rule tests matter for the reference model only when it changes, so the nightly workflow runs that half.
-if (jestArguments.length === 0) process.env['RRMQ_RULES_WITHOUT_MODEL'] = '1';
-const suites = isSlow ? '--selectProjects=slow' : '--ignoreProjects=slow';
-run('tests', ['run', 'jest', ...(jestArguments.length > 0 ? jestArguments : [suites])]);
+if (isQuick)
+  process.env['RRMQ_CLOSING_HINT'] =
+    'These were the quick tests. To run all other tests, the type check and the linter, use "npm run test:slow".';
+const suites = [isSlow ? '--ignoreProjects' : '--selectProjects', 'unit', 'smoke'];
+run('tests', ['run', 'jest', ...(jestArguments.length > 0 ? jestArguments : suites)]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;

@@ -36,7 +36,6 @@ jobs:
           - name: Queue model and recorded logs
             run: |
               RRMQ_SEED=$SEED RRMQ_MODEL_RUNS=100 pnpm jest packages/queue/test/model.test.ts
-              pnpm jest packages/queue/test/semantics packages/queue/test/lease-secret.test.ts
               pnpm test:long recordings
           - name: Generated requests
             run: |

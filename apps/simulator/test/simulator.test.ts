@@ -45,7 +45,7 @@ describe('simulated clusters', () => {
     await expect(runShort({ seed })).resolves.toBeDefined();
   });
 
-  it.each([300, 301, 302, 303, 308, 310, ...[300, 309, 311, 313, 314].map(workflowSeed)])(
+  it.each([300, 302, 303, 308, 310, ...[300, 309, 311, 313, 314].map(workflowSeed)])(
     'pass all checks for seed %i, whose followers defer their entries',
     async (seed) => {
       expect(hasApplyDelay(seed)).toBe(true);

@@ -273,13 +273,9 @@ export const publishOf = (topic: string, texts: readonly Text[]) => ({
 /** Starts a script with an empty topic `t`, at the newest cluster version unless another is given. */
 export type Start = (settings?: Settings, version?: number) => Promise<Script>;
 
-const ruleTargets = targets.filter(
-  ({ name }) => name !== 'in the model' || process.env['RRMQ_RULES_WITHOUT_MODEL'] !== '1',
-);
-
-/** Defines a group of rule tests that runs against the machine and, except in `npm test`, against the model. */
+/** Defines a group of rule tests that runs against the machine and against the model. */
 export function describeRules(part: string, tests: (start: Start) => void): void {
-  describe.each(ruleTargets)(`${part}, $name`, ({ open }) => {
+  describe.each(targets)(`${part}, $name`, ({ open }) => {
     tests(async (settings, version = VERSION_MAX) => {
       const script = new Script(await open());
       if (version > VERSION_5) script.run({ kind: 'raise-version', version });
