@@ -10,10 +10,10 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 
 const SCRIPT = fileURLToPath(new URL('../support/generated-handlers/launch.mjs', import.meta.url));
 
-const HANDLERS = 1000;
+const HANDLERS = 1700;
 
-/** The handlers of seeds 1 to 10. The next seed is swept, and some other seeds take six times as long for that. */
-const FIRST_HANDLERS = 152;
+/** The handlers of seeds 1 to 35. The next seed is swept, and some other seeds take eight times as long for that. */
+const FIRST_HANDLERS = 840;
 
 /** These seeds have shown a changed winner of a race, a repeated step or lost output. Their handlers count toward the total. */
 const KNOWN = [
