@@ -21,7 +21,7 @@ import { nextDue, taskRunners } from './commands/advance.ts';
 import { findRequest } from './commands/once.ts';
 import { describeTasks } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
-import { estimateUncountedBytes } from './lifecycle/earlier-data.ts';
+import { estimateUncountedBytes } from './compat/earlier-data.ts';
 import { findLostLeases, leaseEndsAt } from './lifecycle/lease.ts';
 import { obstaclesViewOf } from './lifecycle/obstacles.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';

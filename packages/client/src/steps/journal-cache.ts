@@ -3,7 +3,7 @@ import { FEATURES, has } from '@rrmq/contract/features';
 import { RrmqError } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { describeOutdated, fetchVersion } from '../transport/feature-support.ts';
-import { LegacyJournal } from './legacy-journal.ts';
+import { LegacyJournal } from '../compat/legacy-journal.ts';
 import { type LeasedJob, StepJournal } from './step-journal.ts';
 import { DURABLE_STEPS } from './step-requests.ts';
 

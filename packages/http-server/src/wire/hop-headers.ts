@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { headers } from '@rrmq/contract';
-import { RELEASED_AGENTS } from '../replies/released-clients.ts';
+import { RELEASED_AGENTS } from '../compat/released-clients.ts';
 
 /**
  * Maximum number of times a request is forwarded: once to the leader, and once more if that node has just lost

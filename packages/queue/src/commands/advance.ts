@@ -1,6 +1,6 @@
 import { readLive } from '../lifecycle/budget.ts';
 import { enforceRetention } from '../lifecycle/completion.ts';
-import { countEarlierFlows, hasUncountedFlows } from '../lifecycle/earlier-data.ts';
+import { countEarlierFlows, hasUncountedFlows } from '../compat/earlier-data.ts';
 import { evictionRunner } from '../lifecycle/eviction.ts';
 import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { expire } from '../lifecycle/dead-letter.ts';

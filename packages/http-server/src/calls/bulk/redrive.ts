@@ -4,7 +4,7 @@ import { type PeekedMessage, type QueueView, type Redrive, budgetSizeOf } from '
 import { checkRepublish } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { queueError, unknownTopic } from '../../request/queue-errors.ts';
-import { EARLIER_SDK_AGENT } from '../../replies/released-clients.ts';
+import { EARLIER_SDK_AGENT } from '../../compat/released-clients.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import {

@@ -2,7 +2,7 @@ import type { V1ReplyOf } from '@rrmq/contract';
 import type { Call } from '../../request/call.ts';
 import { notLeader } from '../../request/leader-errors.ts';
 import { timeText } from '../../json/message-text.ts';
-import { readableProblem } from '../../replies/released-clients.ts';
+import { readableProblem } from '../../compat/released-clients.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { selectTopic } from '../topics/observations.ts';

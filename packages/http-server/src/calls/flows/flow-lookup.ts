@@ -7,7 +7,7 @@ import { quote } from '../../replies/error-text.ts';
 import { flowId, parseFlowId } from '../../json/job-text.ts';
 import { type WaitTarget, flowTarget } from '../../node/outcome-waits.ts';
 import { queueError } from '../../request/queue-errors.ts';
-import { knowsCancelledFlows } from '../../replies/released-clients.ts';
+import { knowsCancelledFlows } from '../../compat/released-clients.ts';
 import { ErrorReply } from '../../replies/reply.ts';
 import { parseDedupId } from '../selecting/job-lookup.ts';
 import type { Reader, Reading, Watchable } from '../../request/long-polls.ts';

@@ -3,7 +3,7 @@ import type { Flow, FlowSnapshot, FlowStep, QueueView } from '@rrmq/queue';
 import type { Call } from '../../request/call.ts';
 import { fieldsText, flowId, storedText } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
-import { readableFlow } from '../../replies/released-clients.ts';
+import { readableFlow } from '../../compat/released-clients.ts';
 import { idText } from '../selecting/job-lookup.ts';
 import { encodeBoundedSteps } from '../../json/status-text.ts';
 

@@ -5,7 +5,7 @@ import type { Call, MaybeReply } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
 import { flowId, storedText } from '../../json/job-text.ts';
 import { commandError, queueError } from '../../request/queue-errors.ts';
-import { statesShownAs } from '../../replies/released-clients.ts';
+import { statesShownAs } from '../../compat/released-clients.ts';
 import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../replies/reply.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { selectListed, withCascade } from '../cascades/cascade-counts.ts';

@@ -1,7 +1,7 @@
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { JsonText } from '../../json/message-text.ts';
 import { unknownMessage, unknownTopic } from '../../request/queue-errors.ts';
-import { readableMessage } from '../../replies/released-clients.ts';
+import { readableMessage } from '../../compat/released-clients.ts';
 import { jsonTextReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { pageOf, serveRead } from '../../request/reads.ts';

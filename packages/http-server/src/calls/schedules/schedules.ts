@@ -21,7 +21,7 @@ import { quote } from '../../replies/error-text.ts';
 import { schedulesAfter } from '../../observations/scheduled-jobs.ts';
 import { checkEtag, etagHead, shownEtag } from '../../request/preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
-import { keepsNewerSettings } from '../../replies/released-clients.ts';
+import { keepsNewerSettings } from '../../compat/released-clients.ts';
 import {
   ErrorReply,
   type Reply,

@@ -6,7 +6,7 @@ import { quote, topicPath } from '../../replies/error-text.ts';
 import { parseTopic } from '../../request/parameters.ts';
 import { checkEtag, etagHead, shownEtag } from '../../request/preconditions.ts';
 import { queueError, unknownTopic } from '../../request/queue-errors.ts';
-import { knowsSubscriptionOptions } from '../../replies/released-clients.ts';
+import { knowsSubscriptionOptions } from '../../compat/released-clients.ts';
 import { ErrorReply, invalidBody, jsonReply } from '../../replies/reply.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { serveRead } from '../../request/reads.ts';

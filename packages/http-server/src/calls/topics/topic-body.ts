@@ -33,7 +33,7 @@ import type { Call } from '../../request/call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { isObject } from '../../json/parse-json.ts';
 import { unknownTopic } from '../../request/queue-errors.ts';
-import { keepsNewerSettings, readableTopic } from '../../replies/released-clients.ts';
+import { keepsNewerSettings, readableTopic } from '../../compat/released-clients.ts';
 import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { sizesOf } from '../../json/topic-sizes.ts';

@@ -15,7 +15,7 @@ import { quote, topicPath } from '../../replies/error-text.ts';
 import { storedText } from '../../json/job-text.ts';
 import { JsonText } from '../../json/message-text.ts';
 import { unknownMessage, unknownTopic } from '../../request/queue-errors.ts';
-import { readableMessage } from '../../replies/released-clients.ts';
+import { readableMessage } from '../../compat/released-clients.ts';
 import { ErrorReply } from '../../replies/reply.ts';
 import { targetsOfFlow } from '../flows/flow-lookup.ts';
 import { describeJobStep } from '../flows/step-text.ts';

@@ -1,6 +1,6 @@
 import { emitWarning } from '../platform/runtime.ts';
 import { delay } from '../platform/delay.ts';
-import { type LeasedJob, type RecordRequest, StepJournal, stepKey } from './step-journal.ts';
+import { type LeasedJob, type RecordRequest, StepJournal, stepKey } from '../steps/step-journal.ts';
 
 /** The pause between reads while a handler waits. These clusters have no long poll for steps. */
 const POLL_PAUSE_MS = 100;
