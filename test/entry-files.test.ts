@@ -1,5 +1,6 @@
+import { posix } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { files, read } from './repository-files.ts';
+import { files, isDeprecatedList, read } from './repository-files.ts';
 
 interface Listed {
   readonly name: string;
@@ -12,12 +13,14 @@ function exportsOf(file: string): Listed[] {
   const isInternal = file.endsWith('/internal/index.ts');
   const statement = /^export (?:type )?\{([\s\S]*?)\} from '/gm;
   const specifier = /(?:\/\*\*([\s\S]*?)\*\/\s*)?(?:type )?(?:\w+ as )?(\w+)/g;
-  return [...read(file).matchAll(statement)].flatMap(([, list = '']) =>
+  const named = [...read(file).matchAll(statement)].flatMap(([, list = '']) =>
     Array.from(list.matchAll(specifier), ([, comment = '', name = '']) => ({
       name,
       tag: isInternal ? 'internal' : /@(internal|deprecated)\b/.exec(comment)?.[1],
     })),
   );
+  const [, compat] = /^export \* from '(.+)'/m.exec(read(file)) ?? [];
+  return compat === undefined ? named : [...named, ...exportsOf(posix.join(file, '..', compat))];
 }
 
 /** Every name that a file imports or re-exports from a workspace package. */
@@ -53,11 +56,27 @@ describe.each(entries)('the entry file of $entry', ({ outside, listed }) => {
     expect(tagged('internal').filter((name) => !used.has(name))).toEqual([]);
   });
 
+  it('lists no name twice, because a new export would silently hide a deprecated one', () => {
+    const names = listed.map(({ name }) => name);
+    expect(names.filter((name, index) => names.indexOf(name) !== index)).toEqual([]);
+  });
+
   it('has no deprecated name that the source of another package imports', () => {
     const deprecated = new Set<string | undefined>(tagged('deprecated'));
     const sources = outside.filter((each) => each.file.includes('/src/'));
     expect(sources.filter(({ name }) => deprecated.has(name))).toEqual([]);
   });
+});
+
+it('deprecated exports live only in compat', () => {
+  // The tag is in an export list or above a top-level statement. Tags on members are indented, so they do not match.
+  const tagged = /^export (?:type )?\{(?:\{@[^}]*\}|[^{}])*@deprecated|^(?:\/\*| )\*.*@deprecated/m;
+  const others = files.filter((file) => /\/src\/(?!compat\/).*\.tsx?$/.test(file));
+  expect(others.filter((file) => tagged.test(read(file)))).toEqual([]);
+});
+
+it.each(files.filter(isDeprecatedList))('%s marks every name as deprecated', (file) => {
+  expect(exportsOf(file).filter(({ tag }) => tag !== 'deprecated')).toEqual([]);
 });
 
 it('new internal names go under /internal, so the other entry points keep only their released ones', () => {

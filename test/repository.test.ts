@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { dirname, posix } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { files, read, root } from './repository-files.ts';
+import { files, isDeprecatedList, read, root } from './repository-files.ts';
 
 /** The workspace packages that each package may import. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
@@ -197,9 +197,15 @@ describe('package layers', () => {
     expect(wrong).toEqual([]);
   });
 
+  it.each(sources.filter(isDeprecatedList))('only its entry file imports %s', (list) => {
+    const entry = posix.normalize(list.replace(/compat\/(?:(\w+)-)?exports/, '$1/index'));
+    expect(sources.filter((file) => importedBy(file).includes(list))).toEqual([entry]);
+  });
+
   it('only tests, the simulator and the testing folder itself use src/testing', () => {
     const wrong = sources
       .filter((file) => !file.includes('/src/testing/') && !file.startsWith('apps/simulator/'))
+      .filter((file) => !file.endsWith('/compat/testing-exports.ts'))
       .flatMap((file) =>
         importsOf(file)
           .filter(
@@ -248,7 +254,7 @@ describe('the folder tables of the architecture page', () => {
       rows.findIndex((row) => row.includes(folderOf(parent, file) ?? ''));
     const isLoose = (file: string) => dirname(file) === parent;
     const upward = sources
-      .filter((file) => rowOf(file) >= 0)
+      .filter((file) => rowOf(file) >= 0 && !isDeprecatedList(file))
       .flatMap((file) => {
         const direct = importedBy(file);
         // A file outside the folders has no row, so everything that it leads to must be in a lower row.
@@ -332,7 +338,10 @@ describe('code', () => {
     ['a silenced compiler error', /@ts-(?:ignore|nocheck)\b/g],
     ['a silenced lint rule', /\b(?:oxlint|eslint)-disable\S*/g],
     ['an unfinished note', /\b(?:TODO|FIXME|XXX)\b/g],
-    ['a wildcard export', /\bexport (?:type )?\*.*/g],
+    [
+      'a wildcard export, except of deprecated names',
+      /\bexport (?:type )?\*(?! from '\.+\/compat\/(?:\w+-)?exports\.).*/g,
+    ],
     ['a focused test', /\b(?:describe|it|test)\.only\b/g],
   ])('no file contains %s', (_what, pattern) => {
     expect(findAll(pattern, code)).toEqual([]);

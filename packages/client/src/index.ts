@@ -186,11 +186,4 @@ export { /** @internal */ serializeMessage } from './publishing/serialize-messag
 
 // Deprecated: these names remain only for compatibility with earlier releases.
 
-export {
-  /** @deprecated Use {@link DryRunOptions}. */
-  type DryRunOptions as TryOptions,
-} from './admin/topics.ts';
-export {
-  /** @deprecated Use {@link AddMemberResult}. */
-  type AddMemberResult as Addition,
-} from './admin/cluster.ts';
+export * from './compat/exports.ts';

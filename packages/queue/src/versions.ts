@@ -26,12 +26,3 @@ export const canDecode = ({ version }: Versioned, feature: Feature): boolean =>
 export function recordUse(state: { version: number }, feature: Feature): void {
   state.version = Math.max(state.version, FEATURES[feature]);
 }
-
-// Earlier releases exported these numbers.
-export const VERSION_3 = 3;
-export const VERSION_5 = 5;
-export const VERSION_6 = 6;
-export const VERSION_7 = 7;
-export const VERSION_8 = 8;
-export const VERSION_9 = 9;
-export const VERSION_10 = 10;

@@ -14,7 +14,7 @@ import { DedupKind, END_KEY, FIRST_KEY, RowKind } from '../src/store/keys.ts';
 import { openRow, sealRow } from '../src/store/sealing.ts';
 import { type StoreEntry, entriesIn } from '../src/store/store-map.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { VERSION_6, VERSION_7 } from '../src/versions.ts';
+import { VERSION_6, VERSION_7 } from '../src/compat/version-numbers.ts';
 import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, install, machineAfter, pop, run } from './support/commands.ts';
 import { CountingHost } from './support/counting-host.ts';

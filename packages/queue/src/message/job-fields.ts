@@ -1,4 +1,4 @@
-import { FEATURES, type Feature, newerFeature } from '@rrmq/contract/features';
+import { type Feature, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink } from '../bytes/byte-writer.ts';
 import {
@@ -229,7 +229,7 @@ export function typedCostOf(job: JobFields | undefined): number {
   return typedBytesOf(attributes) + attributes.length * ATTRIBUTE_OVERHEAD_BYTES;
 }
 
-type Messages = readonly { readonly job?: JobFields | undefined }[];
+export type Messages = readonly { readonly job?: JobFields | undefined }[];
 
 const FIELD_FEATURES = Object.entries({
   maxFailures: 'retryControl',
@@ -260,8 +260,6 @@ export function messagesFeature(messages: Messages): Feature {
   }
   return newest;
 }
-
-export const jobVersionOf = (messages: Messages): number => FEATURES[messagesFeature(messages)];
 
 export const hasJobFields = (job: JobFields | undefined): job is JobFields =>
   job !== undefined && (FIELDS.flagsOf(job) !== 0 || EXTRA_FIELDS.flagsOf(job) !== 0);

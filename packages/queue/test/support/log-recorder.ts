@@ -9,7 +9,7 @@ import {
   numbersOf,
   replay,
 } from '../../src/testing/recorded-logs.ts';
-import { VERSION_10, VERSION_9 } from '../../src/versions.ts';
+import { VERSION_10, VERSION_9 } from '../../src/compat/version-numbers.ts';
 import { chunksOf, openMachine, restoreOf } from './commands.ts';
 import { CONVERSATION_LIMITS } from './conversation-limits.ts';
 import { type Step, newMemory, runStep } from './history.ts';

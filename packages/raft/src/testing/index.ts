@@ -28,9 +28,4 @@ export { /** @internal */ SimClock, /** @internal */ SimWorld } from './sim-worl
 
 // Deprecated: these names remain only for compatibility with earlier releases.
 
-export type { /** @deprecated */ AppliedCommand as ExecutedEntry } from './observed-machine.ts';
-export { /** @deprecated */ Safety } from './safety.ts';
-export { /** @deprecated */ SafetyViolated } from './safety-violated.ts';
-export type { /** @deprecated */ SimDiskImage } from './sim-disk.ts';
-export type { /** @deprecated */ SimNetworkFaults } from './sim-stream.ts';
-export type { /** @deprecated */ ClockFault } from './sim-world.ts';
+export * from '../compat/testing-exports.ts';
