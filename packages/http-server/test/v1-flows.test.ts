@@ -93,6 +93,33 @@ describe('a flow', () => {
     expect(await flowOf(t)).toMatchObject({ name: 'c', state: 'failed', failed: 3, finishedAt });
   });
 
+  it('marks a step as blocked only if a dependency failed, whatever its reason says', async () => {
+    await using t = await start();
+    await publish(t, [...PAIR, { ...step('c', 'b'), runAnyway: true }]);
+    for (const reason of ['The message was cancelled.', 'Dependency "redis" is down.']) {
+      const tokens = (await t.receive()).messages.map(({ token }) => token);
+      await t.settle({ tokens, reason }, 'reject');
+    }
+    const { steps } = await flowOf(t);
+    expect(steps.map(({ state, blocked, cancelled }) => ({ state, blocked, cancelled }))).toEqual([
+      { state: 'dead' },
+      { state: 'dead', blocked: true },
+      { state: 'dead' },
+    ]);
+    expect(json((await get(t, '/flow-1/steps/b')).text)).toEqual(steps[1]);
+  });
+
+  it('tells a cancelled step from a purged one', async () => {
+    await using t = await start();
+    await publish(t, [step('a'), step('b')]);
+    await t.node.call('DELETE', '/v1/topics/orders/messages/1-1');
+    await t.post('purge', {});
+    expect((await flowOf(t)).steps.map(({ state, cancelled }) => ({ state, cancelled }))).toEqual([
+      { state: 'removed', cancelled: true },
+      { state: 'removed' },
+    ]);
+  });
+
   it('is published once per idempotency key', async () => {
     await using t = await start();
     const head = { 'Idempotency-Key': 'k' };

@@ -16,11 +16,7 @@ export const STEP_STATES = [
 const hasFailed = ({ state }: Step): boolean => state === 'dead' || state === 'removed';
 
 /** Returns whether a step failed only because of a dependency. Such a step resumes once its dependencies complete. */
-export const isBlocked = ({ state, after, reason = '' }: Step): boolean =>
-  state === 'dead' && after.length > 0 && reason.startsWith('Dependency "');
-
-const isCancelled = ({ state, reason }: Step): boolean =>
-  state === 'removed' && reason === 'The message was cancelled.';
+export const isBlocked = ({ blocked }: Step): boolean => blocked === true;
 
 /** Returns the CSS classes of a button that stands for a step. */
 export const classOf = (step: Step): string =>
@@ -30,7 +26,7 @@ export const classOf = (step: Step): string =>
 export const causesIn = ({ steps, durable }: FlowBody): Step[] =>
   // A durable job can catch or retry the failure of a step, so only the job's own failure counts.
   (durable ? steps.slice(0, 1) : steps).filter(
-    (step) => hasFailed(step) && !isBlocked(step) && !isCancelled(step),
+    (step) => hasFailed(step) && !isBlocked(step) && step.cancelled !== true,
   );
 
 /** Returns the dependencies that the step with this message ID still waits for. */

@@ -158,6 +158,14 @@ const stepFields = {
     'Kind of a durable step. A step without a message has the topic and the ID of its job.',
   ],
   reason: [anyString.exactOptional(), 'Why the step is dead or removed.'],
+  blocked: [
+    z.literal(true).exactOptional(),
+    'Present if the step is dead only because a dependency failed or was removed.',
+  ],
+  cancelled: [
+    z.literal(true).exactOptional(),
+    "Present if the step's message was cancelled before it finished.",
+  ],
   progress: [z.unknown().exactOptional(), 'Latest progress that a consumer reported.'],
 } as const;
 

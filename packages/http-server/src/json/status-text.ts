@@ -4,13 +4,13 @@ import type { FlowStep } from '@rrmq/queue';
 const STEPS_BYTES_MAX = 1_048_576;
 const SHORT_REASON_LENGTH = 80;
 
-type Encode = (step: FlowStep) => string | undefined;
+type Encode = (step: FlowStep, index: number) => string | undefined;
 
 /** Serializes the field `steps`. A list that is too large first loses its details, and then its last steps. */
 export function encodeBoundedSteps(steps: readonly FlowStep[], encode: Encode): string {
   const full = encodeWhileFitting(steps, encode);
   if (full.isComplete) return `"steps":[${full.texts.join(',')}]`;
-  const { texts } = encodeWhileFitting(steps, (step) => encode(dropDetails(step)));
+  const { texts } = encodeWhileFitting(steps, (step, index) => encode(dropDetails(step), index));
   return `"truncated":true,"steps":[${texts.join(',')}]`;
 }
 
@@ -28,8 +28,8 @@ function encodeWhileFitting(
 ): { texts: string[]; isComplete: boolean } {
   const texts: string[] = [];
   let bytes = 0;
-  for (const step of steps) {
-    const text = encode(step);
+  for (const [index, step] of steps.entries()) {
+    const text = encode(step, index);
     if (text === undefined) continue;
     bytes += Buffer.byteLength(text) + 1;
     if (bytes > STEPS_BYTES_MAX) return { texts, isComplete: false };

@@ -10,6 +10,7 @@ export type { RelatedStep } from '../views/relations-view.ts';
 export { toLogTime, toWallTime } from '../views/clock-offsets.ts';
 export { isInState, isRetrying } from '../state/topics/peeking.ts';
 export { findPriorityConflict } from '../settings/topic-settings.ts';
+export { isCancellation } from '../lifecycle/job-outcomes.ts';
 export { planIdSkip } from '../commands/skip-ids.ts';
 export { findPathProblem } from '../message/pattern-paths.ts';
 export {

@@ -92,9 +92,13 @@ export function noteDeath(
 
 const describeRemoval = (why: Removal): string => `The message ${REMOVALS[why]}.`;
 
+/** Decodes the reason of a removed step, which is the only stored record that the step was cancelled. */
+export const isCancellation = (reason: string | undefined): boolean =>
+  reason === describeRemoval('cancelled');
+
 /** Returns whether the message of a step was cancelled while it was live. */
 export const wasCancelled = (step: StepRow): boolean =>
-  hasMessage(step) && step.status === 'removed' && step.reason === describeRemoval('cancelled');
+  hasMessage(step) && step.status === 'removed' && isCancellation(step.reason);
 
 export function removeStep(state: QueueState, id: StepId, why: Removal): void {
   const step = state.flows.step(id);

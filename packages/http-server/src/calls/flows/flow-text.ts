@@ -1,5 +1,6 @@
 import type { FlowSummary } from '@rrmq/contract';
 import type { Flow, FlowSnapshot, FlowStep, QueueView } from '@rrmq/queue';
+import { isCancellation } from '@rrmq/queue/internal';
 import type { Call } from '../../request/call.ts';
 import { fieldsText, flowId, storedText } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
@@ -40,14 +41,26 @@ export function identityText(step: FlowStep): string {
 }
 
 /** Serializes a step without its result, leaving off the closing brace. */
-export function stepText(step: FlowStep, steps: readonly FlowStep[]): string {
-  const { runAnyway, reason, progress } = step;
+export function stepText(
+  queue: QueueView,
+  { flow, steps }: FlowSnapshot,
+  step: FlowStep,
+  index: number,
+): string {
+  const { state, runAnyway, reason, progress } = step;
   const after = step.after.map((position) => steps[position]?.name);
+  // Only durable jobs forget steps, so the index of a step with dependencies is also its position.
+  const blocked =
+    state === 'dead' &&
+    after.length > 0 &&
+    queue.relations.step({ flow: flow.number, position: index })?.status === 'skipped';
   const fields = fieldsText({
     after,
     ...(runAnyway && { runAnyway }),
     kind: step.durable?.kind,
     reason,
+    ...(blocked && { blocked }),
+    ...(state === 'removed' && isCancellation(reason) && { cancelled: true }),
   });
   return identityText(step) + fields + storedText('progress', progress);
 }
@@ -63,7 +76,8 @@ function recount({ flow, steps }: FlowSnapshot, { time }: QueueView): Flow {
 
 export function flowText(call: Call, snapshot: FlowSnapshot, isBounded = false): string {
   const { steps } = snapshot;
-  const encode = (step: FlowStep): string => `${stepText(step, steps)}}`;
+  const encode = (step: FlowStep, index: number): string =>
+    `${stepText(call.node.queue, snapshot, step, index)}}`;
   const list = isBounded
     ? encodeBoundedSteps(steps, encode)
     : `"steps":[${steps.map(encode).join(',')}]`;

@@ -104,7 +104,7 @@ function getFlowStep(call: Call): Reply {
     return new ErrorReply('unknown-step', detail);
   }
   const result = storedText('result', queue.flows.result(flow.number, position));
-  return jsonTextReply(200, `${stepText(step, steps)}${result}}`);
+  return jsonTextReply(200, `${stepText(queue, found, step, index)}${result}}`);
 }
 
 /**
