@@ -55,6 +55,15 @@ function splitReason({ reason }: RrmqError): { readonly facts: string; readonly 
   };
 }
 
+/**
+ * Lists the words of a validation error that may be field paths, such as `backoff.maxMs`, starting with its subject.
+ * Only the text names the invalid field, so use the result only to improve an error message.
+ */
+export function guessFields({ reason }: RrmqError): string[] {
+  const text = reason.replace(/^the /i, '').replace(/^time ?zone/i, 'timeZone');
+  return text.match(/\w+(?:\.\w+)*/g) ?? [];
+}
+
 /** Describes a failed request in terms of the command line, without advice. */
 export function describeError(error: RrmqError, invocation = noInvocation): string {
   const { facts } = splitReason(error);
@@ -141,12 +150,15 @@ const isInvalidValue = ({ code }: RrmqError): boolean =>
 function invalidFlag(error: RrmqError, { flags }: Invocation): string | undefined {
   if (!isInvalidValue(error)) return undefined;
   const flagsByField = new Map(flags.map((flag) => [fieldsByFlag[flag], flag]));
-  const field = error.reason.split(/\W+/).find((word) => flagsByField.has(word));
+  const field = guessFields(error)
+    .flatMap((path) => path.split('.'))
+    .find((word) => flagsByField.has(word));
   return field === undefined ? undefined : flagsByField.get(field);
 }
 
 function valueHint(error: RrmqError, invocation: Invocation): string {
-  if (error.reason.includes('backoff.maxMs')) return 'Lower --backoff, or raise --backoff-max.';
+  if (guessFields(error).some((path) => path.endsWith('backoff.maxMs')))
+    return 'Lower --backoff, or raise --backoff-max.';
   const flag = invalidFlag(error, invocation);
   // The advice about a flow names steps in the user's file, such as those that form a cycle.
   if (flag === undefined && invocation.command === 'rrmq flow publish')
@@ -157,12 +169,8 @@ function valueHint(error: RrmqError, invocation: Invocation): string {
 
 type Hints = Partial<Record<RrmqErrorCode, string>>;
 
-function topicHints({ reason }: RrmqError, { command, names }: Invocation): Hints {
-  // If a subscriber caused the publish to fail, the hint names the subscriber instead of the source topic.
-  const subscriber = / its subscriber "(.*?)" /.exec(reason)?.[1];
-  // The topics of a flow are not on the command line, so only the error names them.
-  const inFile = command === 'rrmq flow publish' ? /topic "(.*?)"/i.exec(reason)?.[1] : undefined;
-  const topic = topicArgument(subscriber ?? names['topic'] ?? inFile);
+function topicHints({ rejectedBy }: RrmqError, { command, names }: Invocation): Hints {
+  const topic = topicArgument(rejectedBy ?? names['topic']);
   const create = (name: string): string =>
     `Create it with \`rrmq topic create ${name}\`, or list topics with \`rrmq topic ls\`.`;
   const isSetting = command.startsWith('rrmq topic ');

@@ -88,6 +88,17 @@ describe('an error and its hint', () => {
     expect(hint).toMatch(/^[A-Z].*\.$/);
   });
 
+  it('name a subscriber that the message abbreviates', async () => {
+    const { topics, schedules } = real.client;
+    const subscriber = 'audit'.repeat(60);
+    await topics.create('source');
+    await topics.create(subscriber, { limits: { maxMessageBytes: 1 } });
+    await topics.subscribe(subscriber, 'source');
+    await schedules.put('yearly', { topic: 'source', cron: '@yearly', message: { body: 'large' } });
+    for (const line of ['publish source large', 'schedule run yearly'])
+      expect((await fail(line.split(' '))).hint).toContain(`rrmq topic set ${subscriber} `);
+  });
+
   it('keep a topic name that looks like two sentences', async () => {
     const { error } = await fail(['topic', 'create', 'a. Use b']);
     expect(error).toBe('Topic "a. Use b" already exists. [topic-exists]');

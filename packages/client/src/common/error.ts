@@ -51,6 +51,7 @@ export interface RrmqErrorDetails {
   readonly url?: string;
   readonly published?: number;
   readonly messageId?: string;
+  readonly rejectedBy?: string | undefined;
   /** Must not be a raw HTTP library error, which can contain credentials. See `plainCause`. */
   readonly cause?: Error;
 }
@@ -77,6 +78,9 @@ export class RrmqError extends Error {
   /** For a failed `publishAndWait` or `waitFor` call, the ID of the message. It is unset if no message was published. */
   declare readonly messageId: string | undefined;
 
+  /** The subscriber, or the topic of a flow's step, that rejected a publish. Older nodes do not always report it. */
+  declare readonly rejectedBy: string | undefined;
+
   /** Description of the failure. `message` is this text followed by an SDK-specific hint, if there is one. */
   readonly reason: string;
 
@@ -92,12 +96,13 @@ export class RrmqError extends Error {
     if (details.url !== undefined) this.url = details.url;
     if (details.published !== undefined) this.published = details.published;
     if (details.messageId !== undefined) this.messageId = details.messageId;
+    if (details.rejectedBy !== undefined) this.rejectedBy = details.rejectedBy;
   }
 }
 
 /** Returns a copy of an error with another reason and some other details. */
 export function amended(
-  { code, outcome, retryable, status, url, cause }: RrmqError,
+  { code, outcome, retryable, status, url, rejectedBy, cause }: RrmqError,
   reason: string,
   changes: Partial<RrmqErrorDetails>,
 ): RrmqError {
@@ -105,6 +110,7 @@ export function amended(
     code,
     outcome,
     retryable,
+    rejectedBy,
     ...(status === undefined ? {} : { status }),
     ...(url === undefined ? {} : { url }),
     ...(cause instanceof Error ? { cause } : {}),

@@ -82,7 +82,8 @@ export function v1Failure(reply: RawReply): Failure {
   const { status, url } = reply;
   const known = isProblemCode(code) ? code : 'unexpected-reply';
   const text = known === code ? detail : `${asSentence(detail)} The error code is "${code}".`;
-  const error = new RrmqError(text, { code: known, outcome, retryable, status, url });
+  const rejectedBy = problem.subscriber ?? problem.topic;
+  const error = new RrmqError(text, { code: known, outcome, retryable, status, url, rejectedBy });
   return failed(error, leaderHint);
 }
 

@@ -1,6 +1,6 @@
 import { V1_TIMEOUT_MS, headers } from '@rrmq/contract';
 import { HOLD } from '@rrmq/contract/internal';
-import { asSentence, RrmqError, plainCause } from '../common/error.ts';
+import { amended, asSentence, RrmqError, plainCause } from '../common/error.ts';
 import { exchangeRawJson } from './raw-json.ts';
 import { type Retry, type Settings, TIMER_MS_MAX } from '../common/options.ts';
 import { delay } from '../platform/delay.ts';
@@ -328,12 +328,10 @@ class FailedAttempts {
     const parts = [asSentence(last.reason)];
     if (gaveUp) parts.push(`${this.#scope.describeEnd()} Attempts made: ${this.count}.`);
     if (outcome !== last.outcome) parts.push('An earlier attempt may have taken effect.');
-    return new RrmqError(parts.join(' '), {
+    return amended(last, parts.join(' '), {
       code: aborted ? 'aborted' : last.code,
       outcome,
       retryable: last.retryable && !aborted,
-      ...(last.status === undefined ? {} : { status: last.status }),
-      ...(last.url === undefined ? {} : { url: last.url }),
       cause: plainCause(last),
     });
   }

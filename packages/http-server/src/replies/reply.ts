@@ -1,5 +1,5 @@
 import type { Writable } from 'node:stream';
-import { PROBLEM_MEDIA_TYPE, type ProblemCode, problemOf } from '@rrmq/contract';
+import { PROBLEM_MEDIA_TYPE, type Problem, type ProblemCode, problemOf } from '@rrmq/contract';
 import { asSentence, withPeriod } from './error-text.ts';
 
 /** A complete response, which can be sent any number of times. */
@@ -50,6 +50,8 @@ type ErrorCause =
   /** The rest of the request body will not be read. */
   | 'upload';
 
+type ErrorFields = Pick<Problem, 'topic' | 'subscriber' | 'blocked'>;
+
 /**
  * An error response in the problem details format (RFC 9457). `root-api.ts` converts this response to the root API's
  * format.
@@ -64,16 +66,27 @@ export class ErrorReply implements Reply {
   readonly extra: Head;
   readonly cause: ErrorCause | undefined;
 
-  constructor(code: ProblemCode, detail: string, extra: Head = [], cause?: ErrorCause) {
+  constructor(
+    code: ProblemCode,
+    detail: string,
+    extra: Head = [],
+    cause?: ErrorCause,
+    fields?: ErrorFields,
+  ) {
     const problem = problemOf(code, detail);
     const retry = problem.status === 503 || problem.status === 429 ? RETRY_SOON : [];
     this.status = problem.status;
-    this.body = JSON.stringify(problem);
+    this.body = JSON.stringify({ ...problem, ...fields });
     this.head = headOf(PROBLEM_MEDIA_TYPE, this.body, [...retry, ...extra]);
     this.code = code;
     this.detail = detail;
     this.extra = extra;
     this.cause = cause;
+  }
+
+  /** Returns a copy whose body has exactly these optional fields. */
+  withFields(fields: ErrorFields): ErrorReply {
+    return new ErrorReply(this.code, this.detail, this.extra, this.cause, fields);
   }
 }
 

@@ -196,5 +196,5 @@ export function commandError({ code, subscriber }: Refused, subject: ErrorSubjec
   return new ErrorReply(
     error.code,
     `Nothing was published to topic ${topicOf(subject)} because its subscriber ${quote(subscriber)} ${condition}. ${remedy}.`,
-  );
+  ).withFields({ subscriber });
 }

@@ -2,6 +2,7 @@
 import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
 import { type FieldFeature, SCHEDULES_MAX, fieldAt, listSettingFeatures } from '@rrmq/contract';
 import { FEATURES, type Feature, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
+import { guessFields } from '../../hints.ts';
 import { scheduledMessageFeatures } from '../../names.computed.ts';
 import type { Session } from '../../session.ts';
 import { asSentence } from '../../terminal/text.ts';
@@ -56,7 +57,7 @@ export async function checked(
       // The cluster checks these last, and `checkReferences` knows which topics are about to be created.
       if (change.after && MISSING_TOPIC.has(error.code)) return change;
       if (!change.after || !REJECTIONS.has(error.code)) throw error;
-      objections.push([change, pathIn(error.reason), asSentence(error.reason)]);
+      objections.push([change, guessFields(error)[0] ?? '', asSentence(error.reason)]);
       return change;
     }
   });
@@ -87,12 +88,6 @@ const REJECTIONS = new Set<RrmqErrorCode>([
   'member-outdated',
   'forbidden',
 ]);
-
-/** Returns the path of the field that a node's error message starts with. */
-function pathIn(reason: string): string {
-  if (/^(?:the )?time ?zone/i.test(reason)) return 'timeZone';
-  return /^(?:the )?([\w.]+)/i.exec(reason)?.[1] ?? '';
-}
 
 /** Sends a change as a dry run. Resolves to `undefined` if the change only spells the current settings differently. */
 async function preview({ client, call }: Session, change: Change): Promise<Change | undefined> {

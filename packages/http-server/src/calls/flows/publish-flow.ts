@@ -44,7 +44,8 @@ export function publishFlow(call: Call, { body }: Input<'publishFlow'>): MaybeRe
   return propose(call, withIdempotencyKey(call, command), (result) => {
     if (!result.ok) {
       const { topic = '' } = result;
-      return commandError(result, { topic, idempotencyKey: call.idempotencyKey });
+      const error = commandError(result, { topic, idempotencyKey: call.idempotencyKey });
+      return result.topic === undefined ? error : error.withFields({ topic });
     }
     if (result.kind === 'flow-repeated')
       return withFirstResponse(call, describeDuplicate(call, result.flow), (first) =>

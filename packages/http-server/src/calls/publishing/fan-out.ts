@@ -1,5 +1,4 @@
 // Reads the subscriptions that a publish passes through. The queue's state machine makes the copies.
-import { PROBLEM_MEDIA_TYPE, type Problem, problemOf } from '@rrmq/contract';
 import {
   type AttributeFilter,
   type NewMessage,
@@ -9,13 +8,7 @@ import {
   attributeNamesIn,
 } from '@rrmq/queue';
 import { quote } from '../../replies/error-text.ts';
-import {
-  type ErrorReply,
-  RETRY_SOON,
-  type Reply,
-  headOf,
-  invalidBody,
-} from '../../replies/reply.ts';
+import { type ErrorReply, type Reply, invalidBody } from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 
 /** Returns the direct and indirect subscriptions to a topic, nearest first. */
@@ -86,11 +79,7 @@ export function withBlocked(
   publish: Publish,
   subscriber: string,
 ): Reply {
-  const blocked = positionsReaching(queue, publish, subscriber);
-  const problem: Problem = { ...problemOf(error.code, error.detail), subscriber, blocked };
-  const body = JSON.stringify(problem);
-  const retry = error.status === 429 ? RETRY_SOON : [];
-  return { status: error.status, head: headOf(PROBLEM_MEDIA_TYPE, body, retry), body };
+  return error.withFields({ subscriber, blocked: positionsReaching(queue, publish, subscriber) });
 }
 
 /** Returns an error if a message has an option for unique jobs that cannot work with the subscribers of its topic. */
