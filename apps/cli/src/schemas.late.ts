@@ -1,6 +1,5 @@
 /** The parts of the contract that need Zod. Only the commands that use them load them. */
 export {
-  parseBody,
   publishFlowBodySchema,
   scheduleNameSchema,
   settleBodySchema,
@@ -8,4 +7,5 @@ export {
   topicNameSchema,
   v1Endpoints,
 } from '@rrmq/contract';
+export { describeIssue, findIssue } from '@rrmq/contract/internal';
 export { openApiDocument } from '@rrmq/contract/openapi';

@@ -62,6 +62,7 @@ describe('rrmq flow publish', () => {
     [`${FIRST}\n{name: 1}`, 2, 'not valid JSON at line 2, column 2'],
     [`[${FIRST}, ${LAST.replace('after', 'needs')}]`, 2, /Step 2 .*needs/],
     [`[${FIRST}, ${LAST.replace('["first"]', '"first"')}]`, 2, /Step 2 .*after must be an array/],
+    [FIRST.replace('"T"', '""'), 2, /Step 1 .*: topic must not be empty/],
     [`[${LAST}]`, 1, '"first"'],
     [LAST.replace('first', 'last'), 1, /cycle.*\nnext: .*"last" after "last"/],
     [FIRST.replace('"T"', '"typo"'), 3, '`rrmq topic create typo`'],

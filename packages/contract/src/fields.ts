@@ -217,14 +217,22 @@ export function parseBody<Schema extends z.ZodType>(
 ): ParsedBody<z.output<Schema>> {
   const parsed = schema.safeParse(body);
   if (parsed.success) return { ok: true, value: parsed.data };
-  const issue = innermostIssue(parsed.error.issues[0]);
-  const field = issue === undefined || issue.path.length === 0 ? 'the body' : issue.path.join('.');
-  const problem = issue?.message ?? 'is invalid';
-  // Some messages, such as those of `topicNameSchema`, have their own subject and do not need the field name.
-  return { ok: false, text: problem.startsWith('the ') ? problem : `${field} ${problem}` };
+  const issue = innermostIssue(parsed.error.issues[0]) ?? { path: [], message: 'is invalid' };
+  return { ok: false, text: describeIssue(issue, 'the body') };
 }
 
-type Issue = Pick<z.core.$ZodIssue, 'path' | 'message'>;
+/** Returns the first invalid field of `body`, or `undefined` if `body` is valid. */
+export const findIssue = (schema: z.ZodType, body: unknown): Issue | undefined =>
+  innermostIssue(schema.safeParse(body).error?.issues[0]);
+
+export type Issue = Pick<z.core.$ZodIssue, 'path' | 'message'>;
+
+/** Describes an invalid field. `subject` names the whole value, which has an empty path. */
+export function describeIssue({ path, message }: Issue, subject: string): string {
+  // Some messages, such as those of `topicNameSchema`, have their own subject and do not need the field name.
+  if (message.startsWith('the ')) return message;
+  return `${path.length === 0 ? subject : path.join('.')} ${message}`;
+}
 
 /** Replaces the generic error of a union with the error of the option that found a problem inside the value. */
 function innermostIssue(issue: z.core.$ZodIssue | undefined): Issue | undefined {

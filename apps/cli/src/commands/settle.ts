@@ -6,7 +6,7 @@ import { topicArgument } from '../hints.ts';
 import type { Io } from '../io.ts';
 import { jsonTextOf } from '../job-values.ts';
 import { isJson } from '../message-content.ts';
-import { parseBody, settleBodySchema, tokenSchema } from '../schemas.late.ts';
+import { findIssue, settleBodySchema, tokenSchema } from '../schemas.late.ts';
 import type { Session } from '../session.ts';
 import { capitalize } from '../terminal/text.ts';
 import { formatQuantity, parseDelay, parseDurationWithin, parseLongDuration } from '../units.ts';
@@ -104,9 +104,12 @@ async function ackRequest(
     noun: 'Job',
     problemOf: ({ messages = null, ...others }) => {
       const [unknown] = Object.keys(others);
-      if (unknown !== undefined) return `has the unknown field "${unknown}"`;
-      const parsed = parseBody(settleBodySchema, { ack: [{ token, publish: messages }] });
-      return parsed.ok ? undefined : parsed.text.replace(/^ack\.0\.publish/, 'messages');
+      if (unknown !== undefined) return { path: [], message: `has the unknown field "${unknown}"` };
+      const issue = findIssue(settleBodySchema, { ack: [{ token, publish: messages }] });
+      // The request has the messages at `ack.0.publish`.
+      return issue?.path[2] === 'publish'
+        ? { ...issue, path: ['messages', ...issue.path.slice(3)] }
+        : issue;
     },
     hint: 'Nothing was acked. Write each job like {"topic": "emails", "body": {"to": "ada"}}.',
   });

@@ -19,6 +19,7 @@ export { FAST_ROUTES } from '../fast-routes.ts';
 export { RANKS_PER_ORDER } from '../limits.ts';
 export { type ClusterProblem, PROBLEM_KINDS } from '../calls/observations.ts';
 export { findDedupConflict } from '../dedup-conflict.ts';
+export { type Issue, describeIssue, findIssue } from '../fields.ts';
 export { buildFields } from '../field-path.ts';
 export {
   type OptionContext,

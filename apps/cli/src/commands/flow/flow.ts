@@ -11,7 +11,7 @@ import { Failure } from '../../failure.ts';
 import { idArgument, topicArgument } from '../../hints.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
 import { flowStates } from '../../names.computed.ts';
-import { parseBody, publishFlowBodySchema } from '../../schemas.late.ts';
+import { findIssue, publishFlowBodySchema } from '../../schemas.late.ts';
 import type { Context, Session } from '../../session.ts';
 import { field } from '../../terminal/drawing.ts';
 import { onOneLine, warn } from '../../terminal/text.ts';
@@ -140,10 +140,7 @@ Examples:
 
 const flowFormat: FileFormat = {
   noun: 'Step',
-  problemOf: (document) => {
-    const parsed = parseBody(publishFlowBodySchema, document);
-    return parsed.ok ? undefined : parsed.text;
-  },
+  problemOf: (document) => findIssue(publishFlowBodySchema, document),
   hint: 'Run `rrmq flow publish --help` to see the format.',
 };
 

@@ -7,9 +7,11 @@ import {
   propertySource,
   readFileText,
 } from '@rrmq/contract';
+import type { Issue } from '@rrmq/contract/internal';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { isJson, jsonOf } from '../../message-content.ts';
+import { describeIssue } from '../../schemas.late.ts';
 import { asSentence, capitalize } from '../../terminal/text.ts';
 import { findDuplicateField, inputName, readBytes } from './input.ts';
 import { openInput } from './source.ts';
@@ -19,8 +21,8 @@ type Fields = Readonly<Record<string, unknown>>;
 export interface FileFormat {
   /** The word for one message in errors, such as "Step". */
   readonly noun: string;
-  /** Returns what is wrong with the document, in a text that starts with a path such as `messages.0.topic`. */
-  readonly problemOf: (document: Fields) => string | undefined;
+  /** Returns what is wrong with the document, with a path such as `messages.0.topic`. */
+  readonly problemOf: (document: Fields) => Issue | undefined;
   readonly hint: string;
 }
 
@@ -45,12 +47,15 @@ export async function readMessageFile<Message extends NewMessage>(
   const source = documentOf(text, name, hint);
   const document = JSON.parse(source) as Fields;
   const duplicate = findDuplicateField(source);
-  const problem = duplicate === undefined ? problemOf(document) : `${duplicate} appears twice`;
+  const problem =
+    duplicate === undefined
+      ? problemOf(document)
+      : { path: duplicate.split('.'), message: 'appears twice' };
   if (problem !== undefined) {
-    const [, index, rest = problem] = /^messages\.(\d+)[. ](.*)$/s.exec(problem) ?? [];
-    const where =
-      index === undefined ? capitalize(name) : `${noun} ${Number(index) + 1} in ${name}`;
-    const what = rest.replace(/^(?:the body )?(?=(?:has|must|is) )/, 'it ');
+    const [field, index, ...path] = problem.path;
+    const isInMessage = field === 'messages' && Number.isInteger(Number(index));
+    const where = isInMessage ? `${noun} ${Number(index) + 1} in ${name}` : capitalize(name);
+    const what = describeIssue(isInMessage ? { ...problem, path } : problem, 'it');
     throw usageFailure(asSentence(`${where} is invalid: ${what}`), hint);
   }
   const messages = jsonMembers(propertySource(source, 'messages') ?? '').map((member) => {
