@@ -136,7 +136,10 @@ describe('settings', () => {
       kind: 'file',
       path: '/etc/secret',
       from: 'clusterSecretFile in c.json',
+      storedIn: 'config-file',
     });
+    const remembered = { file: 'secret-files.json', files: file };
+    expect(resolve({ remembered }).clusterSecret).toMatchObject({ storedIn: 'data-directory' });
   });
 
   it.each<[string, Partial<SettingSources>, string]>([

@@ -257,8 +257,7 @@ function setUp(
       'TLS is enabled without a cluster secret, so anyone who can reach the peer port can impersonate a node. Set --cluster-secret-file.';
     warnOperator(logger, { event: 'no-cluster-secret' }, text);
   }
-  const remember = (): Promise<void> =>
-    rememberFiles(directory, settings, { configPath: sources.filePath, logger });
+  const remember = (): Promise<void> => rememberFiles(directory, settings, logger);
   const heldVersion = resolveHeldVersion(settings, directory);
   return { logger, directory, settings, secrets, heldVersion, remember };
 }

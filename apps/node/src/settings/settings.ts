@@ -25,6 +25,8 @@ export type SecretSource =
 export interface NamedFile {
   readonly path: string;
   readonly from: string;
+  /** Where the path is stored, unless it came from a flag or an environment variable. */
+  readonly storedIn?: 'config-file' | 'data-directory' | undefined;
 }
 
 /** The TLS files, used for both the client port and the peer port. */
@@ -271,14 +273,20 @@ function words(camelCase: string): string[] {
 function findGiven(
   name: SettingName | SecretName,
   { flags, environment, file, filePath, remembered }: SettingSources,
-): { readonly value: unknown; readonly source: string } | undefined {
+):
+  | { readonly value: unknown; readonly source: string; readonly storedIn?: NamedFile['storedIn'] }
+  | undefined {
   const variable = environmentName(name);
   const candidates = [
     { value: flags[name], source: flagName(name) },
     { value: environment[variable] === '' ? undefined : environment[variable], source: variable },
-    { value: file[name], source: `${name} in ${filePath}` },
-    { value: remembered?.files[name], source: `${name} in ${remembered?.file}` },
-  ];
+    { value: file[name], source: `${name} in ${filePath}`, storedIn: 'config-file' },
+    {
+      value: remembered?.files[name],
+      source: `${name} in ${remembered?.file}`,
+      storedIn: 'data-directory',
+    },
+  ] as const;
   return candidates.find(({ value }) => value !== undefined);
 }
 
@@ -345,8 +353,8 @@ function findFile(
   sources: SettingSources,
 ): NamedFile | undefined {
   const path = findSetting(name, sources);
-  const from = findGiven(name, sources)?.source;
-  return path === undefined || from === undefined ? undefined : { path, from };
+  const { source: from, storedIn } = findGiven(name, sources) ?? {};
+  return path === undefined || from === undefined ? undefined : { path, from, storedIn };
 }
 
 function findSecret(name: SecretName, sources: SettingSources): SecretSource | undefined {

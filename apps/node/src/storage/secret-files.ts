@@ -82,10 +82,10 @@ export function withoutRepeatedSecrets(sources: SettingSources): SettingSources 
 export async function rememberFiles(
   directory: string,
   settings: Settings,
-  { configPath, logger }: { readonly configPath: string; readonly logger: Logger },
+  logger: Logger,
 ): Promise<void> {
   try {
-    const files = filesSchema.parse(filesOf(settings, configPath));
+    const files = filesSchema.parse(filesOf(settings));
     const before = readRemembered(directory);
     if (!isDeepStrictEqual(files, before.files)) await writeJsonAtomically(before.file, files);
   } catch (error) {
@@ -95,7 +95,7 @@ export async function rememberFiles(
   }
 }
 
-function filesOf({ clusterSecret, adminToken, tls }: Settings, configPath: string): SecretFiles {
+function filesOf({ clusterSecret, adminToken, tls }: Settings): SecretFiles {
   const sources = {
     clusterSecretFile: clusterSecret,
     adminTokenFile: adminToken,
@@ -104,7 +104,7 @@ function filesOf({ clusterSecret, adminToken, tls }: Settings, configPath: strin
     tlsCa: tls?.ca,
   };
   const named = Object.entries(sources).flatMap(([name, source]) =>
-    source === undefined || !('path' in source) || source.from === `${name} in ${configPath}`
+    source === undefined || !('path' in source) || source.storedIn === 'config-file'
       ? []
       : [[name, resolve(source.path)] as const],
   );
@@ -129,7 +129,7 @@ export function checkRemembered(
     throw new NodeFailure(message, ExitCode.usage, hint);
   }
   const used = [clusterSecret, adminToken, tls?.key, tls?.cert, tls?.ca].flatMap((source) =>
-    source !== undefined && 'path' in source && source.from.endsWith(` in ${file}`)
+    source !== undefined && 'path' in source && source.storedIn === 'data-directory'
       ? [source.path]
       : [],
   );
