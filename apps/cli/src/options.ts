@@ -51,9 +51,10 @@ export class DependentOption extends Option {
 export function refuseRepeats(command: Command, option: Option): void {
   if (option instanceof RepeatableOption || !(option.required || option.optional)) return;
   const values = new Set<unknown>();
-  const advice = /^comma-separated/i.test(option.description)
-    ? 'Pass it once, with the values separated by commas.'
-    : 'Pass it only once.';
+  const advice =
+    option.long === '--url'
+      ? 'Pass it once, with the values separated by commas.'
+      : 'Pass it only once.';
   command.on(`option:${option.name()}`, (value: unknown) => {
     // The error omits the values, because a URL can contain a password.
     if (values.add(value).size > 1)

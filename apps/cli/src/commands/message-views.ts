@@ -170,7 +170,8 @@ export async function showMessage(session: Session, topic: string, id: string): 
   const steps = hasOnlyOutput ? undefined : listed;
   const hasStarted = message.state === 'leased' || message.state === 'completed';
   const diagnosis = hasStarted ? undefined : await tryDiagnosis(handle.diagnose(id, call));
-  const facts = factsOf(message, output).filter(([name]) => name !== 'own flow' || !hasOnlyOutput);
+  const { ownFlow: _ownFlow, ...withoutFlow } = message;
+  const facts = factsOf(hasOnlyOutput ? withoutFlow : message, output);
   const holder = message.topic ?? topic;
   if (!output.isTable) {
     const failures = message.history.map(

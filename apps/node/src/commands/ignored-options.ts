@@ -36,9 +36,10 @@ const appendToList = (text: string, before: string | undefined): string =>
 
 function refuseRepeats(command: Command, option: Option): void {
   const values = new Set<unknown>();
-  const advice = /^comma-separated/i.test(option.description)
-    ? 'Pass it once, with the values separated by commas.'
-    : 'Pass it only once.';
+  const advice =
+    option.long === '--peers' || option.long === '--listen'
+      ? 'Pass it once, with the values separated by commas.'
+      : 'Pass it only once.';
   command.on(`option:${option.name()}`, (value: unknown) => {
     // The error omits the values, because a URL can contain a password.
     if (values.add(value).size > 1)

@@ -51,9 +51,9 @@ export class Lifetime {
 
   constructor(options: LifetimeOptions) {
     this.#options = options;
-    for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => this.#end(signal));
+    for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => this.#onSignal(signal));
     process.on('SIGHUP', () => {
-      if (exitsOnHangup) this.#end('SIGHUP');
+      if (exitsOnHangup) this.#onSignal('SIGHUP');
       else this.#running?.reload();
     });
     whenParentRequestsShutdown(() => this.#end('requested by the parent process'));
@@ -80,13 +80,15 @@ export class Lifetime {
     if (this.#stopping) await this.#stop(running);
   }
 
+  #onSignal(signal: string): void {
+    if (this.#stopping)
+      this.#exit(ExitCode.failure, 'Received a second signal, exiting immediately');
+    else this.#end(signal);
+  }
+
   #end(reason: string): void {
     const { logger } = this.#options;
-    if (this.#stopping) {
-      if (reason.startsWith('SIG'))
-        this.#exit(ExitCode.failure, 'Received a second signal, exiting immediately');
-      return;
-    }
+    if (this.#stopping) return;
     this.#stopping = true;
     logger.info({ event: 'stopping', reason }, `Shutting down (${reason})`);
     if (this.#isWaiting) this.#exit(ExitCode.done, 'Stopped before joining a cluster');
