@@ -392,6 +392,9 @@ importers:
 
   apps/simulator:
     dependencies:
+      '@swc/core':
+        specifier: 'catalog:'
+        version: 1.16.22
       esbuild:
         specifier: 'catalog:'
         version: 0.27.7

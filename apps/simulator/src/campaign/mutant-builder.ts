@@ -4,6 +4,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type Plugin, build } from 'esbuild';
 import type { Mutant, Patch } from '../mutants/mutant.ts';
+import { applyPatch } from './source-patch.ts';
 
 /** Defines `require()` in the ESM bundle, because CommonJS dependencies call `require()` to load Node.js built-ins. */
 const REQUIRE =
@@ -91,18 +92,10 @@ function patchPlugin(packages: string, unused: Set<Patch>): Plugin {
       hooks.onLoad({ filter }, async ({ path }) => {
         const patches = [...unused].filter(({ file }) => join(packages, file) === path);
         for (const patch of patches) unused.delete(patch);
-        return { contents: patches.reduce(patched, await readFile(path, 'utf8')), loader: 'ts' };
+        return { contents: patches.reduce(applyPatch, await readFile(path, 'utf8')), loader: 'ts' };
       });
     },
   };
-}
-
-function patched(source: string, { file, find, replace }: Patch): string {
-  const parts = source.split(find);
-  if (parts.length === 2) return parts.join(replace);
-  throw new Error(
-    `The fragment "${find}" must appear exactly once in ${file}, but appears ${parts.length - 1} times. Update the patch in apps/simulator/src/mutants.`,
-  );
 }
 
 /** Merges mutants that patch different files, so that checking all of them takes only a few builds. */

@@ -32,7 +32,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/extend-lease.ts',
-        find: 'if (!prefetched) saveStart(state, topic, lease);',
+        within: 'extendLease',
+        find: 'saveStart(state, topic, lease);',
         replace: '',
       },
     ],
@@ -103,6 +104,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/queue-state.ts',
+        within: 'registerTopic',
         find: 'state.retentionTimers.update(topic);',
         replace: '',
       },
@@ -233,7 +235,14 @@ const BUGS: readonly Mutant[] = [
   {
     name: 'release-ignores-delay',
     what: 'a release with a delay makes the message ready immediately',
-    patches: [{ file: SETTLE, find: 'item.delayMs ?? 0', replace: '0' }],
+    patches: [
+      {
+        file: SETTLE,
+        within: 'settleOne',
+        find: 'requeue(state, topic, lease, item.delayMs ?? 0);',
+        replace: 'requeue(state, topic, lease, 0);',
+      },
+    ],
   },
   {
     name: 'own-failure-limit-ignored',

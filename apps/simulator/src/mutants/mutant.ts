@@ -2,7 +2,12 @@
 export interface Patch {
   /** Path of the file, relative to `packages`. */
   readonly file: string;
-  /** Source fragment to replace. It must appear exactly once in the file. */
+  /**
+   * The function or method to change, such as `settleOne` or `#flush`. If the file has several with that name, add the
+   * enclosing class or function, as in `Log.append`. Defaults to the whole file.
+   */
+  readonly within?: string;
+  /** Source fragment to replace. It must appear exactly once in that function, or in the file if none is named. */
   readonly find: string;
   readonly replace: string;
 }

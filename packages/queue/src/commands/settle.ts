@@ -247,8 +247,7 @@ function settleOne(
   const history = isLong ? withShortReasons(lease.history) : lease.history;
   if (action !== 'ack') {
     saveFirstDelivery(state, topic, lease);
-    const isUnused =
-      action === 'release' && lease.prefetched && [undefined, 0].includes(item.delayMs);
+    const isUnused = action === 'release' && lease.prefetched && (item.delayMs ?? 0) === 0;
     if (!isUnused) noteStart(state, lease);
   }
   if (action === 'ack') countSuccess(state, topic, lease);

@@ -15,8 +15,10 @@ export function extendLease(
 ): Settled {
   const prefetched = prefetch === true;
   saveFirstDelivery(state, topic, lease);
-  if (!prefetched) saveStart(state, topic, lease);
-  if (!prefetched) noteStart(state, lease);
+  if (!prefetched) {
+    saveStart(state, topic, lease);
+    noteStart(state, lease);
+  }
   const deadline = leaseTime(state) + lengthMs;
   topic.leases.set({ ...lease, deadline, lengthMs, gapMsBefore: state.gapMs, prefetched });
   // A late extension leases the message again.

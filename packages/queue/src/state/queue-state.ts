@@ -258,11 +258,11 @@ export function emptyState(
       isCounted: (flow) => isFlowCounted(state.counting, flow),
       add(topicNumber, part, bytes) {
         // A flow can outlive its topics.
-        const holder = topicByNumber(state, topicNumber);
-        if (holder === undefined) return;
-        addJobData(holder, part, bytes);
-        state.dirty.touched(holder);
-        if (part === 'completed' || part === 'earlier') state.retentionTimers.update(holder);
+        const topic = topicByNumber(state, topicNumber);
+        if (topic === undefined) return;
+        addJobData(topic, part, bytes);
+        state.dirty.touched(topic);
+        if (part === 'completed' || part === 'earlier') state.retentionTimers.update(topic);
       },
     }),
     counting: undefined,
