@@ -41,7 +41,7 @@ export function absorbs(
 
 /**
  * Returns whether a job may hold its dedup ID forever while subscribers miss the later jobs. That is the case if it is
- * ready in a topic that has never had a consumer, and a subscriber has no copy of it or may have run that copy.
+ * ready in a topic that has never had a consumer, and a subscriber has never been sent a copy or may have run its copy.
  */
 export function isStranded(state: QueueState, topic: Topic, { run }: Holder): boolean {
   if (topic.counters.delivered > 0 || stateOf(topic, run.sequence) !== 'ready') return false;

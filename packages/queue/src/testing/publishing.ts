@@ -263,6 +263,9 @@ function addFanOut(state: ReferenceState, { source, fresh, arrivals, shares }: F
   for (const { topic, by, message } of all)
     if (by && !exists(state, topic))
       diverted.push({ source, by, message, reason: 'unknown-topic' });
+  for (const { topic, by } of arrivals)
+    if (by && exists(state, topic))
+      state.topics.find(({ name }) => name === by.source)?.servedSubscribers.add(topic);
   const copiedBy = ({ source: from, topic }: Subscription): number =>
     arrivals.filter(({ by }) => by?.source === from && by.topic === topic).length;
   state.subscriptions = state.subscriptions.map((each) => ({
@@ -311,6 +314,7 @@ function addArrived(
   if (reason !== undefined) return reason;
   const held = addNew(state, topic, message);
   if (isRemoved) {
+    topic.hasHadConsumer = true;
     topic.counts.delivered += 1;
     topic.counts.acked += 1;
     topic.remove(held);

@@ -97,6 +97,7 @@ export function grant(
   topic.serve(held);
   held.deliveries += 1;
   held.startedAt = undefined;
+  topic.hasHadConsumer = true;
   topic.counts.delivered += 1;
   const endsAt = at + terms.leaseMs;
   const granted = { ...terms, endsAt, gapsBefore: gaps, registeredAt: endsAt };
@@ -117,6 +118,7 @@ export function pop(state: ReferenceState, topic: ReferenceTopic): QueueResult {
   held.deliveries += 1;
   complete(state, topic, held, { startedAt: at, worker: undefined, result: undefined });
   topic.updateBlocked(key);
+  topic.hasHadConsumer = true;
   topic.counts.delivered += 1;
   stepOfReview(topic, at, 1);
   afterSettling(state, topic);

@@ -33,6 +33,8 @@ export function subscribe(state: ReferenceState, command: Subscribe): QueueResul
   ]);
   if (Math.max(...widths) > SUBSCRIPTIONS_MAX) return refused('too-many-subscriptions');
   state.subscriptions = all;
+  if (known === undefined)
+    state.topics.find(({ name }) => name === source)?.servedSubscribers.delete(topic);
   return { ok: true, kind: 'changed', created: known === undefined };
 }
 

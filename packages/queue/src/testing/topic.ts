@@ -114,6 +114,10 @@ export class ReferenceTopic {
   redriving: Redriving | undefined;
   /** The recent settlements, keyed by `<sequence>/<delivery>`, oldest first. */
   readonly settlements = new Map<string, Settlement['action'] | 'cancelled'>();
+  /** Whether a receive, a pop or `onCopied` has ever taken a message. */
+  hasHadConsumer = false;
+  /** The names of the topics that this topic has sent a copy to since they last subscribed. */
+  readonly servedSubscribers = new Set<string>();
   readonly counts = {
     published: 0,
     acked: 0,

@@ -8,6 +8,7 @@ import { type ModelMessage, bytesOf, originalOf } from './model-message.ts';
 import { contentOf, delayIn, statusOf } from './new-messages.ts';
 import { saveFirstDelivery } from './lease-starts.ts';
 import type { ReferenceState } from './state.ts';
+import { subscriptionsOf } from './subscriptions.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 /** What the duplicates of one publish ask of a stored job. */
@@ -48,7 +49,7 @@ export function deduplicate(
       earlier === -1
         ? findHolder(state, topic, message, acked)
         : { sequence: topic.lastSequence + 1 + earlier };
-    if (acked && job?.dedupUntil && holder?.status.state === 'ready' && onlyFansOut(state, topic)) {
+    if (acked && job?.dedupUntil && holder && !mayDropFollowUp(state, topic, holder)) {
       fresh.push(message);
       continue;
     }
@@ -66,17 +67,22 @@ export function deduplicate(
   return found;
 }
 
-/** Returns whether a topic has never had a consumer, and has a subscriber that may need a later job with the same ID. */
-const onlyFansOut = (state: ReferenceState, topic: ReferenceTopic): boolean =>
-  has(state, 'uniqueFanOut') &&
-  topic.counts.delivered === 0 &&
-  state.subscriptions.some(
-    (by) =>
-      by.source === topic.name &&
-      state.topics.some(
-        ({ name, counts }) => name === by.topic && (by.copied === 0 || counts.delivered > 0),
-      ),
-  );
+/**
+ * Returns whether a follow-up message may be dropped as a duplicate of `holder`, as "Unique jobs" in
+ * `docs/internals/queue-rules.md` describes. It uses the model's own record of events instead of the statistics.
+ */
+function mayDropFollowUp(
+  state: ReferenceState,
+  source: ReferenceTopic,
+  holder: ModelMessage,
+): boolean {
+  if (!has(state, 'uniqueFanOut')) return true;
+  if (holder.status.state !== 'ready' || source.hasHadConsumer) return true;
+  const { subscribers } = subscriptionsOf(state, source.name);
+  return state.topics
+    .filter(({ name }) => subscribers.some(({ topic }) => topic === name))
+    .every(({ name, hasHadConsumer }) => source.servedSubscribers.has(name) && !hasHadConsumer);
+}
 
 /** Returns the original sequence of the job that reserves a dedup ID without `dedupUntil`. */
 function findDuplicate(

@@ -92,6 +92,32 @@ describeRules('an ack with follow-ups', (start) => {
     ['that has consumed its copy', true, (t) => t.run({ kind: 'pop', topic: 'v' }), true],
     ['that was added later', false, (t) => subscribe(t, 'v', 'u'), true],
     ['whose copy is still waiting', true, () => {}, false],
+    ['whose subscription was updated', true, (t) => subscribe(t, 'v', 'u'), false],
+    [
+      'that has subscribed again',
+      true,
+      (t) => [t.run({ kind: 'unsubscribe', topic: 'v', source: 'u' }), subscribe(t, 'v', 'u')],
+      true,
+    ],
+    [
+      'that has only a copy of another job',
+      false,
+      (t) => [subscribe(t, 'v', 'u'), t.publishTo('u', 'other')],
+      false,
+    ],
+    [
+      'beside one whose filter has never matched',
+      true,
+      (t) =>
+        t.run({
+          kind: 'subscribe',
+          topic: 't',
+          source: 'u',
+          whenFull: 'refuse',
+          filter: [{ name: 'region', values: ['eu'] }],
+        }),
+      true,
+    ],
     [
       'if the topic has its own consumer',
       false,
