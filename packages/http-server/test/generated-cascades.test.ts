@@ -255,6 +255,29 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
   },
 );
 
+it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
+  'matches every failed job once in a dry run of a redrive in all topics with seed %i',
+  async (seed) => {
+    const random = new SimRandom(seed);
+    await using t = await JobCalls.start();
+    await createFamilies(t, random);
+    for (const topic of TOPICS) {
+      if (random.chance(0.2)) await t.ok('POST', `topics/${topic}/pause`, {});
+      else if (random.chance(0.3)) {
+        await t.ok('POST', `topics/${topic}/messages`, { body: topic });
+        await t.ok('PATCH', `topics/${topic}`, { limits: { maxMessages: 1 } });
+      }
+    }
+    if (random.chance(0.5))
+      await t.node.group.run({ kind: 'set-budget', limits: { ...INITIAL_BUDGET, bytes: 1 } });
+    const failed = [...(await listJobs(t)).values()].filter(
+      ({ state, origin }) => state === 'dead' || (state === 'ready' && origin !== undefined),
+    );
+    const { report } = await runBulk(t, undefined, { action: 'redrive', state: 'dead' }).run(true);
+    expect(report).toMatchObject({ matched: failed.length });
+  },
+);
+
 it('has generated every kind of cascade', () => {
   const deleting = ['bulk', 'cancel', 'cancelFlow', 'deleteTopic', 'purge'];
   const wanted = [

@@ -75,3 +75,56 @@ describe('one redrive of a parent resumes the children that it died of', () => {
     expect(await t.get('topics/orders')).toMatchObject({ stats: { acked: 1 } });
   });
 });
+
+describe('a redrive in all topics counts a dead parent and its dead child once each', () => {
+  const OBSTACLES = {
+    full: async (t: JobCalls, topic: string) => {
+      await t.ok('PATCH', `topics/${topic}`, { limits: { maxMessages: 1 } });
+      await t.ok('POST', `topics/${topic}/messages`, { body: 'filler' });
+    },
+    'limited to smaller messages': (t: JobCalls, topic: string) =>
+      t.ok('PATCH', `topics/${topic}`, { limits: { maxMessageBytes: 1 } }),
+    paused: (t: JobCalls, topic: string) => t.ok('POST', `topics/${topic}/pause`, {}),
+  };
+
+  async function count(t: JobCalls, isDryRun: boolean): Promise<object> {
+    const totals = { matched: 0, changed: 0 };
+    for (let cursor: unknown; cursor !== null;) {
+      const step = await t.ok('POST', `bulk?dryRun=${isDryRun}`, { ...REDRIVE, cursor });
+      totals.matched += Number(step['matched']);
+      totals.changed += Number(step[isDryRun ? 'wouldChange' : 'changed']);
+      cursor = step['nextCursor'];
+    }
+    return totals;
+  }
+
+  // The operation visits `orders` before `mails`. A child follows its parent regardless of its own topic's limits.
+  describe.each([
+    { parent: 'orders', child: 'mails', refusing: 'orders', changed: 1 },
+    { parent: 'orders', child: 'mails', refusing: 'mails', changed: 2 },
+    { parent: 'mails', child: 'orders', refusing: 'mails', changed: 1 },
+    { parent: 'mails', child: 'orders', refusing: 'orders', changed: 2 },
+  ])('with the parent in $parent', ({ parent, child, refusing, changed }) => {
+    it.each(Object.entries(OBSTACLES))(`if ${refusing} is %s`, async (_, obstruct) => {
+      await using t = await JobCalls.start();
+      await t.ok('POST', `topics/${parent}/messages`, { body: 'parent' });
+      const token = await t.lease(parent);
+      await t.ok('POST', `topics/${parent}/steps`, { token, steps: [call(child, 'child')] });
+      // The parent fails first, so it does not wait for the redrive of its child.
+      await t.settle('reject', token, {}, parent);
+      await t.fail(child);
+      await obstruct(t, refusing);
+      await t.advance(1000);
+
+      const [preview, result] = [await count(t, true), await count(t, false)];
+      await settle(t);
+      const dead = [...(await listJobs(t)).values()].filter(({ state }) => state === 'dead');
+      const counts = { matched: 2, changed };
+      expect({ preview, result, dead: dead.length }).toEqual({
+        preview: counts,
+        result: counts,
+        dead: 2 - changed,
+      });
+    });
+  });
+});

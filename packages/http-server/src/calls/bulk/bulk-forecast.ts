@@ -103,6 +103,10 @@ export class Forecaster {
       this.#verdicts.set(sequence, (yield* scope.isStranded(peeked)) ? 'stranded' : 'blocked');
       return;
     }
+    // A child follows its parent even into a topic that is paused or full, so the parent's step counts it.
+    const isChild = body.action === 'redrive' && step?.isDeadChild === true;
+    if (isChild && scope.isRefused(peeked, step.topic) && (yield* this.#hasChangedAncestor(step)))
+      return;
     const isAdmitted = this.#admit(peeked);
     this.#verdicts.set(sequence, isAdmitted ? 'changed' : 'refused');
     if (!isAdmitted) return;

@@ -6,6 +6,7 @@ import type { PeekedMessage, QueueView, TopicView } from '@rrmq/queue';
 import { type RelatedStep, isInState } from '@rrmq/queue/internal';
 import type { Call } from '../../request/call.ts';
 import { findDependents, findStep, readSteps } from '../cascades/cascade-walk.ts';
+import { Admission } from './admission.ts';
 import type { BulkCursor } from './bulk-cursor.ts';
 import {
   type Filter,
@@ -167,13 +168,22 @@ export class BulkScope {
 
   /** Returns whether the operation changes a job directly. With `onlyBefore`, an earlier step must have done so. */
   *changes(step: RelatedStep, onlyBefore = false): Scan<boolean> {
-    const { action, to = step.topic } = this.#request.body;
+    const { action } = this.#request.body;
     const place = this.locate(step);
     if (place === undefined || (onlyBefore && place === 'after')) return false;
     if (action !== 'redrive') return true;
     const peeked = this.#queue.message(step.topic, step.sequence);
-    if (peeked?.state !== 'dead' || this.#queue.topic(to)?.paused.publishing === true) return false;
+    if (peeked?.state !== 'dead' || this.isRefused(peeked, step.topic)) return false;
     return !(yield* this.isBlocked(peeked));
+  }
+
+  /** Returns whether the target of a redrive would refuse a dead letter of `topic`, even if it got no other message. */
+  isRefused({ message }: PeekedMessage, topic: string): boolean {
+    const target = this.#queue.topic(this.#request.body.to ?? topic);
+    return (
+      target !== undefined &&
+      new Admission(this.#queue, target).admit(message.body.length) !== undefined
+    );
   }
 
   /** Returns whether a redrive skips a dead letter because it waits for another job. */
