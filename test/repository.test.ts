@@ -158,10 +158,21 @@ describe('package layers', () => {
         .filter((path) => !path.startsWith(`${folder}/`))
         .map((path) => `${file}: ${path}`);
     });
-    // The embedded queue is built separately, so the test package takes only its types from the source.
-    expect(wrong).toEqual([
-      'packages/test-support/src/embedded.ts: apps/node/src/embedded/index.ts',
-    ]);
+    expect(wrong).toEqual([]);
+  });
+
+  it('no library imports an application, even in its tests', () => {
+    const applications = packages
+      .filter(({ folder }) => folder.startsWith('apps/'))
+      .map((each) => each.manifest.name);
+    const wrong = code
+      .filter((file) => file.startsWith('packages/'))
+      .flatMap((file) =>
+        importsOf(file)
+          .filter((specifier) => applications.includes(packageNamedBy(specifier) ?? ''))
+          .map((specifier) => `${file}: ${specifier}`),
+      );
+    expect(wrong).toEqual([]);
   });
 
   it("the root's tests import nothing from the tests of a package", () => {
