@@ -1,20 +1,15 @@
-import { DEDUP_PREFIX, type PeekedBody, type TopicBody } from '@rrmq/contract';
+import { DEDUP_PREFIX, type PeekedBody, type SchedulePage, type TopicBody } from '@rrmq/contract';
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { type Actor, type Era, TOPICS } from './actor.ts';
-import type { Api, Request } from './api.ts';
+import type { Api } from './api.ts';
 import { plainAck, receive, settle } from './consuming.ts';
 import { brief } from './history.ts';
-import { PREVIEW_BYTES } from './inspecting.ts';
 import { KEEPS_IDENTITY, jobIdOf } from './ledger.ts';
+import { type TopicView, listMessages, readTopic } from './listings.ts';
 import { SCHEDULES } from './managing.ts';
 import { auditOutput } from './output.ts';
 import { UNIQUE_DEDUP_PREFIX } from './publishing.ts';
 import { replaceSettings } from './managing.ts';
-
-interface TopicView {
-  readonly topic: TopicBody;
-  readonly messages: readonly PeekedBody[];
-}
 
 /** The state of one node. */
 interface NodeView {
@@ -25,40 +20,35 @@ interface NodeView {
   readonly indexes: readonly number[];
 }
 
-/** These fields depend on the responding node or on the time of the read. */
-const LOCAL_FIELDS = new Set([
-  'rates',
-  'waiting',
-  'demand',
-  'heldBack',
-  'retrying',
-  'job',
-  'failing',
-]);
+/** Leaves out the statistics that depend on the responding node or on the time of the read. */
+function withoutLocalStats(topic: Pick<TopicBody, 'stats'>): object {
+  const {
+    rates: _rates,
+    demand: _demand,
+    heldBack: _heldBack,
+    retrying: _retrying,
+    ...stats
+  } = topic.stats;
+  return { ...topic, stats };
+}
 
 /** Leaves out the start and the worker of an attempt that has not completed, which each node only observes. */
 const withoutObservations = (message: PeekedBody): object =>
   message.state === 'completed' ? message : { ...message, startedAt: undefined, worker: undefined };
 
-const replicated = (value: unknown): string =>
-  JSON.stringify(value, (key, each: unknown) => (LOCAL_FIELDS.has(key) ? undefined : each));
-
-async function listMessages(
-  api: Api,
-  topic: string,
-  state: string,
-  from: Request = {},
-): Promise<PeekedBody[]> {
-  const messages: PeekedBody[] = [];
-  const query = { ...from.query, state, limit: 200, preview: PREVIEW_BYTES };
-  let page = {};
-  for (;;) {
-    const request: Request = { ...from, params: { topic }, query: { ...query, ...page } };
-    const { body } = await api.read('peekMessages', request);
-    messages.push(...body.messages);
-    if (body.nextCursor === null) return messages;
-    page = { cursor: body.nextCursor };
-  }
+/** Leaves out how the job of a run ended if that job is no longer stored, because only a node's memory has that outcome. */
+function withoutRemovedJobs(
+  schedule: SchedulePage['schedules'][number],
+  topics: readonly TopicView[],
+): object {
+  // An ID stops finding its job when the topic that issued the ID is deleted.
+  const isStored = (id: string): boolean =>
+    topics.some(({ topic }) => id.startsWith(`${topic.number}-`)) &&
+    topics.some(({ messages }) => messages.some((message) => jobIdOf(message) === id));
+  const runs = schedule.runs.map((run) =>
+    run.messageId === null || isStored(run.messageId) ? run : { ...run, job: undefined },
+  );
+  return { ...schedule, runs };
 }
 
 /** Reads a node's own state. Returns `undefined` if a timer or a background task changed a topic in the meantime. */
@@ -69,24 +59,28 @@ async function readNode(api: Api, node: number, minIndex: number): Promise<NodeV
   const others: unknown[] = [];
   for (const { name } of before.body.topics) {
     const request = { ...from, params: { topic: name } };
-    const { body: topic } = await api.read('getTopic', request);
-    const messages = await listMessages(api, name, 'all', from);
-    messages.push(...(await listMessages(api, name, 'completed', from)));
-    topics.push({ topic, messages });
+    topics.push(await readTopic(api, name, from));
     others.push((await api.read('listSubscriptions', request)).body);
     others.push((await api.read('listMoves', request)).body);
   }
-  others.push(...(await api.read('listSchedules', from)).body.schedules);
+  const { schedules } = (await api.read('listSchedules', from)).body;
+  others.push(...schedules.map((schedule) => withoutRemovedJobs(schedule, topics)));
   others.push(...(await api.read('listFlows', from)).body.flows);
   const after = await api.read('listTopics', from);
-  if (replicated(before.body) !== replicated(after.body)) return undefined;
+  const [first, last] = [before, after].map(({ body }) =>
+    JSON.stringify(body.topics.map(withoutLocalStats)),
+  );
+  if (first !== last) return undefined;
   const records = [
-    ...topics.flatMap(({ topic, messages }) => [topic, ...messages.map(withoutObservations)]),
+    ...topics.flatMap(({ topic, messages }) => [
+      withoutLocalStats(topic),
+      ...messages.map(withoutObservations),
+    ]),
     ...others,
   ];
   return {
     topics,
-    records: new Set(records.map(replicated)),
+    records: new Set(records.map((record) => JSON.stringify(record))),
     indexes: [before.index, after.index],
   };
 }
