@@ -12,6 +12,7 @@ import { INSPECTING } from './inspecting.ts';
 import { MANAGING, SCHEDULES, replaceSettings, someSettings } from './managing.ts';
 import { Nodes } from './nodes.ts';
 import { OUTPUT } from './output.ts';
+import { comparePreviews } from './previews.ts';
 import { PUBLISHING } from './publishing.ts';
 import { STEPS } from './steps.ts';
 import { WAITING } from './waiting.ts';
@@ -77,6 +78,8 @@ export class Workload {
     transfers: 0,
     restores: 0,
     paused: 0,
+    previews: 0,
+    undecided: 0,
   };
 
   constructor(seed: number) {
@@ -93,13 +96,14 @@ export class Workload {
   }
 
   get summary(): string {
-    const { kills, outages, transfers, restores, paused } = this.#counts;
+    const { kills, outages, transfers, restores, paused, previews, undecided } = this.#counts;
     return [
       `${Math.round(this.history.elapsedMs / 1000)} s`,
       `${this.#api.requests} requests`,
       `${kills} kills (${outages} of all nodes)`,
       `${transfers} leadership transfers`,
       `${restores} restores (${paused} paused)`,
+      `${previews} previews (${undecided} undecided)`,
       `${this.history.violations.length} violations`,
     ].join(', ');
   }
@@ -132,18 +136,25 @@ export class Workload {
     for (const topic of TOPICS) await replaceSettings(this.#api, topic, someSettings(actor, topic));
     const isShort = number < 2;
     const backup = await this.#playRound(era, 3);
-    await audit(era);
+    await this.#audit(era);
     await this.#restore(era, backup, isShort ? number === 0 : this.#random.chance(0.5));
     for (let left = isShort ? 0 : this.#random.between(1, 2); left > 0; left--) {
       await this.#playRound(era, 2);
-      await audit(era);
+      await this.#audit(era);
     }
     if (number === 1) await this.#exerciseRemaining(era);
     for (const name of SCHEDULES)
       await this.#api.ensure('deleteSchedule', { params: { name } }, 'unknown-schedule');
     await drain(actor);
-    await audit(era);
+    await this.#audit(era);
     await this.#deleteEverything();
+  }
+
+  async #audit(era: Era): Promise<void> {
+    await audit(era);
+    const { previews, undecided } = await comparePreviews(era);
+    this.#counts.previews += previews;
+    this.#counts.undecided += undecided;
   }
 
   /** Plays more rounds for requests that succeed only in the right state, such as the cancellation of a redrive. */
@@ -151,7 +162,7 @@ export class Workload {
     for (let count = 0; count < EXTRA_ROUNDS_MAX && this.unexercised.length > 0; count++) {
       this.history.add(`EXTRA round for ${this.unexercised.join(', ')}`);
       await this.#playRound(era, 1);
-      await audit(era);
+      await this.#audit(era);
     }
   }
 
@@ -248,7 +259,7 @@ export class Workload {
     era.ledger.rollBack(sentAt, savedAt);
     await this.#checkRestored(era, isPaused);
     era.forgetRecent();
-    await audit(era);
+    await this.#audit(era);
     if (isPaused) await this.#api.ensure('resumeRestored', {});
     for (const topic of TOPICS) {
       await this.#api.ensure(
