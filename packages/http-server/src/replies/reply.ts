@@ -66,18 +66,11 @@ export class ErrorReply implements Reply {
   readonly extra: Head;
   readonly cause: ErrorCause | undefined;
 
-  constructor(
-    code: ProblemCode,
-    detail: string,
-    extra: Head = [],
-    cause?: ErrorCause,
-    fields?: ErrorFields,
-  ) {
+  constructor(code: ProblemCode, detail: string, extra: Head = [], cause?: ErrorCause) {
     const problem = problemOf(code, detail);
-    const retry = problem.status === 503 || problem.status === 429 ? RETRY_SOON : [];
     this.status = problem.status;
-    this.body = JSON.stringify({ ...problem, ...fields });
-    this.head = headOf(PROBLEM_MEDIA_TYPE, this.body, [...retry, ...extra]);
+    this.body = JSON.stringify(problem);
+    this.head = problemHead(this.status, this.body, extra);
     this.code = code;
     this.detail = detail;
     this.extra = extra;
@@ -86,8 +79,16 @@ export class ErrorReply implements Reply {
 
   /** Returns a copy whose body has exactly these optional fields. */
   withFields(fields: ErrorFields): ErrorReply {
-    return new ErrorReply(this.code, this.detail, this.extra, this.cause, fields);
+    const { code, detail, extra, cause, status } = this;
+    const body = JSON.stringify({ ...problemOf(code, detail), ...fields });
+    const head = problemHead(status, body, extra);
+    return Object.assign(new ErrorReply(code, detail, extra, cause), { body, head });
   }
+}
+
+function problemHead(status: number, body: string, extra: Head): Reply['head'] {
+  const retry = status === 503 || status === 429 ? RETRY_SOON : [];
+  return headOf(PROBLEM_MEDIA_TYPE, body, [...retry, ...extra]);
 }
 
 /**

@@ -52,10 +52,10 @@ export async function readMessageFile<Message extends NewMessage>(
       ? problemOf(document)
       : { path: duplicate.split('.'), message: 'appears twice' };
   if (problem !== undefined) {
-    const [field, index, ...path] = problem.path;
+    const [field, index, ...inner] = problem.path;
     const isInMessage = field === 'messages' && Number.isInteger(Number(index));
     const where = isInMessage ? `${noun} ${Number(index) + 1} in ${name}` : capitalize(name);
-    const what = describeIssue(isInMessage ? { ...problem, path } : problem, 'it');
+    const what = describeIssue(isInMessage ? { ...problem, path: inner } : problem, 'it');
     throw usageFailure(asSentence(`${where} is invalid: ${what}`), hint);
   }
   const messages = jsonMembers(propertySource(source, 'messages') ?? '').map((member) => {
