@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync, readdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
@@ -109,6 +110,26 @@ describe('a store in memory', () => {
 });
 
 describe('a store on disk', () => {
+  it('keeps nothing in memory for writes that have finished', () => {
+    // `queryObjects` does not see the objects in Jest's context, so the built package runs in its own process.
+    const script = `
+      import { queryObjects } from 'node:v8';
+      import { NodeStoreHost } from '@rrmq/queue';
+      const store = await new NodeStoreHost(process.argv[1]).open(1);
+      const countArraysAfter = async (writes) => {
+        for (let i = 0; i < writes; i += 1)
+          await store.write([{ key: Buffer.of(1), value: Buffer.of(i) }]).flushed;
+        return queryObjects(Array, { format: 'count' });
+      };
+      const before = await countArraysAfter(10);
+      console.log(String((await countArraysAfter(200)) - before));
+      await store.close();`;
+    const args = ['--no-warnings', '--input-type=module', '--eval', script, tempFolder()];
+    const options = { cwd: import.meta.dirname, encoding: 'utf8' } as const;
+    const growth = Number.parseInt(execFileSync(process.execPath, args, options));
+    expect(growth).toBeLessThan(100);
+  });
+
   const written = async (): Promise<{ folder: string; file: string }> => {
     const folder = tempFolder();
     const store = await new NodeStoreHost(folder).open(1);

@@ -43,7 +43,7 @@ export class LmdbStore implements StoreFile {
   readonly #file: string;
   readonly #lmdb: Lmdb;
   readonly #views = new Set<StoreView>();
-  #writes: Promise<unknown> = Promise.resolve();
+  #writes: Promise<void> = Promise.resolve();
   #closed = false;
 
   constructor(file: string, lmdb: Lmdb) {
@@ -88,7 +88,8 @@ export class LmdbStore implements StoreFile {
   /** Writes a transaction. LMDB syncs before it commits, so `committed` and `flushed` resolve together. */
   write(changes: readonly Change[]): WriteLevels {
     const done = this.#write(changes);
-    this.#writes = Promise.allSettled([this.#writes, done]);
+    // Drop the results, because each would keep the results of all earlier writes in memory.
+    this.#writes = Promise.allSettled([this.#writes, done]).then(() => undefined);
     return { committed: done, flushed: done };
   }
 
