@@ -10,7 +10,7 @@ const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
  * the two variants has its own warm-up.
  */
 const REAL = '--work real --seconds 3.5 --warm-up-seconds 6';
-const LIGHT = `${BULLMQ} --work light --rounds 12 --seconds 4`;
+const LIGHT = `${BULLMQ} --work light --rounds 5 --seconds 10`;
 const LIGHT_NEW = `${BULLMQ} --work light-new --rounds 3 --seconds 5`;
 const IDLE = `${BULLMQ} --work idle --rounds 1 --seconds 8 --warm-up-seconds 2`;
 

@@ -42,6 +42,9 @@ const CALLERS = [1, 32];
 const CONCURRENCIES = [1, 20];
 const IDLE_CONSUMERS = [0, 200];
 
+/** Each round connects new clients, after which V8 compiles some code again. The light warm-up therefore reconnects too. */
+const WARM_UP_PARTS = 6;
+
 /** Maximum number of bytes to publish in one measurement, which bounds run time and disk usage. */
 const MEASUREMENT_BYTES_MAX = 256_000_000;
 
@@ -104,7 +107,11 @@ function lightTrafficOf(system: Running, messages: MessageKind, options: WorkOpt
   const job = { ...REAL_JOB, messages, topic: TOPICS.real, messagesMax: Infinity };
   const run = async (seconds: number) =>
     rejectSharedWrites(await measureLight(system, { ...job, seconds }));
-  const warmUp = () => run(options.warmUpJobs / LIGHT_JOBS_PER_SECOND);
+  const warmUp = async () => {
+    const seconds = options.warmUpJobs / LIGHT_JOBS_PER_SECOND / WARM_UP_PARTS;
+    for (let part = 1; part < WARM_UP_PARTS; part++) await run(seconds);
+    return run(seconds);
+  };
   const table = 'light traffic';
   return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUp }];
 }
