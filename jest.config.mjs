@@ -4,9 +4,9 @@ const UNIT = [
   'packages/client/test/{prefetch-size,raw-json,receive-window,response-parser,response-shapes,utf8}',
   'packages/contract/test/*',
   'packages/http-server/test/{accept-header,body-writer,open-responses,receive-lanes,recent-max}',
-  'packages/http-server/test/{root-api,v1-publish}',
+  'packages/http-server/test/v1-publish',
   'packages/queue/test/semantics/*',
-  'packages/queue/test/{cache,checksum,command-encoding,encoding,matched-set,result-encoding}',
+  'packages/queue/test/{cache,checksum,encoding,matched-set,result-encoding}',
   'packages/queue/test/{sequence-set,sip-hash,sorted-list,state-hash,topic-record}',
   'packages/raft/test/{core,driver,founding,log}/*',
   'packages/sqs/test/{protocols,queues}',
@@ -54,7 +54,7 @@ const SLOW = [
   'packages/client/test/slow-connections',
   'packages/http-server/test/{fast-http,slow-clients,transfers,v1-backup,v1-large-results,wait-costs}',
   'packages/queue/test/{backlog,bounded-reads,deleted-topics,entry-budget,job-footprint,store-compactor}',
-  'packages/queue/test/semantics/key-review',
+  'packages/queue/test/semantics/{dead-letters,durable-steps,key-review,settling,step-records,time}',
 ];
 
 /** @param {string} pattern */
