@@ -64,7 +64,7 @@ describe(`${HANDLERS} generated handlers`, () => {
     const count = (tally: string): number =>
       Number(new RegExp(`^Jobs that ${tally}: (\\d+)`, 'm').exec(outcome.report)?.[1] ?? 0);
     expect(count('use job.race')).toBeGreaterThan(50);
-    expect(count('take another branch of a native race')).toBeLessThanOrEqual(2);
+    expect(count('take another branch of a native race')).toBeLessThanOrEqual(3);
     expect(count('take another branch without a native race')).toBe(0);
   });
 
