@@ -51,10 +51,13 @@ export function scheduleCommitNotice(core: CoreState, leader: Leader): void {
     if (wantsNotices(core, progress)) leader.noticeAtMs ??= nowMs + commitNoticeMs;
 }
 
-/** Checks whether a peer applies entries as soon as it learns of their commit. See `Settings.applyDelayMs`. */
-function wantsNotices({ settings, now }: CoreState, { readAtMs }: Progress): boolean {
+/** Checks whether a peer must learn the commit index before the next append or heartbeat. See `Settings.applyDelayMs`. */
+function wantsNotices({ settings, now }: CoreState, progress: Progress): boolean {
   const { applyDelayMs = 0 } = settings;
-  return applyDelayMs === 0 || now.monotonicMs - readAtMs < NOTICES_AFTER_READ_MS;
+  const { readAtMs, sentCommit, roundCommit, match } = progress;
+  if (applyDelayMs === 0 || now.monotonicMs - readAtMs < NOTICES_AFTER_READ_MS) return true;
+  // The last heartbeat could not announce the entries that the peer had not yet acknowledged.
+  return sentCommit < Math.min(roundCommit, match);
 }
 
 /**

@@ -19,6 +19,7 @@ export function beginRound(core: CoreState, leader: Leader): void {
     // leader's log (§5.3).
     const commit = logIndex(Math.min(progress.match, core.committed));
     progress.sentCommit = commit;
+    progress.roundCommit = core.committed;
     core.outbox.send(heartbeatTo(core, to, { commit, round }));
   }
   confirmRounds(core, leader);

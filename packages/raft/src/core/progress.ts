@@ -28,6 +28,8 @@ export class Progress {
   sentInRound = 0;
   /** The latest commit index sent to the peer. */
   sentCommit: LogIndex = logIndex(0);
+  /** The leader's commit index at the last heartbeat round. The heartbeat itself carried at most `match`. */
+  roundCommit: LogIndex = logIndex(0);
   /** Monotonic time of the peer's last ReadIndex request in this term. */
   readAtMs = Number.NEGATIVE_INFINITY;
   /** Monotonic time of the peer's last reply in this term. */

@@ -231,4 +231,18 @@ describe('commitment', () => {
     expect(applied()).toEqual(['ab', 'ab', 'ab']);
     expect(network.sentOf('heartbeat')).toHaveLength(before + 2);
   });
+
+  it.each([
+    ['gets a notice if its reply crossed a heartbeat', true, 'aaa'],
+    ['gets no notice otherwise', false, 'a'],
+  ])('with an apply delay, the slower follower %s', (_, reads, applied) => {
+    const network = led(3, { commitNoticeMs: 5, applyDelayMs: 200 });
+    network.hold(({ from }) => from === 3);
+    network.propose(1, 'a');
+    if (reads) network.node(1).read(1);
+    network.tick(5);
+    network.release();
+    network.tick(5);
+    expect(network.nodes.flatMap(({ commands }) => commands).join('')).toBe(applied);
+  });
 });

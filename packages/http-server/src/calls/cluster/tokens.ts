@@ -108,7 +108,7 @@ export const tokenCalls = {
 } satisfies Partial<Handlers>;
 
 /**
- * Tells the followers at once that a change of access is committed, because they check tokens against their own state.
+ * Notifies the followers of a committed change of access at once, because they check tokens against their own state.
  * A read starts a round of heartbeats, which carry the commit index.
  */
 function announce({ node }: Call): void {
