@@ -63,8 +63,8 @@ const QUICK = [
   'follower-reads-its-own-commit',
 ];
 
-/** The mutants to run. Set `RRMQ_MUTANTS` to run more than three. */
-const RUN = QUICK.slice(0, Number(process.env['RRMQ_MUTANTS'] ?? 3));
+/** The mutants to run. Set `RRMQ_MUTANTS` to run more than 17. */
+const RUN = QUICK.slice(0, Number(process.env['RRMQ_MUTANTS'] ?? 17));
 
 /** Number of seeds to search when a mutant's known seed does not catch it. */
 const SEEDS = 100;

@@ -8,7 +8,7 @@ import { JobCalls, RUN } from './support/job-calls.ts';
 import { type Answer, type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
 /** Requests per operation. `pnpm test:long requests` sends many more. */
-const runs = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 20);
+const runs = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 40);
 const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? 1);
 
 /** Responses to requests whose path matches another operation or none. */

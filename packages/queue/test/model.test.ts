@@ -35,7 +35,7 @@ import { StepFollower } from './support/step-follower.ts';
 import { portraitOf } from './support/target.ts';
 
 /** Number of histories to run. The environment variable overrides it. */
-const RUNS = Number(process.env['RRMQ_MODEL_RUNS'] ?? 20);
+const RUNS = Number(process.env['RRMQ_MODEL_RUNS'] ?? 50);
 
 type Event = LifeEvent | 'restore';
 

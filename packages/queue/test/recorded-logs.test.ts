@@ -10,8 +10,8 @@ import { VERSIONS, fileOf, readRecording } from './support/recordings.ts';
 /** See "Recorded logs" in docs/internals/testing.md. */
 const { RRMQ_RECORD_VERSION: toRecord, RRMQ_RECORD_WITH: releaseFile } = process.env;
 
-/** `pnpm test:long recordings` replays all random logs. Otherwise, each version replays a different eighth of them. */
-const RANDOM_LOG_STEP = process.env['RRMQ_TEST_LONG'] === '1' ? 1 : 8;
+/** `pnpm test:long recordings` replays all random logs. Otherwise, each version replays a different quarter of them. */
+const RANDOM_LOG_STEP = process.env['RRMQ_TEST_LONG'] === '1' ? 1 : 4;
 
 async function recordAs(version: number): Promise<void> {
   const release = releaseFile

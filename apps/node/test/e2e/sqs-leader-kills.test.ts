@@ -13,7 +13,7 @@ import { until } from '@rrmq/test-support/until';
 import { installedProxies, RunningProxy } from '../support/proxy.ts';
 import { CeleryApp, connectSqs, hasCelery, untilEmpty } from '../support/sqs-clients.ts';
 
-const KILLS = Number(process.env['RRMQ_SQS_KILLS'] ?? 6);
+const KILLS = Number(process.env['RRMQ_SQS_KILLS'] ?? 20);
 const GROUPS = 4;
 const CONSUMERS = 2;
 /** Pause between a producer's requests and after an error, which bounds the load. */

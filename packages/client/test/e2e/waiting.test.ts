@@ -40,12 +40,12 @@ describe('waiting for a job', () => {
     expect(await results).toEqual(bodies.map((body) => body * 2));
   });
 
-  it('returns a quick result while 1,500 other calls wait, and none is lost to retention', async () => {
+  it('returns a quick result while 10,000 other calls wait, and none is lost to retention', async () => {
     const [slow, quick] = [await newTopic(), await newTopic()];
     await client.topics.update(slow, { retention: { maxMessages: 10 } });
     const calls: string[] = [];
     await using other = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
-    const bodies = Array.from({ length: 1500 }, (_, body) => body);
+    const bodies = Array.from({ length: 10_000 }, (_, body) => body);
     const receipts = await slow.publishMany(bodies.map((body) => ({ body })));
     const results = Promise.all(receipts.map(({ id }) => other.topic(slow.name).waitFor(id)));
     other.topic(quick.name).consume(() => 'quick');
@@ -169,7 +169,7 @@ describe('in a cluster', () => {
     await until('both messages', async () => {
       return (await client.topics.get('jobs')).stats.ready === 2 || undefined;
     });
-    const bodies = Array.from({ length: 200 }, (_, body) => body);
+    const bodies = Array.from({ length: 1200 }, (_, body) => body);
     const receipts = await topic.publishMany(bodies.map((body) => ({ body })));
     const shared = Promise.all(receipts.map(({ id }) => topic.waitFor(id)));
     const watch = client.flows.watch(flow.id);
