@@ -55,15 +55,6 @@ function splitReason({ reason }: RrmqError): { readonly facts: string; readonly 
   };
 }
 
-/**
- * Lists the words of a validation error that may be field paths, such as `backoff.maxMs`, starting with its subject.
- * Only the text names the invalid field, so use the result only to improve an error message.
- */
-export function guessFields({ reason }: RrmqError): string[] {
-  const text = reason.replace(/^the /i, '').replace(/^time ?zone/i, 'timeZone');
-  return text.match(/\w+(?:\.\w+)*/g) ?? [];
-}
-
 /** Describes a failed request in terms of the command line, without advice. */
 export function describeError(error: RrmqError, invocation = noInvocation): string {
   const { facts } = splitReason(error);
@@ -150,14 +141,12 @@ const isInvalidValue = ({ code }: RrmqError): boolean =>
 function invalidFlag(error: RrmqError, { flags }: Invocation): string | undefined {
   if (!isInvalidValue(error)) return undefined;
   const flagsByField = new Map(flags.map((flag) => [fieldsByFlag[flag], flag]));
-  const field = guessFields(error)
-    .flatMap((path) => path.split('.'))
-    .find((word) => flagsByField.has(word));
+  const field = error.field?.split('.').find((part) => flagsByField.has(part));
   return field === undefined ? undefined : flagsByField.get(field);
 }
 
 function valueHint(error: RrmqError, invocation: Invocation): string {
-  if (guessFields(error).some((path) => path.endsWith('backoff.maxMs')))
+  if (error.field?.endsWith('backoff.initialMs') === true)
     return 'Lower --backoff, or raise --backoff-max.';
   const flag = invalidFlag(error, invocation);
   // The advice about a flow names steps in the user's file, such as those that form a cycle.

@@ -205,10 +205,10 @@ export const topicNameSchema = z
     `the topic name is longer than ${TOPIC_NAME_BYTES_MAX} bytes in UTF-8`,
   );
 
-/** The parsed value, or a description of why it is invalid. */
+/** The parsed value, or a description of why it is invalid with the path of the invalid field. */
 export type ParsedBody<Value> =
   | { readonly ok: true; readonly value: Value }
-  | { readonly ok: false; readonly text: string };
+  | { readonly ok: false; readonly text: string; readonly field?: string };
 
 /** Validates `body` against `schema`. On failure, the text describes the first invalid field. */
 export function parseBody<Schema extends z.ZodType>(
@@ -218,7 +218,7 @@ export function parseBody<Schema extends z.ZodType>(
   const parsed = schema.safeParse(body);
   if (parsed.success) return { ok: true, value: parsed.data };
   const issue = innermostIssue(parsed.error.issues[0]) ?? { path: [], message: 'is invalid' };
-  return { ok: false, text: describeIssue(issue, 'the body') };
+  return { ok: false, text: describeIssue(issue, 'the body'), field: issue.path.join('.') };
 }
 
 /** Returns the first invalid field of `body`, or `undefined` if `body` is valid. */

@@ -197,6 +197,10 @@ export const problemSchema = /* @__PURE__ */ (() =>
       '`none` if the request had no effect and never will. `unknown` if it may have taken effect.',
     ],
     detail: [anyString, 'Human-readable explanation of this particular error.'],
+    field: [
+      anyString.exactOptional(),
+      'The path of an invalid field, such as `backoff.maxMs`, or the name of an invalid parameter. Some validation errors omit it.',
+    ],
     topic: [anyString.exactOptional(), 'The topic that rejected a step of a new flow, if one did.'],
     subscriber: [anyString.exactOptional(), 'The subscriber that rejected a publish, if one did.'],
     blocked: [

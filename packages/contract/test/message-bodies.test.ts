@@ -70,14 +70,14 @@ describe('a message to be published', () => {
     ],
     [{ body: 1, ['__proto__x']: 1, y: 2 }, 'the body has unknown fields: "__proto__x", "y"'],
   ])('is rejected with a custom message: %j', (message, text) => {
-    expect(parseBody(newMessageSchema, message)).toEqual({ ok: false, text });
+    expect(parseBody(newMessageSchema, message)).toMatchObject({ ok: false, text });
   });
 
   it('can be in a batch of at most 1,000', () => {
     const messages = Array.from({ length: 1000 }, () => ({ body: 1 }));
     expect(parseBody(publishManySchema, { messages }).ok).toBe(true);
     const tooMany = parseBody(publishManySchema, { messages: [...messages, { body: 1 }] });
-    expect(tooMany).toEqual({ ok: false, text: 'messages must have at most 1000 messages' });
+    expect(tooMany).toMatchObject({ ok: false, text: 'messages must have at most 1000 messages' });
   });
 });
 
@@ -124,6 +124,7 @@ describe('receives and settlements', () => {
     expect(parseBody(receiveBodySchema, { settle: { ack, release: [TOKEN] } })).toEqual({
       ok: false,
       text: 'settle must have at most 1000 settlements',
+      field: 'settle',
     });
   });
 });
@@ -132,7 +133,7 @@ it('A redrive takes either IDs or a maximum and rate', () => {
   expect(parseBody(redriveBodySchema, { ids: ['7-1'], to: 'x' }).ok).toBe(true);
   expect(parseBody(redriveBodySchema, { max: 5, ratePerSecond: 2 }).ok).toBe(true);
   const both = parseBody(redriveBodySchema, { ids: ['7-1'], ratePerSecond: 2 });
-  expect(both).toEqual({ ok: false, text: 'ratePerSecond cannot be combined with ids' });
+  expect(both).toMatchObject({ ok: false, text: 'ratePerSecond cannot be combined with ids' });
 });
 
 it('An idempotency key is visible ASCII', () => {

@@ -182,7 +182,7 @@ describe('bodies under /v1', () => {
     [{ address, replaces: 0 }, 'replaces must be a member ID'],
     [{ address, instanceId: 'x' }, 'instanceId must be 32 hex digits'],
   ])('reject %j with a custom message', (body, text) => {
-    expect(parseBody(addMemberBodySchema, body)).toEqual({ ok: false, text });
+    expect(parseBody(addMemberBodySchema, body)).toMatchObject({ ok: false, text });
   });
 
   it('have an optional leadership target', () => {

@@ -98,6 +98,32 @@ describe('The detail of an error', () => {
   });
 });
 
+describe('The field of a validation error', () => {
+  it.each([
+    ['PUT', 'topics/t', { leaseMs: 1 }, 'leaseMs'],
+    ['PATCH', 'topics/t', { backoff: { maxMs: -1 } }, 'backoff.maxMs'],
+    ['PATCH', 'topics/t', { backoff: { initialMs: 9000, maxMs: 10 } }, 'backoff.initialMs'],
+    ['PATCH', 'topics/t', { backoff: { typo: null } }, 'backoff'],
+    ['PATCH', 'topics/t', { deadLetterTo: { topic: 't' } }, 'deadLetterTo.topic'],
+    ['PATCH', 'topics/t', { deadLetterTo: { topic: '' } }, 'deadLetterTo.topic'],
+    [
+      'POST',
+      'topics/t/messages',
+      { messages: [{ body: 1 }, { body: 2, key: 3 }] },
+      'messages.1.key',
+    ],
+    ['PUT', 'schedules/s', { topic: 't', cron: 'timeZone' }, 'cron'],
+    ['PUT', 'schedules/s', { topic: 't', cron: '@daily', timeZone: 'cron' }, 'timeZone'],
+    ['GET', 'topics?limit=x', undefined, 'limit'],
+    ['PUT', 'topics/t', [], undefined],
+  ])('of %s %s with %j is %s', async (method, path, body, field) => {
+    await using node = await startNode();
+    await node.call('PUT', '/v1/topics/t', {});
+    const { status, text } = await node.call(method, `/v1/${path}`, body);
+    expect([status, (JSON.parse(text) as Problem).field]).toEqual([400, field]);
+  });
+});
+
 describe('A topic name in an error', () => {
   it.each([
     ['a line break', 'a\r\nX-Other: 1', String.raw`"a\r\nX-Other: 1"`],

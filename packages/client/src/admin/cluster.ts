@@ -101,7 +101,8 @@ export class ClusterClient {
   async addMember(member: NewMember, options: CallOptions = {}): Promise<AddMemberResult> {
     checkOptions('cluster.addMember()', options, OPTIONS.write);
     const parsed = parseRequest('addMember', member);
-    if (!parsed.ok) throw invalidCall('invalid-body', `Invalid member: ${parsed.text}.`);
+    if (!parsed.ok)
+      throw invalidCall('invalid-body', `Invalid member: ${parsed.text}.`, parsed.field);
     const request = { name: 'addMember', body: parsed.value } as const;
     const { status, body } = await this.#api.pending.run(options, (scope) =>
       this.#api.call(request, scope),

@@ -116,7 +116,7 @@ export class FlowsClient {
     const { name, key, attributes, dedupId, retentionMs, idempotencyKey = randomUUID() } = options;
     if (!/^[\x21-\x7e]+$/.test(idempotencyKey)) {
       const text = 'idempotencyKey must be one or more visible ASCII characters without spaces.';
-      throw invalidCall('invalid-parameter', text);
+      throw invalidCall('invalid-parameter', text, 'idempotencyKey');
     }
     const tracer: MessageTracer =
       options.idempotencyKey === undefined

@@ -45,7 +45,11 @@ export function encodeFilter(filter: JobFilter): Record<string, string> | undefi
     const text: unknown = (value as Partial<Date> | null)?.toJSON?.() ?? value;
     if (typeof text === 'string') return [[name, text] as const];
     const expected = name === 'since' || name === 'until' ? 'a valid Date or an RFC 3339' : 'a';
-    throw invalidCall('invalid-parameter', `The filter "${name}" must be ${expected} string.`);
+    throw invalidCall(
+      'invalid-parameter',
+      `The filter "${name}" must be ${expected} string.`,
+      name,
+    );
   });
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }

@@ -40,5 +40,9 @@ export function checkBody<Name extends Parameters<typeof parseRequest>[0]>(
 ): V1BodyOf<Name> {
   const parsed = parseRequest(name, withoutUndefined(fields));
   if (parsed.ok) return parsed.value;
-  throw invalidCall('invalid-body', `Invalid options: ${parsed.text}. Nothing was changed.`);
+  throw invalidCall(
+    'invalid-body',
+    `Invalid options: ${parsed.text}. Nothing was changed.`,
+    parsed.field,
+  );
 }

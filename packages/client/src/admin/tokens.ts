@@ -41,7 +41,7 @@ export class TokensClient {
     checkOptions('tokens.create()', options, OPTIONS.write);
     const parsed = parseRequest('createToken', token);
     if (!parsed.ok) {
-      throw invalidCall('invalid-body', `Invalid token options: ${parsed.text}.`);
+      throw invalidCall('invalid-body', `Invalid token options: ${parsed.text}.`, parsed.field);
     }
     const request = {
       name: 'createToken',

@@ -52,6 +52,7 @@ export interface RrmqErrorDetails {
   readonly published?: number;
   readonly messageId?: string;
   readonly rejectedBy?: string | undefined;
+  readonly field?: string | undefined;
   /** Must not be a raw HTTP library error, which can contain credentials. See `plainCause`. */
   readonly cause?: Error;
 }
@@ -81,6 +82,9 @@ export class RrmqError extends Error {
   /** The subscriber, or the topic of a flow's step, that rejected a publish. Older nodes do not always report it. */
   declare readonly rejectedBy: string | undefined;
 
+  /** The invalid field or parameter of the request, such as `backoff.maxMs`. Some validation errors do not report it. */
+  declare readonly field: string | undefined;
+
   /** Description of the failure. `message` is this text followed by an SDK-specific hint, if there is one. */
   readonly reason: string;
 
@@ -97,12 +101,13 @@ export class RrmqError extends Error {
     if (details.published !== undefined) this.published = details.published;
     if (details.messageId !== undefined) this.messageId = details.messageId;
     if (details.rejectedBy !== undefined) this.rejectedBy = details.rejectedBy;
+    if (details.field !== undefined && details.field !== '') this.field = details.field;
   }
 }
 
 /** Returns a copy of an error with another reason and some other details. */
 export function amended(
-  { code, outcome, retryable, status, url, rejectedBy, cause }: RrmqError,
+  { code, outcome, retryable, status, url, rejectedBy, field, cause }: RrmqError,
   reason: string,
   changes: Partial<RrmqErrorDetails>,
 ): RrmqError {
@@ -111,6 +116,7 @@ export function amended(
     outcome,
     retryable,
     rejectedBy,
+    field,
     ...(status === undefined ? {} : { status }),
     ...(url === undefined ? {} : { url }),
     ...(cause instanceof Error ? { cause } : {}),
@@ -119,8 +125,8 @@ export function amended(
 }
 
 /** Creates a non-retryable error for a call that is rejected before anything is sent. */
-export function invalidCall(code: RrmqErrorCode, reason: string): RrmqError {
-  return new RrmqError(reason, { code, outcome: 'none', retryable: false });
+export function invalidCall(code: RrmqErrorCode, reason: string, field?: string): RrmqError {
+  return new RrmqError(reason, { code, outcome: 'none', retryable: false, field });
 }
 
 export const hasCode = (error: unknown, code: RrmqErrorCode): boolean =>

@@ -78,13 +78,13 @@ export function v1Failure(reply: RawReply): Failure {
   const leaderHint = header(reply, headers.leader);
   const problem = parseProblem(parseJson(reply.body));
   if (problem === undefined) return failed(rootError(reply), leaderHint);
-  const { code, outcome, retryable, detail } = problem;
+  const { code, outcome, retryable, detail, field } = problem;
   const { status, url } = reply;
   const known = isProblemCode(code) ? code : 'unexpected-reply';
   const text = known === code ? detail : `${asSentence(detail)} The error code is "${code}".`;
   const rejectedBy = problem.subscriber ?? problem.topic;
-  const error = new RrmqError(text, { code: known, outcome, retryable, status, url, rejectedBy });
-  return failed(error, leaderHint);
+  const details = { code: known, outcome, retryable, status, url, rejectedBy, field } as const;
+  return failed(new RrmqError(text, details), leaderHint);
 }
 
 /** Converts a root API error response to an `RrmqError`. */

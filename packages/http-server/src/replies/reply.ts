@@ -50,7 +50,7 @@ type ErrorCause =
   /** The rest of the request body will not be read. */
   | 'upload';
 
-type ErrorFields = Pick<Problem, 'topic' | 'subscriber' | 'blocked'>;
+type ErrorFields = Pick<Problem, 'field' | 'topic' | 'subscriber' | 'blocked'>;
 
 /**
  * An error response in the problem details format (RFC 9457). `root-api.ts` converts this response to the root API's
@@ -98,11 +98,21 @@ function problemHead(status: number, body: string, extra: Head): Reply['head'] {
 const validationDetail = (text: string): string =>
   /^(?:the|a) /.test(text) ? asSentence(text) : withPeriod(text);
 
-export const invalidBody = (detail: string): ErrorReply =>
-  new ErrorReply('invalid-body', validationDetail(detail));
+/** Creates a validation error. An empty `field` means that no single field is invalid. */
+function invalidInput(code: ProblemCode, detail: string, field = ''): ErrorReply {
+  const error = new ErrorReply(code, validationDetail(detail));
+  return field === '' ? error : error.withFields({ field });
+}
 
-export const invalidParameter = (detail: string): ErrorReply =>
-  new ErrorReply('invalid-parameter', validationDetail(detail));
+export const invalidBody = (detail: string, field?: string): ErrorReply =>
+  invalidInput('invalid-body', detail, field);
+
+export const invalidParameter = (detail: string, name?: string): ErrorReply =>
+  invalidInput('invalid-parameter', detail, name);
+
+/** Creates the error for one field of the body. `problem` continues a sentence that starts with the field's path. */
+export const invalidField = (field: string, problem: string): ErrorReply =>
+  invalidBody(`${field} ${problem}`, field);
 
 /** A body made of several buffers, which are written without being concatenated. */
 export class BodyPieces {

@@ -47,7 +47,7 @@ export function readParameter<Name extends V1ParameterName>(
   const given = inQuery ?? request.headers[headerNames[name] ?? ''];
   if (given === undefined) return undefined;
   const parsed = parseParameter(name, String(given));
-  return parsed.ok ? parsed.value : invalidParameter(parsed.text);
+  return parsed.ok ? parsed.value : invalidParameter(parsed.text, row.name);
 }
 
 export const PRODUCER_HEADERS = [

@@ -183,5 +183,5 @@ function validatorOf(name: V1EndpointName, { body, rawBody }: V1Endpoint): Valid
 function parseContent(validate: Validator | undefined, content: Content | undefined): unknown {
   if (validate === undefined || content?.kind !== 'json') return content;
   const parsed = validate(content.value);
-  return parsed.ok ? parsed.value : invalidBody(parsed.text);
+  return parsed.ok ? parsed.value : invalidBody(parsed.text, parsed.field);
 }

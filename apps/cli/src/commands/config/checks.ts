@@ -2,7 +2,6 @@
 import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
 import { type FieldFeature, SCHEDULES_MAX, fieldAt, listSettingFeatures } from '@rrmq/contract';
 import { FEATURES, type Feature, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
-import { guessFields } from '../../hints.ts';
 import { scheduledMessageFeatures } from '../../names.computed.ts';
 import type { Session } from '../../session.ts';
 import { asSentence } from '../../terminal/text.ts';
@@ -57,7 +56,7 @@ export async function checked(
       // The cluster checks these last, and `checkReferences` knows which topics are about to be created.
       if (change.after && MISSING_TOPIC.has(error.code)) return change;
       if (!change.after || !REJECTIONS.has(error.code)) throw error;
-      objections.push([change, guessFields(error)[0] ?? '', asSentence(error.reason)]);
+      objections.push([change, error.field ?? '', asSentence(error.reason)]);
       return change;
     }
   });

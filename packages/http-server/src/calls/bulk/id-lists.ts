@@ -1,6 +1,6 @@
 // Resolves the `ids` of a redrive or a bulk change.
 import type { QueueView } from '@rrmq/queue';
-import { type ErrorReply, invalidBody } from '../../replies/reply.ts';
+import { type ErrorReply, invalidField } from '../../replies/reply.ts';
 import { currentIdOf, lookUpJob, parseDedupId, parseMessageId } from '../selecting/job-lookup.ts';
 import type { Scan } from '../selecting/scanning.ts';
 
@@ -8,8 +8,9 @@ export function checkIds(ids: readonly string[] = []): ErrorReply | undefined {
   const index = ids.findIndex((id) => (parseMessageId(id) ?? parseDedupId(id)) === undefined);
   return index === -1
     ? undefined
-    : invalidBody(
-        `ids.${index} must be a job ID, such as "7-1041", or a dedup ID, such as "dedup:order-7".`,
+    : invalidField(
+        `ids.${index}`,
+        'must be a job ID, such as "7-1041", or a dedup ID, such as "dedup:order-7".',
       );
 }
 

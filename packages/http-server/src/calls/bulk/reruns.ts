@@ -6,7 +6,7 @@ import type { Call } from '../../request/call.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
 import { quote } from '../../replies/error-text.ts';
 import { queueError } from '../../request/queue-errors.ts';
-import { type ErrorReply, invalidBody } from '../../replies/reply.ts';
+import { type ErrorReply, invalidField } from '../../replies/reply.ts';
 import { type Rerun, findForgotten, findStep } from '../cascades/cascade-walk.ts';
 import { findResult } from '../../request/repeats.ts';
 import { createBulkFilter, findHolders } from './bulk-scope.ts';
@@ -77,8 +77,9 @@ function* checkUnrelated(
     for (let { step } = job; step?.isChild === true && !visited.has(step.flow); yield) {
       const ancestor = idsByFlow.get(step.flow);
       if (ancestor !== undefined)
-        return invalidBody(
-          `ids lists both job ${quote(ancestor)} and its descendant ${quote(job.id)}, which fromStep does not allow. Redrive only one of them.`,
+        return invalidField(
+          'ids',
+          `lists both job ${quote(ancestor)} and its descendant ${quote(job.id)}, which fromStep does not allow. Redrive only one of them.`,
         );
       visited.add(step.flow);
       const parent = queue.relations.step({ flow: step.flow, position: 0 });

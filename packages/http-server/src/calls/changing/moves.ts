@@ -4,7 +4,7 @@ import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { queueError, unknownTopic } from '../../request/queue-errors.ts';
-import { type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import { type Reply, invalidField, jsonReply } from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { serveRead } from '../../request/reads.ts';
 import { findFirstResponse, withFirstResponse } from '../../request/repeats.ts';
@@ -13,7 +13,7 @@ import { afterPurge, commit, confirm, withTopic } from '../../request/proposals.
 export const moveCalls = {
   startMove(call, { topic, body }) {
     if (body.to === topic)
-      return invalidBody('to must not be the topic that the jobs are moved from.');
+      return invalidField('to', 'must not be the topic that the jobs are moved from.');
     const start = () =>
       commit(call, { kind: 'start-move', topic, ...body }, 'redriven', (_, at) =>
         startedReply(call, topic, at),

@@ -9,12 +9,18 @@ import type { ClientToken } from '@rrmq/queue';
 import { NO_ACCESS, newToken } from '../../access/tokens.ts';
 import type { Call } from '../../request/call.ts';
 import { commandError, queueError } from '../../request/queue-errors.ts';
-import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import {
+  ErrorReply,
+  type Reply,
+  invalidBody,
+  invalidField,
+  jsonReply,
+} from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { confirm, propose } from '../../request/proposals.ts';
 import { pageOf } from '../../request/reads.ts';
 
-const EXPIRY_IN_PAST = invalidBody('expiresAt must be in the future.');
+const EXPIRY_IN_PAST = invalidField('expiresAt', 'must be in the future.');
 const NO_CLUSTER_SECRET = invalidBody(
   'Access keys are derived from the cluster secret, but this cluster has none. Start the nodes with --cluster-secret-file.',
 );

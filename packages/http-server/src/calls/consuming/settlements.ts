@@ -16,7 +16,7 @@ import { forbidden } from '../../access/guard.ts';
 import type { Call } from '../../request/call.ts';
 import { JsonBytes } from '../../json/parse-json.ts';
 import { workerOf } from '../../observations/worker-name.ts';
-import { ErrorReply, invalidBody } from '../../replies/reply.ts';
+import { ErrorReply, invalidField } from '../../replies/reply.ts';
 import { parseMessagesAt } from '../publishing/new-messages.ts';
 
 interface SettleRequest {
@@ -102,8 +102,9 @@ export function storedJson(
 ): JsonBytes | ErrorReply {
   assert(value instanceof JsonBytes, '`parseSettle` must keep results and progress as bytes');
   if (value.length <= bytesMax) return value;
-  return invalidBody(
-    `${field} has ${value.length} bytes, but the limit is ${bytesMax}, so the request had no effect. Store large values elsewhere and send a reference.`,
+  return invalidField(
+    field,
+    `has ${value.length} bytes, but the limit is ${bytesMax}, so the request had no effect. Store large values elsewhere and send a reference.`,
   );
 }
 

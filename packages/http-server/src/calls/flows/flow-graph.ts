@@ -1,6 +1,6 @@
 import type { NewStepBody } from '@rrmq/contract';
 import { quote } from '../../replies/error-text.ts';
-import { type ErrorReply, invalidBody } from '../../replies/reply.ts';
+import { type ErrorReply, invalidBody, invalidField } from '../../replies/reply.ts';
 
 type Step = Pick<NewStepBody, 'name' | 'after'>;
 type Graph = readonly (readonly number[])[];
@@ -10,8 +10,9 @@ export function parseGraph(steps: readonly Step[]): Graph | ErrorReply {
   const positions = new Map<string, number>();
   for (const [at, { name }] of steps.entries()) {
     if (positions.has(name)) {
-      return invalidBody(
-        `messages.${at}.name repeats ${quote(name)}. Give each step a unique name.`,
+      return invalidField(
+        `messages.${at}.name`,
+        `repeats ${quote(name)}. Give each step a unique name.`,
       );
     }
     positions.set(name, at);

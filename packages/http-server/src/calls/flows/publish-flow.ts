@@ -8,7 +8,7 @@ import { checkTransfer } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { flowId } from '../../json/job-text.ts';
 import { commandError } from '../../request/queue-errors.ts';
-import { ErrorReply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import { ErrorReply, invalidBody, invalidField, jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { idText } from '../selecting/job-lookup.ts';
 import { fitsAttributeLimits } from '../publishing/header-fields.ts';
@@ -87,8 +87,9 @@ function parseSteps(
     (each) => !fitsAttributeLimits(Object.entries(each.attributes ?? {})),
   );
   if (tooLarge !== -1)
-    return invalidBody(
-      `messages.${tooLarge}.attributes and the attributes of the flow together exceed the limits on attributes. Remove some of them.`,
+    return invalidField(
+      `messages.${tooLarge}.attributes`,
+      'and the attributes of the flow together exceed the limits on attributes. Remove some of them.',
     );
   if (Buffer.byteLength(JSON.stringify(attributes ?? {})) * given.length > INHERITED_BYTES_MAX)
     return invalidBody(

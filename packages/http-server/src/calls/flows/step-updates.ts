@@ -6,7 +6,7 @@ import { checkTransfer } from '../../access/transfers.ts';
 import type { Call } from '../../request/call.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
 import { JsonBytes } from '../../json/parse-json.ts';
-import { ErrorReply, invalidBody } from '../../replies/reply.ts';
+import { ErrorReply, invalidField } from '../../replies/reply.ts';
 import { parseLeaseToken, storedResult, truncateReason } from '../consuming/settlements.ts';
 import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
 
@@ -95,8 +95,9 @@ function parseFailure(
   const rest = data instanceof JsonBytes ? `,"data":${bufferOf(data).toString()}` : '';
   const error = `${JSON.stringify(texts).slice(0, -1)}${rest}}`;
   if (Buffer.byteLength(error) > STEP_ERROR_BYTES_MAX)
-    return invalidBody(
-      `${path}error must be at most ${STEP_ERROR_BYTES_MAX} bytes of JSON. Shorten its stack trace.`,
+    return invalidField(
+      `${path}error`,
+      `must be at most ${STEP_ERROR_BYTES_MAX} bytes of JSON. Shorten its stack trace.`,
     );
   const reason = truncateReason(texts.message, STEP_REASON_BYTES);
   const failure = { error, reason, isCaught: caught };

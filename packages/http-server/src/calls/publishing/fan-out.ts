@@ -8,7 +8,7 @@ import {
   attributeNamesIn,
 } from '@rrmq/queue';
 import { quote } from '../../replies/error-text.ts';
-import { type ErrorReply, type Reply, invalidBody } from '../../replies/reply.ts';
+import { type ErrorReply, type Reply, invalidField } from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 
 /** Returns the direct and indirect subscriptions to a topic, nearest first. */
@@ -93,8 +93,9 @@ export function checkUniqueJobs(
   const subscriptions = queue.subscriptions(topic)?.subscribers ?? [];
   if (subscriptions.length === 0) return undefined;
   if (messages.some(({ job }) => job?.onDuplicate !== undefined))
-    return invalidBody(
-      `onDuplicate cannot be "replace", because topic ${quote(topic)} has subscribers, whose copies cannot be replaced. Publish to each subscriber directly, or omit onDuplicate, dedupUntil and dedupId.`,
+    return invalidField(
+      'onDuplicate',
+      `cannot be "replace", because topic ${quote(topic)} has subscribers, whose copies cannot be replaced. Publish to each subscriber directly, or omit onDuplicate, dedupUntil and dedupId.`,
     );
   const unique = messages.filter(({ job }) => job?.dedupUntil !== undefined);
   const patterns = new PatternMatcher(queue);
@@ -107,8 +108,9 @@ export function checkUniqueJobs(
     onCopied === 'remove-all' ||
     (onCopied === 'remove' && subscriptions.some((each) => copiesAny(each, unique)));
   if (isRemoved)
-    return invalidBody(
-      `dedupUntil has no effect in topic ${quote(topic)}, because onCopied removes each job at once and the subscribers' copies have no dedupId. ${UNIQUE_ADVICE}`,
+    return invalidField(
+      'dedupUntil',
+      `has no effect in topic ${quote(topic)}, because onCopied removes each job at once and the subscribers' copies have no dedupId. ${UNIQUE_ADVICE}`,
     );
   if (queue.stats(topic)?.delivered !== 0 || node.workers.hasWorker(topic)) return undefined;
   // Without a consumer, the first job with an ID never ends. Dropping a duplicate is right only while the copies wait too.
@@ -124,8 +126,9 @@ export function checkUniqueJobs(
   );
   return (
     missed &&
-    invalidBody(
-      `dedupUntil would keep this job from subscriber ${quote(missed.topic)}, because an earlier job with the same dedupId is waiting in topic ${quote(topic)}, which has never had a consumer. ${UNIQUE_ADVICE} If topic ${quote(topic)} has its own worker, start that worker.`,
+    invalidField(
+      'dedupUntil',
+      `would keep this job from subscriber ${quote(missed.topic)}, because an earlier job with the same dedupId is waiting in topic ${quote(topic)}, which has never had a consumer. ${UNIQUE_ADVICE} If topic ${quote(topic)} has its own worker, start that worker.`,
     )
   );
 }

@@ -17,7 +17,7 @@ import {
   takeBodies,
 } from '../../json/content.ts';
 import { JsonBytes, isJson, isObject, stripBom } from '../../json/parse-json.ts';
-import { ErrorReply, invalidBody, invalidParameter } from '../../replies/reply.ts';
+import { ErrorReply, invalidBody, invalidField, invalidParameter } from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import {
   SHARED_DEDUP_ID,
@@ -64,7 +64,7 @@ function parseAll(
 ): readonly NewMessage[] | ErrorReply {
   if (!isList(body)) return collect([parseMessage(body, bodies?.get(0))]);
   const parsed = parseBody(publishManySchema, body);
-  if (!parsed.ok) return invalidBody(parsed.text);
+  if (!parsed.ok) return invalidBody(parsed.text, parsed.field);
   const { messages } = parsed.value;
   return collect(messages.map((each, at) => newMessage(each, `messages.${at}.`, bodies?.get(at))));
 }
@@ -88,7 +88,7 @@ export function parseBySchema(body: unknown, sent?: Buffer): NewMessage | ErrorR
     );
   }
   const parsed = parseBody(newMessageSchema, body);
-  return parsed.ok ? newMessage(parsed.value, '', sent) : invalidBody(parsed.text);
+  return parsed.ok ? newMessage(parsed.value, '', sent) : invalidBody(parsed.text, parsed.field);
 }
 
 /** Converts validated JSON into a message. `path` is the message's location in the request body, for use in errors. */
@@ -108,8 +108,9 @@ export function newMessage(
   const declaresJson = type === JSON_TYPE && !(bytes instanceof JsonBytes);
   if (declaresJson && (sent !== undefined || !isJson(bytes))) {
     const field = sent === undefined ? 'bodyBase64' : 'bodyBytes';
-    return invalidBody(
-      `${path}${field} must contain valid UTF-8 JSON when contentType is "${JSON_TYPE}".`,
+    return invalidField(
+      `${path}${field}`,
+      `must contain valid UTF-8 JSON when contentType is "${JSON_TYPE}".`,
     );
   }
   const pairs = Object.entries(attributes ?? {});
@@ -162,7 +163,7 @@ export function checkDeliverAt(
   const index = messages.findIndex(({ deliverAt = 0 }) => deliverAt > latest);
   if (index === -1) return undefined;
   const field = list === undefined ? 'deliverAt' : `${list}.${index}.deliverAt`;
-  return invalidBody(`${field} must be at most ${DELAY_MS_MAX} ms in the future.`);
+  return invalidField(field, `must be at most ${DELAY_MS_MAX} ms in the future.`);
 }
 
 /**

@@ -139,7 +139,10 @@ export function timingOf(
   if (cron === undefined) return { at: Math.min(Math.max(Date.parse(at ?? ''), 1), LATEST) };
   const current = known && 'cron' in known.timing ? known.timing : undefined;
   const problem = findCronProblem(cron, timeZone, current?.timeZone, current?.cron);
-  if (problem !== undefined) return invalidBody(problem);
+  if (problem !== undefined) {
+    const isZoneValid = findCronProblem('@daily', timeZone, current?.timeZone) === undefined;
+    return invalidBody(problem, isZoneValid ? 'cron' : 'timeZone');
+  }
   // A leader that runs an older release would stop a schedule that uses seconds or `@midnight`.
   const outdated =
     cron.trim().split(/\s+/).length === 6 ? checkFeature(node, 'cronSeconds') : undefined;

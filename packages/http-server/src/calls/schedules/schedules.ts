@@ -25,7 +25,7 @@ import { keepsNewerSettings } from '../../compat/released-clients.ts';
 import {
   ErrorReply,
   type Reply,
-  invalidBody,
+  invalidField,
   invalidParameter,
   jsonReply,
   jsonTextReply,
@@ -169,7 +169,7 @@ function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
   const typedBytes = typedCostOf(message.job);
   if (bufferOf(message.body).length + typedBytes > SCHEDULED_BYTES_MAX) {
     const note = typedBytes === 0 ? '' : `, less ${typedBytes} bytes for its typed attributes`;
-    return invalidBody(`message.body must be at most ${SCHEDULED_BYTES_MAX} bytes${note}.`);
+    return invalidField('message.body', `must be at most ${SCHEDULED_BYTES_MAX} bytes${note}.`);
   }
   const { topic, catchUp = true, overlap } = body;
   const put = (known?: Schedule): MaybeReply => {

@@ -7,7 +7,7 @@ import { parseTopic } from '../../request/parameters.ts';
 import { checkEtag, etagHead, shownEtag } from '../../request/preconditions.ts';
 import { queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { knowsSubscriptionOptions } from '../../compat/released-clients.ts';
-import { ErrorReply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import { ErrorReply, invalidField, jsonReply } from '../../replies/reply.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { serveRead } from '../../request/reads.ts';
 import { commitOrRetry, confirm } from '../../request/proposals.ts';
@@ -39,11 +39,14 @@ function parseSubscription(
     whenFull = deadLetterTo === undefined ? 'refuse' : 'dead-letter',
   } = body;
   const problem = match && findMatchProblem(match);
-  if (problem !== undefined) return invalidBody(`match is invalid. ${problem}`);
+  if (problem !== undefined) return invalidField('match', `is invalid. ${problem}`);
   if (deadLetterTo === topic || deadLetterTo === source)
-    return invalidBody('deadLetterTo must differ from the subscribing topic and from its source');
+    return invalidField(
+      'deadLetterTo',
+      'must differ from the subscribing topic and from its source',
+    );
   if (deadLetterTo !== undefined && whenFull === 'refuse')
-    return invalidBody('whenFull must be "dead-letter" or omitted if deadLetterTo is set');
+    return invalidField('whenFull', 'must be "dead-letter" or omitted if deadLetterTo is set');
   return {
     topic,
     source,

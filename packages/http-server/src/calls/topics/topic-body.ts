@@ -34,7 +34,13 @@ import { timeText } from '../../json/message-text.ts';
 import { isObject } from '../../json/parse-json.ts';
 import { unknownTopic } from '../../request/queue-errors.ts';
 import { keepsNewerSettings, readableTopic } from '../../compat/released-clients.ts';
-import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import {
+  ErrorReply,
+  type Reply,
+  invalidBody,
+  invalidField,
+  jsonReply,
+} from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { sizesOf } from '../../json/topic-sizes.ts';
 import { maxFailuresBody, maxFailuresOf } from '../../json/retry-fields.ts';
@@ -266,8 +272,9 @@ function parseTags(
   if (tags.length <= TAGS_MAX && countTagBytes(tags) <= TAGS_BYTES_MAX)
     return tags.length === 0 ? {} : { tags };
   const note = reserved.length === 0 ? '' : ' The SQS API uses the rest of the limit.';
-  return invalidBody(
-    `tags must have at most ${TAGS_MAX - reserved.length} entries and ${TAGS_BYTES_MAX - countTagBytes(reserved)} bytes of names and values.${note}`,
+  return invalidField(
+    'tags',
+    `must have at most ${TAGS_MAX - reserved.length} entries and ${TAGS_BYTES_MAX - countTagBytes(reserved)} bytes of names and values.${note}`,
   );
 }
 
@@ -287,8 +294,9 @@ export function settingsOf(
     backoff.maxMs = inheritBackoffCap(backoff.initialMs, backoff.maxMs);
   // This rule depends on the defaults, so the schema cannot check it.
   if (backoff.initialMs > backoff.maxMs) {
-    return invalidBody(
-      `backoff.initialMs (${backoff.initialMs}) must not exceed backoff.maxMs (${backoff.maxMs}). Lower the initial delay, or raise the maximum.`,
+    return invalidField(
+      'backoff.initialMs',
+      `(${backoff.initialMs}) must not exceed backoff.maxMs (${backoff.maxMs}). Lower the initial delay, or raise the maximum.`,
     );
   }
   const tags = parseTags(body, before);
@@ -362,11 +370,13 @@ export function patchedSettings(
   const unknown = putTopicBodySchema
     .safeParse(patch)
     .error?.issues.find(({ code }) => code === 'unrecognized_keys');
-  if (unknown !== undefined)
-    return invalidBody(`${unknown.path.join('.') || 'the body'} ${unknown.message}`);
+  if (unknown !== undefined) {
+    const field = unknown.path.join('.');
+    return invalidBody(`${field || 'the body'} ${unknown.message}`, field);
+  }
   const before = { ...settingsBody(settings), ...limitsBody(settings, withoutDefaultBurst) };
   const body = parseBody(putTopicBodySchema, mergePatch(before, patch, []));
-  if (!body.ok) return invalidBody(body.text);
+  if (!body.ok) return invalidBody(body.text, body.field);
   const { backoff } = body.value;
   const { initialMs, maxMs } = settings.backoff;
   const setsCap = fieldAt(patch, 'backoff.maxMs') !== undefined;

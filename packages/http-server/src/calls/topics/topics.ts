@@ -13,7 +13,7 @@ import { checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { type Precondition, isMet, parsePrecondition } from '../../request/preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
-import { ErrorReply, invalidBody, jsonReply } from '../../replies/reply.ts';
+import { ErrorReply, invalidBody, invalidField, jsonReply } from '../../replies/reply.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { replyWith, selectInState, withCascade } from '../cascades/cascade-counts.ts';
 import { type Success, commit, confirm, propose, withTopic } from '../../request/proposals.ts';
@@ -137,11 +137,11 @@ function checked(
   if (settings instanceof ErrorReply) return settings;
   const { queue } = call.node;
   const conflict = findPriorityConflict(settings);
-  if (conflict !== undefined) return invalidBody(PRIORITY_CONFLICTS[conflict]);
+  if (conflict !== undefined) return invalidBody(PRIORITY_CONFLICTS[conflict], 'keys.byPriority');
   for (const name of ['deadLetterTo', 'copyDeadTo'] as const) {
     const to = settings[name]?.topic;
     if (to === undefined || to === queue.topic(topic)?.settings[name]?.topic) continue;
-    if (to === topic) return invalidBody(`${name}.topic must not be the topic itself.`);
+    if (to === topic) return invalidField(`${name}.topic`, 'must not be the topic itself.');
     const denied = checkTransfer(call.grant, { from: topic, to });
     if (denied !== undefined) return denied;
     if (!queue.has(to)) return queueError('unknown-target', { to });
