@@ -128,3 +128,17 @@ describe('a redrive in all topics counts a dead parent and its dead child once e
     });
   });
 });
+
+it('redrives a dead letter without its copy, even if the copy is in the dead-letter topic', async () => {
+  await using t = await JobCalls.start();
+  await t.ok('PATCH', 'topics/orders', { copyDeadTo: { topic: 'mails' } });
+  await t.settle('reject', await leaseNew(t));
+  await t.ok('PATCH', 'topics/orders', { deadLetterTo: { topic: 'mails' } });
+  await t.advance(1000);
+
+  expect(await t.ok('POST', 'bulk?dryRun=true', REDRIVE)).toMatchObject({ matched: 1 });
+  for (let cursor: unknown; cursor !== null;)
+    cursor = (await t.ok('POST', 'bulk', { ...REDRIVE, cursor }))['nextCursor'];
+  for (const topic of ['orders', 'mails'])
+    expect(await t.get(`topics/${topic}`)).toMatchObject({ stats: { ready: 1, dead: 0 } });
+});

@@ -31,10 +31,11 @@ const select = (views: readonly TopicView[], wanted: string): PeekedBody[] =>
 function selectParked(all: readonly TopicView[], { topic }: TopicView): PeekedBody[] {
   const holder = all.find((view) => view.topic.name === topic.settings.deadLetterTo?.topic);
   if (holder === undefined) return [];
-  // A job that has run before and is back in its first topic is an ordinary job there.
+  // A job that has run before and is back in its first topic is an ordinary job there, and so is a copy from `copyDeadTo`.
   return select([holder], 'ready').filter(
     ({ origin }) =>
       origin?.topic === topic.name &&
+      origin.copy !== true &&
       !(origin.deliveries > 0 && origin.id.startsWith(`${holder.topic.number}-`)),
   );
 }
