@@ -21,4 +21,9 @@ describe('founding stories', () => {
     }
     expect([...missing]).toEqual([]);
   });
+
+  it('start no second cluster when two of three founders lose their disks after the cluster has grown', async () => {
+    const { seen } = await runFounding(9_531_493);
+    expect(seen).toMatchObject({ 'no-second-cluster': 1 });
+  });
 });

@@ -115,8 +115,18 @@ function enter(node: Newcomer, { url, view }: Extract<PeerProbe, { kind: 'member
       isSameAddress(address, node.address) && !(node.hasRequestedJoin && role === 'learner'),
   );
   const first = ownFirstMembers(node, view);
-  if (first !== undefined) return { kind: 'found', first };
+  if (first !== undefined && !hasOutgrown(first, view)) return { kind: 'found', first };
   return { kind: 'join', url, replaces: predecessor?.id };
+}
+
+/**
+ * Returns whether a cluster can keep its leader without a majority of its initial members. If that majority lost its disks
+ * and started with the initial member list, it could elect a second leader.
+ */
+function hasOutgrown(first: readonly NodeAddress[], { members }: ProbedCluster): boolean {
+  const voters = members.filter(({ role }) => role !== 'learner').length;
+  const toleratedFailures = Math.floor((voters - 1) / 2);
+  return toleratedFailures > first.length / 2;
 }
 
 /**

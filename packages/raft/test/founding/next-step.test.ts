@@ -91,6 +91,19 @@ describe('a node without data', () => {
     expect(step({}, member())).toEqual({ kind: 'found', first: list });
   });
 
+  it.each([
+    [['voter'], { kind: 'found' }],
+    [['voter', 'learner'], { kind: 'found' }],
+    [['voter', 'voter'], { kind: 'join', replaces: 3 }],
+  ])('keeps its listed ID only while the cluster needs most founders: %j added', (roles, next) => {
+    const added = roles.map((role, index) => ({
+      id: 4 + index,
+      address: at(`new-${index}`),
+      role,
+    }));
+    expect(step({}, member({ members: [...voters, ...added] }))).toMatchObject(next);
+  });
+
   it('does not vote in a cluster that has lost its leader', () => {
     expect(step({}, member({ ready: false })).kind).toBe('wait');
   });
