@@ -12,7 +12,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: 100
     # .ci/run installs Debian packages as root. The tests kill processes, which --init then reaps.
     container:
       image: node:20-bookworm
