@@ -47,7 +47,7 @@ catalog:
   # The last minor version that runs on Node.js 20.
   kysely: 0.28.21
   # Must be exact: the server bundles LMDB's JavaScript and loads the matching binary from the installed package.
-  lmdb: 3.5.6
+  lmdb: 3.5.9
   nock: 14.0.10
   pg: 8.23.1
   # The last major version that runs on Node.js 20.
