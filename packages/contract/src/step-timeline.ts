@@ -5,13 +5,10 @@ type Step = Omit<JobStepBody, 'result'>;
 
 export type StepAttempt = NonNullable<Step['attempts']>[number] & { readonly number: number };
 
-/** Returns the phase of a step, which a node of an earlier release does not report. */
-export function resolveStepPhase({
-  phase,
-  state,
-  timedOut,
-  caught,
-}: Step): NonNullable<Step['phase']> {
+/** Returns the phase to show for a step. A node of an earlier release reports no phase. */
+export function resolveStepPhase(step: Step): NonNullable<Step['phase']> | 'closed' {
+  const { phase, state, timedOut, caught, closed } = step;
+  if (closed) return 'closed';
   return phase ?? (timedOut && 'timed-out') ?? (caught && 'caught') ?? state;
 }
 

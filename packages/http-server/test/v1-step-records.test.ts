@@ -36,6 +36,16 @@ describe('a step', () => {
     expect(refusal).toMatchObject({ code: 'member-outdated' });
   });
 
+  it('shows that it is closed, which needs a newer cluster', async () => {
+    const steps = [{ ...SIGNAL, closed: true }];
+    await using t = await JobCalls.start();
+    await t.record(await leaseNew(t), steps);
+    expect(await listSteps(t)).toMatchObject({ steps: [{ phase: 'timed-out', closed: true }] });
+    await using older = await JobCalls.start({}, {}, FEATURES.closedWaits - 1);
+    const refusal = await older.record(await leaseNew(older), steps);
+    expect(refusal).toMatchObject({ code: 'member-outdated' });
+  });
+
   it('cannot have `behind` or a difference in an older cluster', async () => {
     await using t = await JobCalls.start({}, {}, FEATURES.stepDifferences - 1);
     const token = await leaseNew(t);

@@ -14,6 +14,7 @@ import {
   someResumedSteps,
   withResumes,
 } from './support/some-durable-jobs.ts';
+import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
@@ -149,6 +150,13 @@ describe('the machine', () => {
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
     ['any history with jobs that emit output and read signal queues', someConversationHistories],
     ['any history with jobs that hold their keys', someHeldKeyHistories],
+    [
+      'any history with jobs that close their waits',
+      fc.oneof(
+        someClosedWaits.map((steps) => [RAISE, ...steps]),
+        withSmallBudget(someClosedWaits),
+      ),
+    ],
     [
       'any history with jobs that start by priority within their key',
       somePrioritySteps.map((steps) => [RAISE, ...steps]),

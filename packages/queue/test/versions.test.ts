@@ -24,6 +24,7 @@ import {
   goldenVersion19Commands,
   goldenVersion20Commands,
   goldenVersion21Commands,
+  goldenVersion22Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -89,6 +90,7 @@ describe('the cluster version', () => {
     [19, goldenVersion19Commands],
     [20, goldenVersion20Commands],
     [21, goldenVersion21Commands],
+    [22, goldenVersion22Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

@@ -29,7 +29,7 @@ export function addSignalCommand(program: RrmqCommand): void {
     .details(`
 A signal that arrives before the job waits for it is kept. The first valid
 signal of a name wins, so it is safe to repeat the command. The command exits
-with code 1 if the wait has timed out or the job has completed.
+with code 1 if the wait is over or the job has completed.
 
 With --append, the job receives every signal of the name, in order. Repeating
 the command then sends another signal, unless you pass the same --dedup-id.

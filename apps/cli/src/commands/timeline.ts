@@ -24,6 +24,7 @@ const PHASES = {
   kept: ['kept', 'green'],
   completed: ['completed', 'green'],
   'timed-out': ['timed out', 'green'],
+  closed: ['closed', 'green'],
   failed: ['failed', 'red'],
   exhausted: ['exhausted', 'red'],
   caught: ['failed (caught)', 'red'],

@@ -20,6 +20,7 @@ const PHASES = {
   kept: ['kept', 'completed'],
   completed: ['completed', 'completed'],
   'timed-out': ['timed out', 'warn'],
+  closed: ['closed', 'completed'],
   failed: ['failed', 'failed'],
   exhausted: ['exhausted', 'failed'],
   caught: ['error caught', 'warn'],

@@ -71,8 +71,8 @@ const SHARED_FIELDS = ['after', 'within', 'behind', 'rank'];
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
   run: ['result', 'error', 'caught', 'runMs', 'started', 'attempt', 'retryInMs', 'exhausted'],
   call: ['message', 'error', 'caught'],
-  signal: ['timeoutMs', 'queue', 'invalid'],
-  sleep: ['sleepMs'],
+  signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
+  sleep: ['sleepMs', 'closed'],
 };
 
 const referenceFields = {
@@ -158,6 +158,10 @@ export const stepUpdateSchema = strictObject({
     'Discards the payload of a `signal`, unless its `order` has changed. The next spare payload or queued signal takes its place, or else the wait continues.',
   ],
   sleepMs: [delaySchema.exactOptional(), 'Duration of a `sleep`.'],
+  closed: [
+    z.boolean('must be true or false').exactOptional(),
+    'With `true`, a pending `signal` or `sleep` ends as if its time were up. With `false`, a step that was closed waits again until its original deadline. A wait on a `queue` ignores this field.',
+  ],
 }).superRefine(({ name: _name, kind, ...fields }, context) => {
   const reject = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });
@@ -224,6 +228,10 @@ export const jobStepSchema = object({
   ],
   queue: [anyString.exactOptional(), 'Name of the queue from which a wait takes its signal.'],
   timedOut: [onlyTrue, 'Present if a wait completed without its signal.'],
+  closed: [
+    onlyTrue,
+    'Present if a worker has ended a wait or a sleep early, because it lost a race.',
+  ],
   child: [
     object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),
     'The current message of a `call`.',

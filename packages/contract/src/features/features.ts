@@ -194,6 +194,9 @@ export const FEATURES = {
 
   /** A topic can start the ready messages of each key by priority. */
   keyPriorities: 21,
+
+  /** A worker can close a sleep or a wait for a signal that has lost a race. */
+  closedWaits: 22,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

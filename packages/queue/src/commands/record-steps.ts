@@ -1,6 +1,7 @@
 import { type Feature, has, newerFeature } from '@rrmq/contract/features';
 import { BOOLEAN, U32, U64, listOf, oneOf, optional, struct, u32Within } from '../bytes/layout.ts';
 import { countSuccess } from '../lifecycle/attempt-outcomes.ts';
+import { closeWait, reopenWait } from '../lifecycle/closed-waits.ts';
 import { saveFirstDelivery } from '../lifecycle/extend-lease.ts';
 import { updateHold } from '../lifecycle/held-keys.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
@@ -123,6 +124,7 @@ export const RECORD_STEPS: CommandDefinition<RecordSteps, Decoded> = {
 
 function stepsFeature(command: Decoded): Feature {
   const { steps, ordered, resetFailures, optional: skipped, differences, required } = command;
+  if (steps.some(({ closed }) => closed !== undefined)) return 'closedWaits';
   if (steps.some(({ rank }) => rank !== undefined)) return 'stepRanks';
   if ((differences ?? required) !== undefined || steps.some(({ behind }) => behind))
     return 'stepDifferences';
@@ -197,7 +199,12 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   const owner = { topic, sequence, flow, recordedIn, attempt: held.history.failures + 1 };
   if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);
   const ids = applyUpdates(state, owner, planned);
-  for (const [at, id] of ids.entries()) rankStep(state, id, planned[at]);
+  for (const [at, id] of ids.entries()) {
+    const update = planned[at];
+    if (update?.closed === true) closeWait(state, id);
+    if (update?.closed === false) reopenWait(state, id);
+    rankStep(state, id, update);
+  }
   for (const each of command.required ?? []) requireStep(state, owner, each);
   for (const key of command.optional ?? []) markStep(state, owner, key, { optional: true });
   for (const { difference, ...key } of command.differences ?? [])

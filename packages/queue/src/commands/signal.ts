@@ -75,6 +75,7 @@ function signal(state: QueueState, topic: Topic, command: Signal): QueueResult {
     ownFlow === undefined
       ? undefined
       : state.flows.findStep(ownFlow, { kind: 'signal', name, topic: undefined });
+  if (known?.step.durable?.closedAfter !== undefined) return refused('signal-too-late');
   const hasProtocol = has(state, 'stepProtocol');
   if (known?.step.hasResult === true) {
     if (hasProtocol && completed === undefined) addSpare(state, known.id, known.step, payload);

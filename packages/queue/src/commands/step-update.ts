@@ -73,6 +73,8 @@ export interface StepUpdate<Message = NewMessage> extends StepKey, UpdateDetails
   readonly durationMs?: number;
   /** The message of a `call`. It is ignored if the step exists. */
   readonly child?: FollowUp<Message>;
+  /** Closes a pending `signal` or `sleep`, or reopens a closed one. It needs `closedWaits`. */
+  readonly closed?: boolean;
 }
 
 export type DecodedUpdate = StepUpdate<IncomingMessage>;
@@ -133,6 +135,7 @@ const FIELDS = flagged<Omit<DecodedUpdate, keyof UpdateDetails> & { details?: Up
   durationMs: optional(4, DURATION_MS),
   child: optional(8, struct({ topic: TOPIC_NAME, message: MESSAGE })),
   details: optional(16, where(DETAILS, hasDetails)),
+  closed: optional(32, BOOLEAN),
 });
 
 export const STEP_UPDATE = where<DecodedUpdate>(
@@ -150,6 +153,7 @@ export const STEP_UPDATE = where<DecodedUpdate>(
 function isValidUpdate(update: DecodedUpdate): boolean {
   const { kind, result, failure, durationMs, child, started, retry, invalid } = update;
   if (update.queue !== undefined && kind !== 'signal') return false;
+  if (update.closed !== undefined && kind !== 'signal' && kind !== 'sleep') return false;
   if (kind === 'run') return (child ?? invalid) === undefined && isValidRun(update);
   if ((result ?? started ?? retry) !== undefined) return false;
   if (child?.message.job?.dedupUntil !== undefined) return false;

@@ -1,5 +1,5 @@
 // Runs the tasks that `durable-jobs.ts` queues. Each visited step costs at least one step of the budget.
-import { hasBudget } from '../limits.ts';
+import { FORGOTTEN_STEP_COST, hasBudget } from '../limits.ts';
 import {
   type DurableTask,
   type StepRow,
@@ -8,10 +8,11 @@ import {
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
-import { isForgottenBy } from '../state/jobs/rerun-points.ts';
+import { isClosedSince, isForgottenBy } from '../state/jobs/rerun-points.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import { chargeMessage } from './budget.ts';
 import { cancelMessage } from './cancellation.ts';
+import { reopenWait } from './closed-waits.ts';
 import { republishDeadLetter } from './dead-letter.ts';
 import { forgetStep } from './forgotten-steps.ts';
 import { finishStep } from './job-outcomes.ts';
@@ -69,9 +70,14 @@ function visitSteps(
 function forgetSteps(state: QueueState, task: DurableTask): DurableTask | undefined {
   const point = state.flows.find(task.flow)?.rerunFrom;
   if (point === undefined) return undefined;
-  const rest = visitSteps(state, task, (id, step) =>
-    isForgottenBy(point, id.position, step) ? forgetStep(state, id, step) : undefined,
-  );
+  const rest = visitSteps(state, task, (id, step) => {
+    if (isForgottenBy(point, id.position, step)) forgetStep(state, id, step);
+    else if (isClosedSince(point, step)) {
+      // The visit has paid for one step.
+      state.budget.left -= FORGOTTEN_STEP_COST - 1;
+      reopenWait(state, id);
+    }
+  });
   const row = state.flows.find(task.flow);
   if (rest !== undefined || row === undefined) return rest;
   state.flows.update(task.flow, row, { ...row, rerunFrom: undefined });

@@ -445,6 +445,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.reservedUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      if (value?.durable?.closedAfter !== undefined) return 'closedWaits';
       if (value?.durable?.rank !== undefined) return 'stepRanks';
       if (value?.durable !== undefined && hasExtras(value.durable)) return 'stepDifferences';
       if ((value?.largeResultBytes ?? value?.resultDropped) !== undefined) return 'largeResults';

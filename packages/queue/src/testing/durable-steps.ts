@@ -29,7 +29,14 @@ import { saveFirstDelivery } from './lease-starts.ts';
 import { leaseOf, oneByOne, rememberSettlement } from './settling.ts';
 import { checkWaits, readQueue } from './signal-queues.ts';
 import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';
-import { canRun, enterPhase, rejectPayload, reportChild, reportRun } from './step-phases.ts';
+import {
+  canRun,
+  enterPhase,
+  rejectPayload,
+  reportChild,
+  reportRun,
+  setClosed,
+} from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 import { deduplicate, findHolder } from './unique-jobs.ts';
 
@@ -103,6 +110,10 @@ export function recordSteps(
   for (const { durable } of command.ordered ? [] : (flow.job?.calls ?? []))
     if (durable.phase === 'kept') [durable.phase, durable.optional] = ['completed', true];
   for (const update of sorted) applyUpdate(state, job, update);
+  for (const { closed, ...key } of steps) {
+    const step = findStep(job, key);
+    if (step !== undefined && closed !== undefined) setClosed(state, step, closed);
+  }
   for (const { rank, behind, ...key } of steps) {
     const { durable } = findStep(job, key) ?? {};
     if (rank === undefined || durable === undefined) continue;
@@ -284,6 +295,7 @@ export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: U
   if (has(state, 'stepProtocol') && isFirst) durable.recordedIn = job.topic.name;
   if (phase === 'kept' && job.flow.job) {
     job.flow.job.calls = [...job.flow.job.calls.filter((each) => each !== step), step];
+    for (const each of job.flow.job.calls) each.closedAfter?.delete(step);
     [durable.startedAt, durable.until] = [state.at, deadline];
     giveOutcome(state, step, 'completed');
   }

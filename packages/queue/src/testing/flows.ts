@@ -38,7 +38,7 @@ import {
   type ReferenceState,
   nothingSpent,
 } from './state.ts';
-import { fireTimer } from './step-phases.ts';
+import { fireTimer, setClosed } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 export function publishFlow(state: ReferenceState, command: PublishFlow): QueueResult {
@@ -233,6 +233,7 @@ function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: M
   const exists = state.topics.includes(step.topic);
   if (kind === 'timer' && isDurable(step) && !isHeld(state, step)) fireTimer(state, step);
   if (kind === 'forget' && job.forgetting?.has(step)) forget(state, step);
+  else if (kind === 'forget') reopenIfUndone(state, step);
   if (kind === 'close' && isOpen(step))
     closeStep(state, step, exists && own.status !== 'completed');
   if (kind === 'redrive-parent' && exists && own.isSkipped) redriveStep(state, own);
@@ -264,6 +265,16 @@ function forget(state: ReferenceState, step: ModelStep): void {
   flow.output?.supersede(step);
   [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
   if (hasChild) cancel(state, topic, held);
+}
+
+/** Reopens a wait that was closed after one of the forgotten steps had been recorded. */
+function reopenIfUndone(state: ReferenceState, step: ModelStep): void {
+  const isUndone = [...(step.closedAfter ?? [])].some((each) =>
+    step.flow.job?.forgetting?.has(each),
+  );
+  if (!isUndone || step.isForgotten || !isDurable(step)) return;
+  state.spent.steps += FORGOTTEN_STEP_COST - 1;
+  setClosed(state, step, false);
 }
 
 function closeStep(state: ReferenceState, step: ModelStep, cancelsChild: boolean): void {

@@ -20,6 +20,7 @@ export function signal(state: ReferenceState, topic: ReferenceTopic, command: Si
   if (command.append) return append(state, topic, held, command);
   const before = ownStepOf(state, held)?.flow;
   const known = findStep({ topic, flow: before }, command);
+  if (known?.durable.closed) return refused('signal-too-late');
   const isOverdue = (known?.durable.until ?? Infinity) <= state.at;
   if (known?.result !== undefined) {
     const spares = known.spares ?? [];

@@ -167,6 +167,8 @@ export interface ModelStep {
   reason?: string | undefined;
   result?: Buffer | undefined;
   resultDropped?: true;
+  /** For a closed wait, the steps that were recorded before it was closed. */
+  closedAfter?: Set<ModelStep> | undefined;
   /** The signal queue that the step waits on. */
   queue?: string | undefined;
   original?: JobId | undefined;

@@ -68,6 +68,21 @@ export function fireTimer(state: ReferenceState, step: DurableModelStep): void {
   enterPhase(state, step, kind === 'run' ? 'due' : ended);
 }
 
+/** Closes a pending wait that is not on a queue, or reopens a closed one. */
+export function setClosed(state: ReferenceState, step: DurableModelStep, isClosed: boolean): void {
+  const { durable } = step;
+  if (isClosed && durable.phase === 'pending' && step.queue === undefined) {
+    durable.closed = true;
+    step.closedAfter = new Set(step.flow.job?.calls);
+    fireTimer(state, step);
+  } else if (!isClosed && durable.closed) {
+    delete durable.closed;
+    step.closedAfter = undefined;
+    if ((durable.until ?? Infinity) < state.at) durable.until = state.at;
+    enterPhase(state, step, 'pending');
+  }
+}
+
 function reportOf({ failure, retry }: StepUpdate): Report {
   if (failure === undefined) return 'success';
   if (failure.isCaught) return 'catch';

@@ -161,6 +161,8 @@ export interface DurableStep {
   readonly generation?: number;
   /** The largest share of a limit that the job had used when the step got its order, from 1 to 100. */
   readonly usagePercent?: number | undefined;
+  /** Set if a worker has ended a sleep or a wait for a signal early. */
+  readonly closed?: true;
   /** Set if a resumed handler may never ask for this step. */
   readonly optional?: true;
   /** The topic in which the step matches. */

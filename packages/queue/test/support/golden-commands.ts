@@ -21,6 +21,7 @@ import {
   goldenVersion19Commands,
   goldenVersion20Commands,
   goldenVersion21Commands,
+  goldenVersion22Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -562,6 +563,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion19Commands,
   ...goldenVersion20Commands,
   ...goldenVersion21Commands,
+  ...goldenVersion22Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

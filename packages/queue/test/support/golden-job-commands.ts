@@ -545,3 +545,19 @@ export const goldenVersion21Commands: Row[] = [
     keys: { concurrency: 1, rate: null, exceptions: [], byPriority: true },
   }),
 ];
+
+/** The fields of cluster version 22. Add rows but never change one. */
+export const goldenVersion22Commands: Row[] = [
+  [
+    'record-steps that closes one wait and reopens another',
+    `01 29 0000 ${LEASE_HEX} 02000000 20 01000000 61 02 01 20 01000000 62 02 00`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [
+        { name: 'a', kind: 'signal', closed: true },
+        { name: 'b', kind: 'signal', closed: false },
+      ],
+    },
+  ],
+];

@@ -19,6 +19,7 @@ import { type Settings, Script, publishOf, receiveOf } from './script.ts';
 import { someConditionalSteps } from './some-conditions.ts';
 import { someConversations, someHeldKeys } from './some-conversations.ts';
 import { someDurableSteps, someResumedSteps, withResumes } from './some-durable-jobs.ts';
+import { someClosedWaits } from './some-closed-waits.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovedJobs } from './some-moved-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
@@ -394,6 +395,7 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...(version < FEATURES.keyPriorities
             ? []
             : [{ arbitrary: somePrioritySteps, weight: 20 }]),
+          ...(version < FEATURES.closedWaits ? [] : [{ arbitrary: someClosedWaits, weight: 20 }]),
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });

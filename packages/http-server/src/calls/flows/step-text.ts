@@ -62,6 +62,7 @@ export function describeJobStep(
     ...(until !== undefined && { until: timeText(until, queue) }),
     ...(step.queue !== undefined && { queue: step.queue }),
     ...(phase === 'timed-out' && { timedOut: true }),
+    ...(durable.closed && { closed: true }),
     ...(kind === 'call' && {
       child: { topic, id: idText(step), state: resultDropped ? 'completed' : step.state },
     }),

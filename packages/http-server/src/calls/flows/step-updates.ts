@@ -68,6 +68,7 @@ function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdat
     ...(given.rank && { rank: given.rank }),
     ...(started && { started }),
     ...(given.queue !== undefined && { queue: given.queue }),
+    ...(given.closed !== undefined && { closed: given.closed }),
     ...(invalid && {
       invalid: { order: invalid.order, reason: truncateReason(invalid.reason, STEP_REASON_BYTES) },
     }),

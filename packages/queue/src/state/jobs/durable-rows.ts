@@ -41,12 +41,14 @@ import { RESULT } from './attempts.ts';
 /** A `forgotten` step only fills its position until a new step takes it. */
 export type StoredPhase = StepPhase | 'forgotten';
 
-export interface DurableRow extends Omit<DurableStep, 'phase'> {
+export interface DurableRow extends Omit<DurableStep, 'phase' | 'closed'> {
   readonly phase: StoredPhase;
   /** The revision at which the step was first recorded, or at which a kept signal was claimed. */
   readonly firstRevision?: number;
   /** Set if a signal has a `StepPart.spares` row. */
   readonly hasSpares?: true | undefined;
+  /** Set for a closed wait. It is the job's last revision before the wait was closed. */
+  readonly closedAfter?: number;
 }
 
 export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
@@ -103,7 +105,10 @@ const ATTEMPT = struct<StepAttempt>({
   reason: textWithin(0, ATTEMPT_REASON_BYTES_MAX),
 });
 
-type Extras = Pick<DurableRow, 'behind' | 'difference' | 'generation' | 'usagePercent' | 'rank'>;
+type Extras = Pick<
+  DurableRow,
+  'behind' | 'difference' | 'generation' | 'usagePercent' | 'rank' | 'closedAfter'
+>;
 
 export const hasExtras = ({
   behind,
@@ -111,7 +116,9 @@ export const hasExtras = ({
   generation,
   usagePercent,
   rank,
-}: Extras): boolean => (behind ?? difference ?? generation ?? usagePercent ?? rank) !== undefined;
+  closedAfter,
+}: Extras): boolean =>
+  (behind ?? difference ?? generation ?? usagePercent ?? rank ?? closedAfter) !== undefined;
 
 /** The fields whose flags do not fit in those of `DETAILS`. */
 const EXTRAS = where(
@@ -121,6 +128,7 @@ const EXTRAS = where(
     generation: optional(4, u64From(1)),
     usagePercent: optional(8, u32Within(1, 100)),
     rank: optional(16, STEP_RANK),
+    closedAfter: optional(32, U64),
   }),
   hasExtras,
 );

@@ -112,12 +112,21 @@ function describeDurable(
   flow: number,
   row: DurableRow,
 ): DurableStep | undefined {
-  const { phase, firstRevision: _firstRevision, hasSpares: _hasSpares, ...fields } = row;
+  const {
+    phase,
+    firstRevision: _firstRevision,
+    hasSpares: _hasSpares,
+    closedAfter,
+    ...fields
+  } = row;
   if (fields.recordedIn !== undefined)
     fields.recordedIn = translateTopic(flows.find(flow)?.home, fields.recordedIn);
   if (phase === 'retrying' && findRunNowSignals(flows, flow).revision > (row.revision ?? 0))
     return { ...fields, phase: 'due', until: undefined };
-  return phase === 'forgotten' ? undefined : Object.assign(fields, { phase });
+  if (phase === 'forgotten') return undefined;
+  return closedAfter === undefined
+    ? Object.assign(fields, { phase })
+    : { ...fields, phase, closed: true };
 }
 
 export function stepOf(state: QueueState, id: StepId): FlowStep | undefined {

@@ -40,6 +40,10 @@ export function isForgottenBy(point: RerunPoint, position: number, { durable }: 
   return (firstRevision - point.revision || position - point.position) >= 0;
 }
 
+/** Returns whether a wait was closed after the step at a point was first called. */
+export const isClosedSince = (point: RerunPoint, { durable }: StepRow): boolean =>
+  durable?.closedAfter !== undefined && durable.closedAfter >= point.revision;
+
 /** Implements `FlowsView.forgottenBy`. */
 export function listForgotten(
   state: QueueState,

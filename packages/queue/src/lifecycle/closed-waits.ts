@@ -1,0 +1,30 @@
+// Closes the sleeps and signal waits that have lost a race, and reopens them if the race is undone.
+import type { StepRow } from '../state/jobs/flow-rows.ts';
+import type { StepId } from '../state/jobs/flows.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { finishStep } from './job-outcomes.ts';
+import { changeStep } from './step-changes.ts';
+import { startTimer } from './step-timers.ts';
+
+/** Ends a pending wait as its timer would. The step keeps its deadline, in case it is reopened. */
+export function closeWait(state: QueueState, id: StepId): void {
+  const step = state.flows.step(id);
+  // A queue can have only one open wait, so its waits could not always be reopened.
+  if (step?.durable?.phase !== 'pending' || step.queue !== undefined) return;
+  const closedAfter = state.flows.find(id.flow)?.revisions?.last ?? 0;
+  const closed = { ...step, durable: { ...step.durable, closedAfter } };
+  const phase = step.durable.kind === 'signal' ? 'timed-out' : 'completed';
+  finishStep(state, id, closed, { status: 'completed', phase });
+}
+
+/** Makes a closed wait pending again. */
+export function reopenWait(state: QueueState, id: StepId): void {
+  const before = state.flows.step(id);
+  if (before?.durable?.closedAfter === undefined) return;
+  const { closedAfter: _closedAfter, ...durable } = before.durable;
+  // A timer in the past would overtake the task that is reopening the wait.
+  const until = durable.until === undefined ? undefined : Math.max(durable.until, state.at);
+  const pending = { ...durable, phase: 'pending', until } as const;
+  const after: StepRow = { ...before, status: 'live', durable: pending };
+  startTimer(state, id, changeStep(state, id, { before, after }));
+}
