@@ -50,6 +50,7 @@ const USED_FEATURES: readonly Feature[] = [
   'repeatedSignals',
   'droppedResults',
   'stepRanks',
+  'closedWaits',
 ];
 
 const limits = { ...contract };

@@ -57,7 +57,7 @@ export {
   type StepPolicy,
   type WaitForSignalOptions,
 } from './steps/step-types.ts';
-export { type RaceResult } from './steps/race.ts';
+export { type RaceOptions, type RaceResult } from './steps/race.ts';
 export {
   type OutputEvent,
   type OutputOptions,

@@ -270,7 +270,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   /**
    * Sends a signal to a job, which receives the payload from `waitForSignal`. The first signal of a name wins, and later
    * ones are duplicates. With `append`, the job receives every signal in order from `job.signals` instead.
-   * Rejects with `signal-too-late` if the wait has timed out or the job has completed.
+   * Rejects with `signal-too-late` if the wait is over or the job has completed.
    */
   async signal(
     ref: JobRef,

@@ -344,7 +344,7 @@ class ThreadScope(Scope[rrmq.Job]):
                 return self.worker.note(self.run(program))
             case {"gate": name}:
                 self.worker.gate(name).wait()
-            case {"delay": ms}:
+            case {"delay": ms} | {"block": ms}:
                 time.sleep(ms / 1000)
             case {"untilAborted": _}:
                 while not self.job.cancelled:
@@ -366,6 +366,17 @@ class ThreadScope(Scope[rrmq.Job]):
 class AsyncScope(Scope[rrmq.AsyncJob]):
     async def perform(self, name: str, op: Json) -> Any:
         return await self.run(self.begin(name, op))
+
+    def branch_off(self, op: Any) -> Any:
+        """Returns a wait without a wrapper, because a race can close only such a branch."""
+        match op:
+            case {"sleep": name, "ms": ms}:
+                return self.job.sleep(name, ms / 1000)
+            case {"signal": name} if "timeoutMs" not in op:
+                return self.job.wait_for_signal(name, **to_wait_options(op))
+            case {"join": name}:
+                return self.branches[name]
+        return self.run(op)
 
     async def run(self, op: Any) -> Any:
         match op:
@@ -403,15 +414,14 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                     each.cancel()
                 return next(each for each in tasks if each in done).result()
             case {"decide": name, "among": programs}:
-                key, value = await self.job.race(
-                    name, {key: self.run(each) for key, each in programs.items()}
-                )
+                branches = {key: self.branch_off(each) for key, each in programs.items()}
+                key, value = await self.job.race(name, branches, cancel_losers="cancelLosers" in op)
                 return f"{key}={value if isinstance(value, str) else ''}"
             case {"hasCalled": name}:
                 steps = await self.client.topic(self.topic({"topic": "main"})).steps(self.job.id)
                 return any(each["name"] == name and each["phase"] != "kept" for each in steps)
             case {"fork": name, "do": program}:
-                self.branches[name] = spawn(self.run(program))
+                self.branches[name] = spawn(self.branch_off(program))
             case {"join": name}:
                 return await self.branches[name]
             case {"try": program}:
@@ -443,6 +453,8 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                 return self.worker.note(await self.run(program))
             case {"gate": name}:
                 await self.worker.gate(name).wait()
+            case {"block": ms}:
+                asyncio.get_running_loop().call_soon(time.sleep, ms / 1000)
             case {"delay": ms}:
                 await asyncio.sleep(ms / 1000)
             case {"untilAborted": _}:

@@ -192,6 +192,7 @@ export const OPTIONS = {
   listFlows: { known: { ...CALL, state: true, key: true } },
   stepPolicy: { known: { maxFailures: true, backoff: true, timeoutMs: true }, policy: 'strict' },
   stepBackoff: { known: { initialMs: true, maxMs: true, jitter: true }, policy: 'strict' },
+  race: { known: { cancelLosers: true }, significant: ['cancelLosers'] },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
   signal: { known: { ...CALL, append: true, dedupId: true }, unsupported: [NO_DRY_RUN] },
   steps: { known: { ...CALL, maxResultBytes: true } },

@@ -24,10 +24,12 @@ import type {
   ExecutionHost,
   Interruption,
 } from './execution-host.ts';
+import { FailedRaces } from './failed-races.ts';
 import type { Operation } from './operations.ts';
+import { RaceLosers } from './race-losers.ts';
 import type { Draining, Ended, Idle, RunState, Suspending, Suspension } from './run-state.ts';
 import { SignalQueues } from './signal-queues.ts';
-import { type Scope, type StepCall, childOf, isNested, refuse } from './step-call.ts';
+import { type Scope, type StepCall, childOf, findRace, isNested, refuse } from './step-call.ts';
 import { type Disposal, StepCalls, type Survey } from './step-calls.ts';
 import { StepFailures } from './step-failures.ts';
 import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
@@ -82,6 +84,7 @@ const KEEP_PENDING: Disposal = { errorOf: () => undefined };
  * the next turn, so every run of a job sees its results in the same sequence.
  */
 export class Execution {
+  readonly races: FailedRaces;
   readonly #host: ExecutionHost;
   readonly #recorder: StepRecorder;
   readonly #failures: StepFailures;
@@ -125,11 +128,15 @@ export class Execution {
   constructor(host: ExecutionHost) {
     this.#host = host;
     this.#recorder = new StepRecorder(host);
-    this.#failures = new StepFailures(host.job, this.#recorder);
+    const losers = new RaceLosers(host, this.#recorder);
+    this.races = new FailedRaces(this.#recorder, losers);
+    this.#failures = new StepFailures(host.job, this.#recorder, this.races);
     this.#calls = new StepCalls({
       host,
       recorder: this.#recorder,
       failures: this.#failures,
+      races: this.races,
+      losers,
       emit: (value, scope = this.#calls.root) => {
         const emitter = this.#emitterOf(scope);
         if (emitter !== undefined) host.emit(value, emitter);
@@ -424,7 +431,7 @@ export class Execution {
     if (ready !== undefined) {
       this.#calls.deliver(journal, ready);
       [this.#freshResult, this.#activityMs] = [journal.steps.get(ready.key), performance.now()];
-      this.#repeatsCatch = this.#freshResult?.phase === 'caught';
+      this.#repeatsCatch = this.#freshResult?.phase === 'caught' && findRace(ready) === undefined;
     }
     this.wake();
     return true;

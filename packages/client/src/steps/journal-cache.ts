@@ -34,7 +34,7 @@ export class JournalCache {
    * @throws {RrmqError} `member-outdated` if the cluster cannot record steps.
    */
   async open(job: LeasedJob, hasSteps: boolean): Promise<StepJournal> {
-    const version = await fetchVersion(this.#parts.api, 'stepRanks').catch(assumeOldestVersion);
+    const version = await fetchVersion(this.#parts.api, 'closedWaits').catch(assumeOldestVersion);
     this.version = version;
     if (!has(version, 'durableSteps')) throw describeOutdated(DURABLE_STEPS, version);
     const kept =

@@ -22,10 +22,26 @@ export interface RunOperation {
   readonly kind: 'run';
   readonly work: (context: StepContext) => unknown;
   readonly policy: Policy | undefined;
-  /** Whether the step records the winner of `job.race`. It is not the handler's reaction to a failure of that winner. */
-  readonly isRace?: true;
-  /** The result of a race's step that does not wait for its turn. The handler gets no other result until it is stored. */
-  readonly late?: { readonly json: string; readonly onStored: () => void } | undefined;
+  /** Set if the step records the winner of `job.race`. Such a call is no reaction to a failure. */
+  readonly race?: RaceDecision;
+}
+
+/** What the step of `job.race` records, besides the key that its function returns. */
+export interface RaceDecision {
+  /** The branches to close once the winner is final. */
+  readonly losers: readonly Promise<unknown>[];
+  readonly failure: RaceFailure | undefined;
+  /** Set if the step does not wait for its turn. The handler gets no result until it is stored. */
+  readonly late: { readonly json: string; readonly onStored: () => void } | undefined;
+}
+
+/** The failure of the branch that has settled first. */
+export interface RaceFailure {
+  readonly error: StepError;
+  /** Whether this run has decided the race. */
+  readonly isNew: boolean;
+  /** What the branch has thrown in this run. A resumed run learns that after it makes the call. */
+  thrown: unknown;
 }
 
 /** A child, a signal or a sleep, for which the job waits. */

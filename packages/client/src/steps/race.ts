@@ -1,65 +1,101 @@
 import { invalidCall } from '../common/error.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
 import type { Execution } from './execution.ts';
-import type { RunOperation } from './operations.ts';
+import type { RaceDecision, RaceFailure } from './operations.ts';
+import { type Winner, readWinner, recordRaceError, restoreRaceError } from './race-winner.ts';
 
 /** The key and the value of the branch that has won a race. */
 export type RaceResult<Branches> = {
   [Key in keyof Branches]: { readonly key: Key; readonly value: Awaited<Branches[Key]> };
 }[keyof Branches];
 
-/**
- * A `late` winner was recorded while calls were missing, so the job may have passed the race while it was a native one. The
- * step does not wait for its turn, because other results could then win an enclosing race. Other steps hold only the key.
- */
-interface Winner {
-  readonly key: string;
-  readonly late: boolean;
+export interface RaceOptions {
+  /**
+   * Closes the losing branches that are calls of `job.waitForSignal` or `job.sleep`, once the
+   * winner is final. Their promises reject, and a late signal is refused. Default: `false`.
+   */
+  readonly cancelLosers?: boolean | undefined;
 }
 
-/** Implements `job.race`. A later run may see another branch settle first, but it gets the recorded key from the step. */
-export async function race(run: Execution, name: string, given: object): Promise<unknown> {
+/** Implements `job.race`. A later run gets the recorded key, whichever branch settles first. */
+export async function race(
+  run: Execution,
+  name: string,
+  given: object,
+  options: RaceOptions,
+): Promise<unknown> {
   // A misuse ends the run, so that no `catch` block can mistake it for the failure of a branch.
-  const refuse = (code: 'invalid-parameter' | 'step-conflict', text: string): Promise<unknown> =>
+  const refuse = (error: unknown): Promise<unknown> =>
     run.add(name, 'run', () => {
-      throw invalidCall(code, text);
+      throw error;
     });
-  const entries = Object.entries<unknown>({ ...given });
-  if (entries.length === 0 || entries.some(([, branch]) => typeof branch === 'function'))
-    return refuse('invalid-parameter', 'job.race() expects a name and an object of promises.');
-  const branches = new Map(entries.map(([key, branch]) => [key, Promise.resolve(branch)]));
+  let branches: Map<string, Promise<unknown>>;
+  try {
+    checkOptions('job.race()', options, OPTIONS.race);
+    branches = parseBranches(given);
+  } catch (error) {
+    return refuse(error);
+  }
   const first = Promise.race(
-    Array.from(branches, ([key, branch]) => Promise.allSettled([branch]).then(() => key)),
+    Array.from(branches, ([key, branch]) =>
+      Promise.allSettled([branch]).then(([outcome]) => ({ key, outcome })),
+    ),
   );
   const step = await run.findStep(name);
-  const recorded = step?.json === undefined ? undefined : readWinner(step.json);
+  const recorded = step && readWinner(step);
   if (recorded !== undefined && !branches.has(recorded.key))
-    return refuse(
-      'step-conflict',
-      `The job recorded ${JSON.stringify(recorded.key)} as the winner of the race ${JSON.stringify(name)}, but the race has no such branch. Restore that branch until the older jobs have finished.`,
-    );
-  // A recorded winner is known at once, even if its failed step has yet to run again.
-  const key = recorded?.key ?? (await first);
-  const record = (late?: RunOperation['late']): Promise<unknown> =>
+    return refuse(describeMissingWinner(name, recorded));
+  const { key, outcome } = recorded ? { key: recorded.key, outcome: undefined } : await first;
+  const winner: Winner = recorded ?? { key, late: step === undefined && run.isBehind };
+  const branch = Promise.resolve(branches.get(key));
+
+  let failure: RaceFailure | undefined;
+  if (outcome?.status === 'rejected') {
+    const thrown: unknown = outcome.reason;
+    failure = { error: recordRaceError(thrown, winner), isNew: true, thrown };
+  } else if (step?.phase === 'caught' && step.error !== undefined)
+    failure = restoreFailure(step.error, branch);
+
+  const losers = options.cancelLosers
+    ? [...branches.values()].filter((each) => each !== branch)
+    : [];
+  const record = (late?: RaceDecision['late']): Promise<unknown> =>
     run.add(name, 'run', () => ({
       kind: 'run',
       work: () => key,
       policy: undefined,
-      isRace: true,
-      late,
+      race: { losers, failure, late },
     }));
-  if (recorded?.late) void record();
-  else if (step !== undefined || !run.isBehind) await record();
+  if (!winner.late) await record();
+  else if (recorded !== undefined) void record();
   // Strict steps would refuse the new step, but they keep the winner too.
   else if (!run.options.isStrict) {
-    const json = JSON.stringify({ key, late: true } satisfies Winner);
+    const json = JSON.stringify(winner);
     await new Promise<void>((onStored, reject) => void record({ json, onStored }).catch(reject));
   }
-  return { key, value: await branches.get(key) };
+  if (failure === undefined) return { key, value: await branch };
+  await Promise.allSettled([branch]);
+  run.races.noteThrown(failure);
+  throw failure.thrown;
 }
 
-function readWinner(json: string): Winner {
-  const result = JSON.parse(json) as string | Winner | null;
-  return typeof result === 'object' && result?.late
-    ? result
-    : { key: result as string, late: false };
+function parseBranches(given: object): Map<string, Promise<unknown>> {
+  const entries = Object.entries<unknown>({ ...given });
+  if (entries.length === 0 || entries.some(([, branch]) => typeof branch === 'function'))
+    throw invalidCall('invalid-parameter', 'job.race() expects a name and an object of promises.');
+  return new Map(entries.map(([key, branch]) => [key, Promise.resolve(branch)]));
 }
+
+/** Restores a caught failure. It is final, even if work outside a step succeeds in this run. */
+function restoreFailure(error: RaceFailure['error'], branch: Promise<unknown>): RaceFailure {
+  const failure: RaceFailure = { error, isNew: false, thrown: restoreRaceError(error) };
+  branch.catch((thrown: unknown) => (failure.thrown = thrown));
+  return failure;
+}
+
+const describeMissingWinner = (name: string, { key }: Winner): Error =>
+  invalidCall(
+    'step-conflict',
+    `The job recorded ${JSON.stringify(key)} as the winner of the race ${JSON.stringify(name)}, but the race has no such branch. Restore that branch until the older jobs have finished.`,
+  );

@@ -1,5 +1,6 @@
 import { RANKS_PER_ORDER } from '@rrmq/contract/internal';
 import { performance } from '../platform/timers.ts';
+import { isUndoneRace } from './race-winner.ts';
 import type { RecordedStep } from './step-journal.ts';
 
 /** How long a run waits for a missing call, in addition to twice the time that the earlier run took to make it. */
@@ -74,7 +75,7 @@ const overtakes = (step: RecordedStep, other: RecordedStep): boolean =>
   (other.rank?.result !== undefined || (step.after ?? 0) < (other.order ?? Infinity));
 
 const isExpected = (step: RecordedStep): boolean =>
-  step.optional !== true && !isKept(step) && afterOf(step) < Infinity;
+  step.optional !== true && !isKept(step) && !isUndoneRace(step) && afterOf(step) < Infinity;
 
 /**
  * Makes a handler, or one attempt of a step function, receive its results in the same sequence as the earlier run. A

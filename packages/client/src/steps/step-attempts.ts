@@ -7,7 +7,7 @@ import { type Scope, type StepCall, advanceOf, createScope, encodeContext } from
 import { recordError } from './step-errors.ts';
 import type { StepFailures } from './step-failures.ts';
 import { runFunction } from './step-function.ts';
-import type { StepJournal } from './step-journal.ts';
+import { type StepJournal, countFailures } from './step-journal.ts';
 import { planRetry } from './step-policy.ts';
 import type { QueuedUpdate } from './step-recorder.ts';
 
@@ -56,9 +56,7 @@ export class StepAttempts {
     journal: StepJournal,
   ): Promise<CallUpdate | Interruption> {
     const { job, parts, journals, output } = this.#host;
-    const step = journal.steps.get(call.key);
-    // A redrive gives the job a new ID, so the step's earlier failures no longer count.
-    const attempt = (step?.failedIn?.id === job.id ? (step.failures ?? 0) : 0) + 1;
+    const attempt = countFailures(journal.steps.get(call.key), job) + 1;
     const scope = (call.inner = createScope(call));
     const store: FunctionContext = { runId: this.#runId, scope };
     const about = {

@@ -1,6 +1,6 @@
 import { RANKS_PER_ORDER } from '@rrmq/contract/internal';
 import { excuseRejection } from '../platform/runtime.ts';
-import type { Operation } from './operations.ts';
+import type { Operation, RaceDecision } from './operations.ts';
 import type { OrderedCall, ReplayOrder } from './replay-order.ts';
 import type { FunctionOutcome } from './step-function.ts';
 import type { StepJournal, StepName } from './step-journal.ts';
@@ -103,6 +103,9 @@ export function refuse(reason: unknown): Promise<never> {
 
 export const hasPolicy = ({ operation }: StepCall): boolean =>
   operation.kind === 'run' && operation.policy !== undefined;
+
+export const findRace = ({ operation }: StepCall): RaceDecision | undefined =>
+  operation.kind === 'run' ? operation.race : undefined;
 
 export const childOf = ({
   operation,

@@ -3,9 +3,12 @@ import { has } from '@rrmq/contract/features';
 import { invalidCall } from '../common/error.ts';
 import { isShortText } from '../common/job-ref.ts';
 import { Reject } from '../handlers/handler-errors.ts';
+import { excuseRejection } from '../platform/runtime.ts';
 import { describeOutdated } from '../transport/feature-support.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
-import type { Operation, RunOperation, WaitOperation } from './operations.ts';
+import type { FailedRaces } from './failed-races.ts';
+import type { Operation, RaceDecision, RunOperation, WaitOperation } from './operations.ts';
+import type { RaceLosers } from './race-losers.ts';
 import { ReplayOrder } from './replay-order.ts';
 import { type CallUpdate, type Emit, StepAttempts } from './step-attempts.ts';
 import {
@@ -15,13 +18,14 @@ import {
   childOf,
   createScope,
   encodeContext,
+  findRace,
   hasPolicy,
   isNested,
   refuse,
 } from './step-call.ts';
 import { StepDifferences } from './step-differences.ts';
 import type { StepFailures } from './step-failures.ts';
-import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
+import { type RecordedStep, type StepJournal, countFailures, stepKey } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
 import { REPEATED_SIGNALS, STEP_POLICIES } from './step-requests.ts';
 
@@ -30,6 +34,8 @@ interface Run {
   readonly host: ExecutionHost;
   readonly recorder: StepRecorder;
   readonly failures: StepFailures;
+  readonly races: FailedRaces;
+  readonly losers: RaceLosers;
   readonly emit: Emit;
   /** Schedules a turn. */
   onChange(): void;
@@ -217,7 +223,12 @@ export class StepCalls {
       this.#prepareStart(call);
       this.#byKey.set(key, call);
       scope.calls.push(call);
+      const { failure } = findRace(call) ?? {};
+      if (failure?.isNew === false) this.#run.races.add(call, failure);
     });
+    const added = this.#byKey.get(key);
+    if (added?.kind === 'signal' || added?.kind === 'sleep')
+      this.#run.losers.addWait(promise, added);
     // A step can fail before the handler awaits it, which must not end the process.
     promise.catch(() => undefined);
     return promise;
@@ -262,6 +273,7 @@ export class StepCalls {
       if (problem === undefined) this.#matchOne(journal, call);
       else this.#stop(call, problem);
     }
+    this.#run.losers.send(journal);
   }
 
   /** Groups the pending calls, and makes those whose backoff has ended startable. */
@@ -332,6 +344,15 @@ export class StepCalls {
     }
     const restart = (step.order ?? 0) > this.#oldOrder && this.differences.findRestart(call, step);
     if (restart) return this.#stop(call, restart);
+    if (findRace(call)?.failure !== undefined) {
+      // The race throws the error of its branch instead.
+      this.#receive(call, step);
+      return call.resolve(undefined);
+    }
+    if (step.closed === true) {
+      this.#receive(call, step);
+      return call.reject(createClosedError(call));
+    }
     // A signal, a sleep or a backoff fails only because its job has ended without this run.
     const mayFail = call.kind === 'call' || (call.outcome !== undefined && !hasPolicy(call));
     if (step.phase === 'failed' && !mayFail) return this.#stop(call, { kind: 'lost' });
@@ -451,7 +472,8 @@ export class StepCalls {
     // recorded first. Nested step functions wait for that, because their first output would record them earlier.
     if (scope.owner !== undefined) this.#recordStart(journal, scope.owner);
     // This call may come from a `catch` block. The failure must be recorded as caught before the call has any effect.
-    if (!('isRace' in call.operation)) failures.markCaught(scope);
+    const race = findRace(call);
+    if (race === undefined) failures.markCaught(scope);
     if (!isOld) this.differences.noteNew(journal, call);
     // The first output of a step function can record its step without a place.
     if (!isOld || (step.phase === 'running' && step.after === undefined)) order.place(call);
@@ -461,11 +483,30 @@ export class StepCalls {
     for (const each of isOld ? [] : this.#running)
       if (each.order === order && (!call.isPrompt || each.after < call.after))
         this.#recordStart(journal, each, false);
-    const { json } = lateOf(call) ?? {};
-    if (json !== undefined) {
-      const [members, extras] = [`,"result":${json}`, encodeContext(call, journal)];
-      this.#record(call, { members, extras, outcome: { json } });
-    } else if (call.kind === 'run' && call.mayDecideRace) this.#recordStart(journal, call);
+    if (race !== undefined) this.#matchRace(journal, call, race);
+    const needsStart = call.kind === 'run' && call.mayDecideRace;
+    if (needsStart && (race?.failure ?? race?.late) === undefined) this.#recordStart(journal, call);
+  }
+
+  /** Records a failed or late winner at once. Any other new winner is recorded like a step. */
+  #matchRace(journal: StepJournal, call: StepCall, { failure, late }: RaceDecision): void {
+    const { host, races, losers } = this.#run;
+    const context = encodeContext(call, journal);
+    if (failure?.isNew === true) {
+      const { error } = failure;
+      const attempt = countFailures(journal.steps.get(call.key), host.job) + 1;
+      const members = `,"error":${JSON.stringify(error)},"caught":true`;
+      this.#record(call, {
+        members,
+        extras: `${context},"attempt":${attempt}`,
+        outcome: { error },
+      });
+      races.add(call, failure);
+    } else if (late !== undefined) {
+      const { json } = late;
+      this.#record(call, { members: `,"result":${json}`, extras: context, outcome: { json } });
+    }
+    if (failure === undefined && call.state !== 'startable') losers.close(call);
   }
 
   /** Records that a step function has been called, unless the cluster knows that. A barrier delays all step functions. */
@@ -516,6 +557,7 @@ export class StepCalls {
       if (call.inner?.order?.doubt && call.outcome?.kind === 'succeeded')
         this.differences.finish(journal, call.inner.order);
       this.#record(call, next);
+      if (operation.race !== undefined) this.#run.losers.close(call);
       // The cluster has ignored the earlier mark if it did not know the step yet.
       if (call.isOptional) this.#run.recorder.mark(call, { isOptional: true });
     }
@@ -577,7 +619,8 @@ export class StepCalls {
     this.differences.noteChanges(call);
     if (step.child !== undefined) this.#run.recorder.unblock(step.child.topic);
     if (call.scope !== this.root) return;
-    if (!('isRace' in call.operation)) this.#run.failures.isLatestFatal = false;
+    if (findRace(call) === undefined && step.closed !== true)
+      this.#run.failures.isLatestFatal = false;
     this.usage = Math.max(this.usage, step.usage ?? 0);
   }
 
@@ -592,8 +635,15 @@ export class StepCalls {
   }
 }
 
-const lateOf = ({ operation }: StepCall): RunOperation['late'] =>
-  operation.kind === 'run' ? operation.late : undefined;
+const lateOf = (call: StepCall): RaceDecision['late'] => findRace(call)?.late;
+
+/** Returns the error of a closed loser, which the handler does not have to catch. */
+function createClosedError({ key }: StepCall): Error {
+  const text = `The wait for ${key} was closed, because it lost a race with cancelLosers. To await a loser later, omit that option.`;
+  const error = invalidCall('aborted', text);
+  excuseRejection(error);
+  return error;
+}
 
 const parseResult = (json: string | undefined): unknown =>
   json === undefined ? undefined : JSON.parse(json);

@@ -1,5 +1,6 @@
 import { withCauses } from '../handlers/failure-text.ts';
 import { Reject, classNameOf, isExpected } from '../handlers/handler-errors.ts';
+import type { FailedRace, FailedRaces } from './failed-races.ts';
 import { type Scope, type StepCall, hasPolicy } from './step-call.ts';
 import { type StepError, firstLineOf, recordChildError, restoreError } from './step-errors.ts';
 import type { LeasedJob, RecordedStep } from './step-journal.ts';
@@ -29,6 +30,7 @@ interface Failure {
 export class StepFailures {
   readonly #job: LeasedJob;
   readonly #recorder: StepRecorder;
+  readonly #races: FailedRaces;
   /** The failures by the error object that the application received. */
   readonly #received = new Map<unknown, Failure>();
   /** The failures after which their scope has made no call. */
@@ -38,7 +40,8 @@ export class StepFailures {
   /** Whether the handler's latest result is a failure that makes the job a dead letter if it escapes. */
   isLatestFatal = false;
 
-  constructor(job: LeasedJob, recorder: StepRecorder) {
+  constructor(job: LeasedJob, recorder: StepRecorder, races: FailedRaces) {
+    this.#races = races;
     this.#job = job;
     this.#recorder = recorder;
   }
@@ -71,6 +74,7 @@ export class StepFailures {
       this.#undecided.delete(failure);
       this.#mark(failure, true);
     }
+    this.#races.markCaught(scope);
   }
 
   /**
@@ -89,12 +93,6 @@ export class StepFailures {
     const repeated = causes.filter(({ remedy }) => remedy !== 'redrive');
     const undecided = [...this.#undecided].filter(({ call }) => call.scope === scope);
     for (const failure of [...repeated, ...undecided]) this.#mark(failure, false);
-    // If these steps succeed in the next attempt, it will not repeat the calls that followed their failures.
-    const branch = Math.min(...repeated.map(({ callsBefore }) => callsBefore));
-    for (const call of scope.calls.slice(branch)) {
-      call.isOptional = true;
-      this.#recorder.mark(call, { isOptional: true });
-    }
     // `Promise.all` reports only its first failure, but a redrive must also repeat the other children that failed.
     const first = causes.find(({ remedy }) => remedy === 'redrive-child');
     const siblings = new Set(scope.calls.slice(0, first?.callsBefore ?? 0));
@@ -102,6 +100,26 @@ export class StepFailures {
       const isLater = failure.order > (first?.order ?? Infinity) && siblings.has(failure.call);
       if (isLater && failure.remedy === 'redrive-child') this.#mark(failure, false);
     }
+    const undone = this.#races.list(scope).filter((race) => this.#isUndoneBy(race, error));
+    for (const race of undone) this.#races.undo(race);
+    // If these steps succeed in the next attempt, it will not repeat the calls that followed their failures.
+    const branch = Math.min(...[...repeated, ...undone].map(({ callsBefore }) => callsBefore));
+    for (const call of scope.calls.slice(branch)) {
+      call.isOptional = true;
+      this.#recorder.mark(call, { isOptional: true });
+    }
+  }
+
+  /** Returns whether a race must be decided again after `error`, whose steps have been released. */
+  #isUndoneBy({ call, failure, hasContinued }: FailedRace, error: unknown): boolean {
+    const causes = this.#listCauses(failure.thrown).filter(
+      (each) => each.call.scope === call.scope,
+    );
+    if (causes.some(({ isCaught }) => !isCaught)) return true;
+    // The handler has acted on a step that has no attempts left, so that failure is final.
+    if (causes.some(({ remedy }) => remedy === 'redrive')) return false;
+    if (failure.isNew && !hasContinued) return true;
+    return withCauses(error, CAUSES_MAX).includes(failure.thrown);
   }
 
   /** Returns the error to settle the job with, for an error that has escaped from the handler. */

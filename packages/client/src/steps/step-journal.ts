@@ -36,6 +36,10 @@ export interface RecordedStep extends Omit<JobStep, 'result'> {
   readonly json: string | undefined;
 }
 
+/** Returns how often a step has failed. A redrive gives the job a new ID, and so a new count. */
+export const countFailures = (step: RecordedStep | undefined, job: LeasedJob): number =>
+  step?.failedIn?.id === job.id ? (step.failures ?? 0) : 0;
+
 /** A change to one step that the worker sends. The members are JSON text, each with a leading comma. */
 export interface StepUpdate extends StepName {
   readonly members: string;

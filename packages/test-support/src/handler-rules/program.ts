@@ -61,7 +61,11 @@ type ControlFlow =
   /** Only asyncio can cancel the losers. */
   | { readonly race: Program[]; readonly cancelsLosers?: true }
   /** Calls `job.race`, and returns its key and value, as in `approved=yes`. */
-  | { readonly decide: string; readonly among: Record<string, Program> }
+  | {
+      readonly decide: string;
+      readonly among: Record<string, Program>;
+      readonly cancelLosers?: true;
+    }
   /** Starts a branch without waiting for it. `join` waits for its value. With `unguarded`, nothing catches its error. */
   | { readonly fork: string; readonly do: Program; readonly unguarded?: true }
   | { readonly join: string }
@@ -87,6 +91,8 @@ type OrdinaryCode =
   /** Waits, like slow I/O, until the test opens the gate. */
   | { readonly gate: string }
   | { readonly delay: number }
+  /** Blocks the handler's thread for this long while its next durable call is being recorded. */
+  | { readonly block: number }
   /** Waits until the SDK tells the handler or the step function to stop. */
   | { readonly untilAborted: true }
   /** Ends the worker's process, which the test restarts. */

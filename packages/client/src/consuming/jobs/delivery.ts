@@ -18,7 +18,7 @@ import {
   signalOperation,
   sleepOperation,
 } from '../../steps/operations.ts';
-import { type RaceResult, race } from '../../steps/race.ts';
+import { type RaceOptions, type RaceResult, race } from '../../steps/race.ts';
 import type {
   Recorded,
   ResultOf,
@@ -294,11 +294,16 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   /**
    * Works like `Promise.race`, but records the key of the first branch to settle in a step with this name, so that no delay
-   * and no deploy can change the winner. Rejects if that branch does. The other branches keep running.
+   * and no deploy can change the winner. Rejects if that branch does, and a retry decides the race again if that error
+   * fails the attempt. The other branches keep running, unless `cancelLosers` closes them.
    */
-  race<Branches extends object>(name: string, branches: Branches): Promise<RaceResult<Branches>> {
+  race<Branches extends object>(
+    name: string,
+    branches: Branches,
+    options: RaceOptions = {},
+  ): Promise<RaceResult<Branches>> {
     const execution = this.#record.check(() => this.#record.requireExecution());
-    const raced = race(execution, name, branches) as Promise<RaceResult<Branches>>;
+    const raced = race(execution, name, branches, options) as Promise<RaceResult<Branches>>;
     // Like a step, a race can fail before the handler awaits it.
     raced.catch(() => undefined);
     return raced;

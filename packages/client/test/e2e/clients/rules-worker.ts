@@ -282,6 +282,11 @@ function run(op: Program, scope: Scope): unknown {
   const { worker, branches } = scope;
   const job = (): Delivery => getDelivery(scope);
   const start = (program: Program) => new Promise((resolve) => resolve(run(program, scope)));
+  // A race can close only a branch that is a wait itself.
+  const branchOff = (program: Program) =>
+    ['signal', 'sleep', 'join'].some((name) => name in program && !Array.isArray(program))
+      ? Promise.resolve(run(program, scope))
+      : start(program);
   if (Array.isArray(op)) return runSequence(op, scope);
   if ('step' in op) {
     const body = (step?: Scope['step']) => perform(op.step, op, { ...scope, step });
@@ -302,12 +307,14 @@ function run(op: Program, scope: Scope): unknown {
   if ('all' in op) return Promise.all(op.all.map((each) => run(each, scope)));
   if ('race' in op) return Promise.race(op.race.map((each) => run(each, scope)));
   if ('decide' in op) {
-    const entries = Object.entries(op.among).map(([key, each]) => [key, start(each)] as const);
-    const raced = job().race(op.decide, Object.fromEntries(entries));
+    const entries = Object.entries(op.among).map(([key, each]) => [key, branchOff(each)] as const);
+    const raced = job().race(op.decide, Object.fromEntries(entries), {
+      cancelLosers: op.cancelLosers,
+    });
     return raced.then(({ key, value }) => `${key}=${typeof value === 'string' ? value : ''}`);
   }
   if ('fork' in op) {
-    const branch = start(op.do);
+    const branch = op.unguarded ? start(op.do) : branchOff(op.do);
     if (op.unguarded === undefined) branch.catch(() => undefined);
     return void branches.set(op.fork, branch);
   }
@@ -327,6 +334,10 @@ function run(op: Program, scope: Scope): unknown {
   if ('note' in op) return start(op.note).then((value) => worker.note(value ?? null));
   if ('gate' in op) return worker.pass(op.gate);
   if ('delay' in op) return sleep(op.delay);
+  if ('block' in op) {
+    const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, op.block);
+    return void setImmediate(() => setImmediate(block));
+  }
   if ('untilAborted' in op) {
     const { signal } = scope.step ?? job();
     return signal.aborted || once(signal, 'abort');

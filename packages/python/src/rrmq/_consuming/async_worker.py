@@ -139,13 +139,19 @@ class AsyncJob(BaseJob[Body]):
         """
         return await self._durable().wait_for_signal(name, timeout, Schema(schema))
 
-    async def race(self, name: str, branches: Mapping[str, Awaitable[Any]]) -> RaceResult:
+    async def race(
+        self, name: str, branches: Mapping[str, Awaitable[Any]], *, cancel_losers: bool = False
+    ) -> RaceResult:
         """Returns the key and the value of the first branch to end, or raises that branch's error.
 
-        The key is recorded in a step with this name, so no delay and no deploy can change the winner. The
-        other branches keep running.
+        The key is recorded in a step with this name, so no delay and no deploy can change the winner. If the
+        branch's error fails the attempt, the retry decides the race again.
+
+        The other branches keep running. With `cancel_losers`, those that are calls of `wait_for_signal` or
+        `sleep` are closed once the winner is final. They raise `RrmqError`, and a late signal is refused.
         """
-        return await self._durable().race(name, branches)
+        closable = (AsyncJob.sleep.__code__, AsyncJob.wait_for_signal.__code__) if cancel_losers else ()
+        return await self._durable().race(name, branches, closable)
 
     def signals(
         self, name: str, timeout: Duration | None = None, *, schema: object = None

@@ -315,7 +315,8 @@ class Caller:
         self._latest, scope.position = reply, max(scope.position, reply.position)
         self._received_at = monotonic()
         if scope.owner is None:
-            self.is_latest_final = self.is_latest_final if reply.call.is_race else reply.is_final
+            if reply.call.race is None and "closed" not in reply.step.fields:
+                self.is_latest_final = reply.is_final
             self.usage = max(self.usage, reply.step.fields.get("usage", 0))
         if reply.error is not None:
             raise reply.error

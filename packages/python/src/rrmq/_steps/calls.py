@@ -86,6 +86,30 @@ class Outcome:
 
 
 @dataclass(eq=False)
+class RaceFailure:
+    """The failure of the branch that has ended first."""
+
+    error: Json
+    # Whether this run has decided the race.
+    is_new: bool
+    # What the branch has raised in this run. A resumed run learns that after it makes the call.
+    raised: BaseException
+    # The number of calls that the scope had made when the race raised.
+    calls_made: int | None = None
+    # Whether the scope has continued since then.
+    has_continued: bool = False
+
+
+@dataclass(frozen=True)
+class Race:
+    """What the step of `job.race` records, besides the key."""
+
+    # The waits to close once the winner is final.
+    losers: list["Call"]
+    failure: RaceFailure | None
+
+
+@dataclass(eq=False)
 class Call:
     name: str
     kind: Kind
@@ -102,8 +126,8 @@ class Call:
     # The error with which an invalid call ends the run.
     misuse: Exception | None = None
     policy: StepPolicy | None = None
-    # Whether the call records the winner of a race. It is no reaction to that winner's failure.
-    is_race: bool = False
+    # Set if the call records the winner of a race. It is no reaction to that winner's failure.
+    race: Race | None = None
     # The fields of the update that records a wait, and the topic and message of a child.
     fields: Json = field(default_factory=dict)
     topic: str = ""

@@ -7,7 +7,8 @@ from .._errors import JobFailed, Reject, RetryLater, Snooze
 from .._handlers.failures import list_causes
 from .._handlers.step_errors import load_error
 from .._messages.codec import encode
-from .calls import Call, Scope
+from .calls import Call, RaceFailure, Scope
+from .failed_races import FailedRaces
 from .journal import Journal, Step
 from .outbox import Outbox, Update
 
@@ -52,7 +53,8 @@ def _restore_error(call: Call, step: Step) -> Exception:
 class Failures:
     """A failure is caught once the code that received it makes another durable call."""
 
-    def __init__(self, outbox: Outbox) -> None:
+    def __init__(self, outbox: Outbox, races: FailedRaces) -> None:
+        self._races = races
         self._outbox = outbox
         # The key is the identity of the exception, because an exception's class may define equality.
         self._received: dict[int, Failure] = {}
@@ -80,6 +82,7 @@ class Failures:
         """Makes the failures that a scope has received final, because it has continued."""
         for failure in self._list_undecided(scope):
             self._decide(failure, is_caught=True)
+        self._races.mark_caught(scope)
 
     def mark_survived(self) -> None:
         """Keeps a crash or a suspension from changing the failures that the code has survived so far.
@@ -96,17 +99,35 @@ class Failures:
         escaped = [each for each in self._find(error) if each.call.scope is scope and not each.is_exhausted]
         for failure in (*escaped, *self._list_undecided(scope)):
             self._decide(failure, is_caught=False)
-        if escaped and not journal.is_legacy:
-            # The next attempt may not take the branch that these failures caused.
-            for call in scope.calls[min(each.calls_made for each in escaped) :]:
-                call.is_optional = True
-                self._outbox.add_note(call.name, call.kind)
         # `gather` reports only its first failure, but the job has died of the other children too.
         if first := next((each for each in escaped if each.call.kind == "call"), None):
             siblings = {call for call in scope.calls[: first.calls_made] if call.kind == "call"}
             for failure in self._received.values():
                 if failure.call in siblings and failure.step.order > first.step.order:
                     self._decide(failure, is_caught=False)
+        branches = [each.calls_made for each in escaped]
+        for race in self._races.list_in(scope):
+            if self._is_undone_by(race, scope, error):
+                self._races.undo(race, journal)
+                if race.calls_made is not None:
+                    branches.append(race.calls_made)
+        if branches and not journal.is_legacy:
+            # The next attempt may not take the branch that these failures caused.
+            for call in scope.calls[min(branches) :]:
+                call.is_optional = True
+                self._outbox.add_note(call.name, call.kind)
+
+    def _is_undone_by(self, race: RaceFailure, scope: Scope, error: BaseException) -> bool:
+        """Returns whether a race must be decided again after `error`, whose steps have been released."""
+        causes = [each for each in self._find(race.raised) if each.call.scope is scope]
+        if not all(each.is_caught for each in causes):
+            return True
+        if any(each.is_exhausted for each in causes):
+            # The handler has acted on a step that has no attempts left, so that failure is final.
+            return False
+        if race.is_new and not race.has_continued:
+            return True
+        return any(each is race.raised for each in (error, *list_causes(error, CAUSES_MAX)))
 
     def to_job_error(self, error: BaseException) -> BaseException:
         """Returns the error that decides the job, for an error that has escaped from the handler."""

@@ -22,6 +22,8 @@ Key = tuple[bool, str]
 # The approximate memory of a step without its result, and of an error.
 STEP_BYTES = 1000
 ERROR_BYTES = 8192
+# The field of an error's data that holds the failed winner of a race.
+WINNER = "$winner"
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,8 +61,15 @@ class Step:
         # Before version 14, a signal that arrived before its wait differs only in having no duration.
         has_no_duration = self.fields["startedAt"] == self.fields.get("finishedAt")
         is_early = self.kind == "signal" and "after" not in self.fields and has_no_duration
-        is_optional = "optional" in self.fields
+        is_undone_race = self.phase == "failed" and self.failed_winner is not None
+        is_optional = "optional" in self.fields or is_undone_race
         return not (is_early or self.phase == "kept" or is_optional or self.after == math.inf)
+
+    @property
+    def failed_winner(self) -> Json | None:
+        """The `key` and `late` of the branch that has failed first, if this is the step of a race."""
+        data = self.fields.get("error", {}).get("data")
+        return data.get(WINNER) if isinstance(data, dict) else None
 
     @property
     def size_bytes(self) -> int:

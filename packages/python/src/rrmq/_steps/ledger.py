@@ -17,13 +17,15 @@ from .._errors import Reject, RrmqError, Snooze
 from .._messages.codec import encode, with_field
 from .._messages.delivery import Delivery
 from .._transport.version import ClusterVersion
-from .calls import Call, CallState, Finished, Outcome, Scope, Start, Unwind
+from .calls import Call, CallState, Finished, Outcome, RaceFailure, Scope, Start, Unwind
 from .differences import Differences, describe_mismatch
+from .failed_races import FailedRaces
 from .failures import Failures
 from .journal import Journal, Key, Step
 from .order import ReplayOrder, Turn
 from .outbox import Batch, Outbox, Update
 from .policy import plan_retry
+from .race_losers import RaceLosers
 
 
 class Ledger:
@@ -60,7 +62,9 @@ class Ledger:
         self.late_races: list[Call] = []
         self.journal = Journal(topic, is_legacy=False)
         self.outbox = Outbox()
-        self.failures = Failures(self.outbox)
+        self.losers = RaceLosers(self.outbox, version, warn)
+        self.races = FailedRaces(self.outbox, self.losers)
+        self.failures = Failures(self.outbox, self.races)
         self._differences = Differences(self.outbox, warn)
         self.root = Scope(None, ReplayOrder(delivery, self._by_key, is_strict=is_strict))
         # The number of unfinished children in each topic, and of those that share the job's topic and key.
@@ -113,6 +117,8 @@ class Ledger:
             call.is_cleanup = self._is_cleaning_up
             call.scope.calls.append(call)
             self.interrupted.discard(call.key)
+            if call.race and call.race.failure and not call.race.failure.is_new:
+                self.races.add(call, call.race.failure)
             self._move(call, CallState.NEW)
 
     def match(self, call: Call) -> Step | None:
@@ -134,13 +140,18 @@ class Ledger:
         call.follows_work &= has_rivals or call.after > 0
         self._place(call, step)
         # The branch that an `except` block takes must be final before that branch has any effect.
-        if not call.is_race:
+        if call.race is None:
             self.failures.mark_caught(call.scope)
         if owner and call is call.scope.calls[0]:
             # A redrive from the enclosing step forgets only the steps that were recorded after it.
             self._record_start(owner)
-        if step and call.is_old:
+        failure = call.race.failure if call.race else None
+        if failure and failure.is_new:
+            self._record_failed_race(call, failure)
+        elif step and call.is_old:
             self._follow(call, step)
+            if call.race and step.phase == "completed":
+                self.losers.close(call)
         elif call.kind != "run":
             encoded = self._encode(call, **call.fields)
             self._record(
@@ -153,11 +164,21 @@ class Ledger:
             self._record(
                 Update(call, "outcome", with_field(self._encode(call), b"result", call.outcome.result))
             )
+            self.losers.close(call)
         elif has_rivals and self._record_start(call):
             self._move(call, CallState.RECORDING)
         else:
             self._move(call, CallState.STARTABLE)
         return step
+
+    def _record_failed_race(self, call: Call, failure: RaceFailure) -> None:
+        # Only a late race has its outcome from the start.
+        if call.outcome:
+            self.late_races.append(call)
+        call.outcome = Outcome(0, error=failure.error)
+        attempt = {} if self.journal.is_legacy else {"attempt": self._count_failures(call) + 1}
+        self._record(Update(call, "outcome", self._encode(call, error=failure.error, caught=True, **attempt)))
+        self.races.add(call, failure)
 
     def find_turn(self, *, is_nested_only: bool) -> Turn[Call] | None:
         """Returns the earliest turn that is not held back."""
@@ -232,7 +253,12 @@ class Ledger:
         order.receive(turn)
         self._differences.note_changes(call.scope)
         finished = Finished(call, step, order.position)
-        if step.phase not in ("completed", "timed-out"):
+        # A failed race raises the error of its branch instead.
+        is_failed_race = call.race is not None and call.race.failure is not None
+        if "closed" in step.fields:
+            text = f'The wait "{call.name}" was closed, because it lost a race with cancel_losers.'
+            finished.error = RrmqError(f"{text} To await a loser later, omit that option.", "aborted")
+        elif step.phase not in ("completed", "timed-out") and not is_failed_race:
             failure = self.failures.receive(call, step)
             this_attempt = {"id": self._delivery.id, "attempt": self._delivery.current_attempt}
             is_recent = call.outcome is not None or step.fields.get("failedIn") == this_attempt
@@ -264,6 +290,8 @@ class Ledger:
             retry = {} if self.journal.is_legacy else self._plan_retry(call, outcome.raised)
             encoded = self._encode(call, runMs=outcome.run_ms, error=outcome.error, **retry)
         self._record(Update(call, "outcome", encoded))
+        if call.race:
+            self.losers.close(call)
         # The cluster has ignored the earlier note if it did not know the step yet.
         if call.is_optional:
             self.outbox.add_note(call.name, call.kind)

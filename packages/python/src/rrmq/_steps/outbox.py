@@ -28,7 +28,7 @@ class Update:
     def result(self) -> bytes | None:
         """The result of the function, if the update records a success."""
         outcome = self.call.outcome
-        return outcome.result if self.purpose == "outcome" and outcome and outcome.raised is None else None
+        return outcome.result if self.purpose == "outcome" and outcome and outcome.error is None else None
 
 
 @dataclass

@@ -14,7 +14,7 @@ from .._handlers.settlements import LOST_CODES
 from .._messages.delivery import Delivery
 from .._transport.transport import is_outage
 from .api import Exclusion
-from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
+from .calls import Call, CallState, Finished, Outcome, RaceFailure, Scope, Unwind
 from .differences import describe_mismatch
 from .host import Memory, StepHost
 from .journal import Step
@@ -186,8 +186,11 @@ class Run:
         if scope.owner is None:
             # A function that its output has recorded has no place in the order, but is part of the past.
             is_past = self._is_replaying or bool(self._ledger.interrupted)
+            reacting = self._reacting
             # The run that caught a failure stored the output of its reaction before it said so.
-            repeats_reaction = self._reacting is not None and self._reacting.step.phase == "caught"
+            repeats_reaction = (
+                reacting is not None and reacting.step.phase == "caught" and not reacting.call.race
+            )
             output.add(value, is_replaying=is_past or repeats_reaction)
         elif scope.is_in_function and self.state is not RunState.ENDED:
             output.add(value, scope.owner.name)
@@ -232,6 +235,9 @@ class Run:
 
     async def is_behind(self, scope: Scope) -> bool:
         return scope.order.missing is not None
+
+    def note_raised(self, failure: RaceFailure) -> None:
+        self._ledger.races.note_raised(failure)
 
     def evict(self) -> None:
         """Makes room for other handlers by suspending and then unwinding this one."""
@@ -315,6 +321,7 @@ class Run:
                 self._held_progress = b""
             if self.state is RunState.IDLE:
                 self._idle_since = monotonic()
+        ledger.losers.send(ledger.journal)
         while ledger.late_races and ledger.late_races[0].state is not CallState.RECORDING:
             if step := ledger.journal.steps.get((call := ledger.late_races.pop(0)).key):
                 self._reacting = Finished(call, step, position=0)

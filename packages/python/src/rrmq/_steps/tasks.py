@@ -1,24 +1,29 @@
 """Durable calls for the tasks of an asyncio handler."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Container, Mapping
 from contextlib import suppress
 from functools import partial
 from inspect import isawaitable
 from time import monotonic, thread_time
+from types import CodeType
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 from .._common.durations import Duration
+from .._common.json import Json
 from .._common.schema import Schema
 from .._errors import RrmqError
 from .._handlers.returned import resolve
+from .._handlers.step_errors import load_error
 from .._messages.codec import encode
 from .._messages.delivery import Delivery
 from .._platform.loop import await_on
 from .caller import Attempt, Caller, Children, Inbox, Work
-from .calls import Call, Finished, Outcome, Reply, Start
+from .calls import Call, Finished, Outcome, Race, RaceFailure, Reply, Start
 from .host import StepHost
 from .policy import StepPolicy
+from .race_winner import Winner, dump_race_error, read_winner
 
 # The time that a handler's tasks get to react to a result. A busy event loop gets several such pauses.
 PAUSE_SECONDS = 0.002
@@ -42,6 +47,19 @@ def _forget(branch: asyncio.Future[Any]) -> None:
         branch.exception()  # Otherwise, asyncio logs the error of a loser.
 
 
+def _restore_failure(error: Json, branch: asyncio.Future[Any]) -> RaceFailure:
+    """Restores a caught failure. It is final, even if work outside a step succeeds in this run."""
+    failure = RaceFailure(error, is_new=False, raised=load_error(error))
+
+    def adopt_error(_: object = None) -> None:
+        if branch.done() and not branch.cancelled() and (raised := branch.exception()) is not None:
+            failure.raised = raised
+
+    adopt_error()
+    branch.add_done_callback(adopt_error)
+    return failure
+
+
 class TaskCaller(Caller):
     unwinding = asyncio.CancelledError
     protected_seconds = 1
@@ -58,6 +76,8 @@ class TaskCaller(Caller):
         self._working: list[asyncio.Task[Any]] = []
         # The open wait on each signal queue. If its task is cancelled, the next reader takes it over.
         self._open_waits: dict[str, asyncio.Queue[Reply]] = {}
+        # The latest sleep or signal wait of each task.
+        self._waits: WeakKeyDictionary[asyncio.Task[Any], Call] = WeakKeyDictionary()
         super().__init__(host, delivery, fail)
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
@@ -67,7 +87,10 @@ class TaskCaller(Caller):
         replies, inbox = self._create_inbox()
         return await self._run_step(self._create_step(name, policy, function, inbox), replies, run)
 
-    async def race(self, name: str, given: Mapping[str, Awaitable[Any]]) -> RaceResult:
+    async def race(
+        self, name: str, given: Mapping[str, Awaitable[Any]], closable: Container[CodeType]
+    ) -> RaceResult:
+        """Runs a race, and closes each loser that is a call of one of the `closable` methods."""
         items = list(given.items()) if isinstance(given, Mapping) else []
         if not items or not all(isinstance(key, str) and isawaitable(each) for key, each in items):
             await self._refuse(name, TypeError("job.race() expects a name and a dictionary of awaitables."))
@@ -78,8 +101,13 @@ class TaskCaller(Caller):
             branch.add_done_callback(_forget)
             branch.add_done_callback(partial(lambda key, _: settled.put_nowait(key), key))
         try:
-            key = await self._decide(name, branches, settled)
-            return RaceResult(key, await branches[key])
+            key, failure = await self._decide(name, branches, settled, closable)
+            if failure is None:
+                return RaceResult(key, await branches[key])
+            with suppress(Exception):
+                await branches[key]
+            self._post(partial(self._run.note_raised, failure))
+            raise failure.raised
         except asyncio.CancelledError:
             for key, each in items:
                 if branches[key] is not each:
@@ -87,36 +115,56 @@ class TaskCaller(Caller):
             raise
 
     async def _decide(
-        self, name: str, branches: Mapping[str, asyncio.Future[Any]], settled: asyncio.Queue[str]
-    ) -> str:
-        """Returns the recorded winner. A later run may see another branch settle first."""
+        self,
+        name: str,
+        branches: Mapping[str, asyncio.Future[Any]],
+        settled: asyncio.Queue[str],
+        closable: Container[CodeType],
+    ) -> tuple[str, RaceFailure | None]:
+        """Returns the recorded winner and its failure. A later run may see another branch settle first."""
         step = await await_on(self._run.find_step(name))
-        recorded = step.read_result() if step and step.phase == "completed" else None
-        is_late = isinstance(recorded, dict) and recorded.get("late") is True
-        recorded = recorded.get("key") if isinstance(recorded, dict) and is_late else recorded
-        if recorded is not None and not (isinstance(recorded, str) and recorded in branches):
-            text = f'The job recorded "{recorded}" as the winner of the race "{name}", but the race has no'
-            text += " such branch. Restore that branch until the older jobs have finished."
+        recorded = read_winner(step) if step else None
+        if recorded and recorded.key not in branches:
+            text = f'The job recorded "{recorded.key}" as the winner of the race "{name}", but the race has'
+            text += " no such branch. Restore that branch until the older jobs have finished."
             await self._refuse(name, RrmqError(text, "step-conflict"))
-        # A recorded winner is known at once, even if its failed step has yet to run again.
-        first = await settled.get() if recorded is None else recorded
-        if branches[first].cancelled():
+        key = recorded.key if recorded else await settled.get()
+        branch = branches[key]
+        if branch.cancelled():
             raise asyncio.CancelledError
         replies, inbox = self._create_inbox()
         call = self._create_step(name, None, str, inbox)
-        call.is_race, call.policy = True, None
-        if not (is_late or (step is None and await await_on(self._run.is_behind(call.scope)))):
-            return str(await self._run_step(call, replies, lambda _: first))
-        # The job may have passed this race while it was a native one. Such a step does not wait for its turn,
-        # because other results could then win an enclosing race.
+        winner = recorded or Winner(key, step is None and await await_on(self._run.is_behind(call.scope)))
+        failure = None
+        if recorded is None and (raised := branch.exception()) is not None:
+            failure = RaceFailure(dump_race_error(raised, winner), is_new=True, raised=raised)
+        elif step and step.phase == "caught":
+            failure = _restore_failure(step.fields["error"], branch)
+        waits = (self._find_wait(each, closable) for each in branches.values() if each is not branch)
+        call.race = Race([wait for wait in waits if wait], failure)
+        call.policy = None
+        if not winner.late:
+            await self._run_step(call, replies, lambda _: key)
+            return key, failure
         call.reply = lambda reply: self._schedule(partial(self._overhear, replies, reply))
-        if is_late:
+        if recorded:
             self._add(call)
         elif not self._host.settings.is_strict:  # Strict steps would refuse it, but they keep the winner too.
-            call.outcome = Outcome(0, encode({"key": first, "late": True}))
+            call.outcome = Outcome(0, encode(winner._asdict()))
             with self._calling(call):
                 self._receive(await replies.get())
-        return first
+        return key, failure
+
+    def _note_wait(self, call: Call) -> Call:
+        if task := asyncio.current_task():
+            self._waits[task] = call
+        return call
+
+    def _find_wait(self, branch: asyncio.Future[Any], methods: Container[CodeType]) -> Call | None:
+        """Returns the wait of a branch that is nothing but a call of one of these methods."""
+        if isinstance(branch, asyncio.Task) and getattr(branch.get_coro(), "cr_code", None) in methods:
+            return self._waits.get(branch)
+        return None
 
     def _overhear(self, replies: asyncio.Queue[Reply], reply: Reply) -> None:
         """Notes each result of a late race, although its caller awaits at most the first."""
@@ -147,12 +195,12 @@ class TaskCaller(Caller):
 
     async def sleep(self, name: str, duration: Duration) -> None:
         replies, inbox = self._create_inbox()
-        with self._calling(self._create_sleep(name, duration, inbox)):
+        with self._calling(self._note_wait(self._create_sleep(name, duration, inbox))):
             self._receive(await replies.get())
 
     async def wait_for_signal(self, name: str, timeout: Duration | None, schema: Schema) -> Any:
         replies, inbox = self._create_inbox()
-        with self._calling(self._create_signal(name, timeout, inbox)):
+        with self._calling(self._note_wait(self._create_signal(name, timeout, inbox))):
             while not (payloads := self._receive_signal(await replies.get(), schema)):
                 pass
         return payloads[0]

@@ -62,6 +62,9 @@ class StepStore:
         claimed: list[Json] = []
         for update in updates:
             step = self._open(update["name"], update["kind"])
+            if "closed" in update:
+                self._set_closed(step, is_closed=update["closed"])
+                continue
             if "rank" in update:
                 step.pop("optional", None)
                 self._change(step, rank=update["rank"])
@@ -71,7 +74,7 @@ class StepStore:
                 step.setdefault(name, update[name])
             if "invalid" in update:
                 self._drop_signal(step, update["invalid"]["reason"])
-            elif "caught" in update:
+            elif "caught" in update and "attempt" not in update:
                 self._change(step, phase="caught" if update["caught"] else "failed", error=update["error"])
             elif "started" in update:
                 self._change(step, phase="running")
@@ -158,6 +161,8 @@ class StepStore:
         if "retryInMs" in update:
             self._change(step, phase="retrying", order=0)
             self._clock.add(update["retryInMs"], partial(self.finish, step, "due"))
+        elif update.get("caught"):
+            self.finish(step, "caught")
         else:
             self.finish(step, "exhausted" if "exhausted" in update else "failed")
 
@@ -165,6 +170,14 @@ class StepStore:
         step["isOver"] = True
         if step["phase"] == "pending":
             self.finish(step, "timed-out" if step["kind"] == "signal" else "completed")
+
+    def _set_closed(self, step: Json, *, is_closed: bool) -> None:
+        if is_closed and step["phase"] == "pending":
+            self.finish(step, "timed-out" if step["kind"] == "signal" else "completed", closed=True)
+        elif not is_closed and step.pop("closed", False):
+            self._change(step, phase="pending", order=0)
+            if "isOver" in step:
+                self._end_wait(step)
 
     def _drop_signal(self, step: Json, reason: str) -> None:
         step["errors"].append(reason)

@@ -1,0 +1,72 @@
+import { FEATURES, has } from '@rrmq/contract/features';
+import type { ExecutionHost } from './execution-host.ts';
+import { type StepCall, findRace } from './step-call.ts';
+import type { StepJournal } from './step-journal.ts';
+import type { StepRecorder } from './step-recorder.ts';
+
+/** Closes the signal waits and sleeps that have lost a race with `cancelLosers`. */
+export class RaceLosers {
+  readonly #host: ExecutionHost;
+  readonly #recorder: StepRecorder;
+  /** The run's waits, by the promise that the handler has for each. */
+  readonly #waits = new Map<Promise<unknown>, StepCall>();
+  /** The losers that are not settled, except those whose update is on its way. */
+  readonly #due = new Set<StepCall>();
+  /** The step of the race that has closed each wait. A wait can lose several races. */
+  readonly #closedBy = new Map<StepCall, StepCall>();
+
+  constructor(host: ExecutionHost, recorder: StepRecorder) {
+    this.#host = host;
+    this.#recorder = recorder;
+  }
+
+  addWait(promise: Promise<unknown>, call: StepCall): void {
+    this.#waits.set(promise, call);
+  }
+
+  /** Plans to close the losers of a race whose winner is final. */
+  close(race: StepCall): void {
+    for (const loser of this.#listLosers(race)) {
+      if (!this.#closedBy.has(loser)) this.#closedBy.set(loser, race);
+      this.#due.add(loser);
+    }
+  }
+
+  /** Reopens the losers of a race that has been undone. An earlier run may have closed them. */
+  reopen(race: StepCall): void {
+    for (const loser of this.#listLosers(race)) {
+      if ((this.#closedBy.get(loser) ?? race) !== race) continue;
+      const wasPlanned = this.#closedBy.delete(loser);
+      this.#due.delete(loser);
+      const isRecorded = loser.state === 'recorded' || loser.state === 'settled';
+      if (loser.isOld || (wasPlanned && isRecorded)) this.#record(loser, false);
+    }
+  }
+
+  /** Closes the planned losers that are pending. An invalid signal can make one pending again. */
+  send(journal: StepJournal): void {
+    for (const loser of this.#due) {
+      const isPending =
+        loser.state === 'recorded' && journal.steps.get(loser.key)?.phase === 'pending';
+      if (isPending) this.#record(loser, true);
+      if (isPending || loser.state === 'settled') this.#due.delete(loser);
+    }
+  }
+
+  #listLosers(race: StepCall): StepCall[] {
+    const losers = findRace(race)?.losers.flatMap((each) => this.#waits.get(each) ?? []) ?? [];
+    if (losers.length === 0 || has(this.#host.journals.version, 'closedWaits')) return losers;
+    const text = `leaves its losers open, because cancelLosers needs cluster version ${FEATURES.closedWaits}. Upgrade all nodes.`;
+    this.#host.warn(`The race ${JSON.stringify(race.name)}`, text, 'RRMQ_LOSERS_NOT_CLOSED');
+    return [];
+  }
+
+  #record(loser: StepCall, isClosed: boolean): void {
+    const { name, kind } = loser;
+    const members = `${kind === 'sleep' ? ',"sleepMs":0' : ''},"closed":${isClosed}`;
+    const onDone = (isRecorded: boolean): void => {
+      if (isRecorded && this.#closedBy.has(loser)) this.#due.add(loser);
+    };
+    this.#recorder.add({ name, kind, members, isBarrier: true, onDone });
+  }
+}

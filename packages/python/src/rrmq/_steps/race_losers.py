@@ -1,0 +1,62 @@
+"""Closes the signal waits and sleeps that have lost a race with `cancel_losers`."""
+
+from collections.abc import Callable
+
+from .._common.contract import CLOSED_WAITS_VERSION
+from .._messages.codec import encode
+from .._transport.version import ClusterVersion
+from .calls import Call
+from .journal import Journal, Step
+from .outbox import Outbox, Update
+
+
+class RaceLosers:
+    def __init__(self, outbox: Outbox, version: ClusterVersion, warn: Callable[[str], None]) -> None:
+        self._outbox = outbox
+        self._version = version
+        self._warn = warn
+        # The losers that are not closed yet, each with its record at the latest attempt to close it.
+        self._due: dict[Call, Step | None] = {}
+        # The step of the race that has closed each wait. A wait can lose several races.
+        self._closed_by: dict[Call, Call] = {}
+
+    def close(self, race: Call) -> None:
+        """Plans to close the losers of a race whose winner is final."""
+        for loser in self._list_losers(race):
+            self._closed_by.setdefault(loser, race)
+            self._due.setdefault(loser, None)
+
+    def reopen(self, race: Call, journal: Journal) -> None:
+        """Reopens the losers of a race that has been undone. An earlier run may have closed them."""
+        for loser in self._list_losers(race):
+            if self._closed_by.get(loser, race) is not race:
+                continue
+            self._closed_by.pop(loser, None)
+            was_sent = self._due.pop(loser, None) is not None
+            step = journal.steps.get(loser.key)
+            if was_sent or (step and "closed" in step.fields):
+                self._record(loser, is_closed=False)
+
+    def send(self, journal: Journal) -> None:
+        """Closes the planned losers that are pending. An invalid signal can make one pending again."""
+        for loser, tried in list(self._due.items()):
+            step = journal.steps.get(loser.key)
+            if step and "closed" in step.fields:
+                del self._due[loser]
+            elif step and step.phase == "pending" and step is not tried:
+                self._due[loser] = step
+                self._record(loser, is_closed=True)
+
+    def _list_losers(self, race: Call) -> list[Call]:
+        losers = race.race.losers if race.race else []
+        if not losers or self._version.known >= CLOSED_WAITS_VERSION:
+            return losers
+        self._warn(
+            f'The race "{race.name}" leaves its losers open, because cancel_losers needs cluster version '
+            f"{CLOSED_WAITS_VERSION}. Upgrade all nodes."
+        )
+        return []
+
+    def _record(self, loser: Call, *, is_closed: bool) -> None:
+        fields = {"name": loser.name, "kind": loser.kind, **loser.fields, "closed": is_closed}
+        self._outbox.add(Update(loser, "mark", encode(fields)))
