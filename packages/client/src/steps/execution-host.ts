@@ -67,7 +67,8 @@ export interface ExecutionHost {
   leaveSlot(): void;
   /** Waits for `ms` milliseconds. The job's time limits start again afterwards, because the cluster has caused the wait. */
   pause(ms: number): Promise<void>;
-  restartLimits(): void;
+  /** Called after each request. The time for which it has stalled counts toward no time limit. */
+  onResponse(stalledMs: number): void;
   /** Gives up the lease. A run that plans to resume its job (`willReturn`) still counts toward the limit on idle runs. */
   onSuspended(journal: StepJournal, willReturn: boolean): void;
   /** Adopts the lease whose token `request` returns. Resolves to `false` if the cluster has granted no lease. */

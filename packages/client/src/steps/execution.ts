@@ -29,6 +29,7 @@ import type { Operation } from './operations.ts';
 import { RaceLosers } from './race-losers.ts';
 import type { Draining, Ended, Idle, RunState, Suspending, Suspension } from './run-state.ts';
 import { SignalQueues } from './signal-queues.ts';
+import { StallWatch } from './stall-watch.ts';
 import { type Scope, type StepCall, childOf, findRace, isNested, refuse } from './step-call.ts';
 import { type Disposal, StepCalls, type Survey } from './step-calls.ts';
 import { StepFailures } from './step-failures.ts';
@@ -73,9 +74,6 @@ const DISK_FULL_PAUSE_MS = 500;
 /** How long after its last response a run with running step functions starts to poll. Each response includes any changes. */
 const QUIET_MS = 100;
 
-/** A request that takes longer than this has met an outage or a slow disk, which must not make the job time out. */
-const STALLED_MS = 1000;
-
 const KEEP_PENDING: Disposal = { errorOf: () => undefined };
 
 /**
@@ -114,8 +112,7 @@ export class Execution {
   #heldProgress: (() => void) | undefined;
   /** Whether a request other than a poll is in flight. */
   #isSending = false;
-  /** The times at which the latest of those requests started and ended. */
-  #sentMs = 0;
+  /** The time at which the latest of those requests ended. */
   #respondedMs = 0;
   #isPolling = false;
   /** Since when the cluster has refused those requests because its disk is full. */
@@ -160,9 +157,9 @@ export class Execution {
     return this.#calls.scope !== this.#calls.root;
   }
 
-  /** Whether the run has been waiting for a response for a long time. */
-  get isStalled(): boolean {
-    return this.#isSending && performance.now() - this.#sentMs > STALLED_MS;
+  /** Whether a request is in flight, which may turn out to have stalled. */
+  get isSending(): boolean {
+    return this.#isSending;
   }
 
   /** Whether a suspension would repeat step functions, or is impossible because a call is missing. */
@@ -711,15 +708,17 @@ export class Execution {
   /** Sends a request, unless another is in flight. The turn after its response decides what to send next. */
   #request(request: () => Promise<unknown>): void {
     if (this.#isSending) return;
-    [this.#isSending, this.#sentMs] = [true, performance.now()];
+    this.#isSending = true;
+    const watch = new StallWatch();
     void request()
       .then(
         () => (this.#refusedSinceMs = undefined),
         (error: unknown) => this.#onRequestError(error),
       )
       .finally(() => {
-        if (this.isStalled) this.#host.restartLimits();
-        [this.#isSending, this.#respondedMs] = [false, performance.now()];
+        this.#isSending = false;
+        this.#respondedMs = performance.now();
+        this.#host.onResponse(watch.stop());
         this.wake();
       });
   }

@@ -35,6 +35,8 @@ export interface JobControl {
   moveTo(place: Place): void;
   /** Stops the timer for `jobTimeoutMs`, or starts it again from the beginning. */
   setTimed(isTimed: boolean): void;
+  /** Postpones the job timeout by `stalledMs`, and applies it if it became due during a request. */
+  reviewTimeout(stalledMs: number): void;
   end(ending: Ending): void;
 }
 
@@ -218,12 +220,13 @@ class RunHost implements ExecutionHost {
   async pause(ms: number): Promise<void> {
     this.#control.setTimed(false);
     await delay(ms);
-    this.restartLimits();
-  }
-
-  restartLimits(): void {
     this.#leases.extender.restart(this.#record);
     this.#control.setTimed(true);
+  }
+
+  onResponse(stalledMs: number): void {
+    if (stalledMs > 0) this.#leases.extender.restart(this.#record);
+    this.#control.reviewTimeout(stalledMs);
   }
 
   onSuspended(journal: StepJournal, willReturn: boolean): void {

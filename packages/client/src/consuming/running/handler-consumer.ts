@@ -98,6 +98,8 @@ interface RunningJob<Body> {
   startedMs: number;
   /** How far an embedded queue has advanced its clock since then. */
   advancedMs: number;
+  /** Whether the job timeout became due while a request for the job's steps was in flight. */
+  isOverdue: boolean;
   /** Index in the list of running jobs, or -1 if the job has finished or is suspended. */
   index: number;
   /** A durable job leaves its slot while it waits. */
@@ -391,6 +393,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
           timer: undefined,
           startedMs,
           advancedMs: 0,
+          isOverdue: false,
           index: -1,
           place: 'slot',
         });
@@ -434,6 +437,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       isInHandler: () => this.#context.current === find()?.call,
       moveTo: (place) => this.#move(find(), place),
       setTimed: (isTimed) => this.#setTimed(find(), isTimed),
+      reviewTimeout: (stalledMs) => this.#reviewTimeout(find(), stalledMs),
       end: (ending) => this.#endExecution(find(), ending),
     });
   }
@@ -485,14 +489,25 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #timeOut(job: RunningJob<Body>): void {
-    // The timeout starts again when that request ends.
-    if (job.record.execution?.isStalled === true) return;
+    // Only the end of a request shows whether the cluster has caused the delay.
+    job.isOverdue = job.record.execution?.isSending === true;
+    if (job.isOverdue) return;
     const text = `The handler did not finish within the job timeout of ${this.#options.jobTimeoutMs} ms.`;
     const error = new DOMException(text, 'TimeoutError');
     job.record.abort(error);
     this.#failed(error, job.record);
     job.record.execution?.close(error);
     this.#free(job);
+  }
+
+  #reviewTimeout(job: RunningJob<Body> | undefined, stalledMs: number): void {
+    if (job?.place !== 'slot') return;
+    if (stalledMs > 0) {
+      clearTimeout(job.timer);
+      job.isOverdue = false;
+      job.startedMs = Math.min(job.startedMs + stalledMs, performance.now());
+      this.#startTimer(job);
+    } else if (job.isOverdue) this.#timeOut(job);
   }
 
   #inspect(jobTimeoutMs: number, hangMs: number): Activity {
@@ -547,7 +562,9 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #setTimed(job: RunningJob<Body> | undefined, isTimed: boolean): void {
     if (job?.timer !== undefined) clearTimeout(job.timer);
     if (!isTimed || job?.place !== 'slot') return;
-    [job.startedMs, job.advancedMs] = [performance.now(), 0];
+    job.startedMs = performance.now();
+    job.advancedMs = 0;
+    job.isOverdue = false;
     this.#startTimer(job);
   }
 
