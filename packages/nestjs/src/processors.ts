@@ -1,9 +1,10 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, MetadataScanner, ModuleRef } from '@nestjs/core';
 import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
+import { type Delivery, adaptHandler } from '@rrmq/client';
 import { isObservable } from 'rxjs';
 import { type Role, decoratedClasses, readRoles } from './decorators.ts';
+import { subscribing } from './observables.ts';
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number];
 type Method = (job: object, ...rest: unknown[]) => unknown;
@@ -68,8 +69,12 @@ function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
     const { name } = prototype.constructor;
     const owner = isSingleton(wrapper) ? (wrapper.instance as Methods) : prototype;
     if (typeof owner[method] !== 'function') throw createMissingMethodError(name);
-    const found = { label: `${name}.${method}`, call: createCaller(wrapper, name, method, roles) };
-    return roles.map((role) => ({ ...role, ...found }));
+    const label = `${name}.${method}`;
+    return roles.map((role) => ({
+      ...role,
+      label,
+      call: createCaller(wrapper, name, method, role),
+    }));
   });
 }
 
@@ -78,30 +83,33 @@ const createMissingMethodError = (name: string): TypeError =>
     `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
   );
 
-/** The SDK waits as long before it acks the first job of a handler that may expect a callback. */
-const CALLBACK_WAIT_MS = 1000;
+/** A method of an instance, and the arguments to call it with. */
+interface Invocation {
+  readonly instance: Methods;
+  readonly args: Parameters<Method>;
+}
 
-function createCaller(
-  wrapper: Wrapper,
-  name: string,
-  method: string,
-  roles: readonly Role[],
-): Method {
-  const timeouts = roles.map(({ options }) => (options.jobTimeoutMs ?? Infinity) / 2);
-  let waited: Promise<void> | undefined;
+function createCaller(wrapper: Wrapper, name: string, method: string, role: Role): Method {
+  const invoke = ({ instance, args }: Invocation, ...callback: unknown[]): unknown => {
+    const result = instance[method]?.(...args, ...callback);
+    // A returned Observable counts as a promise, because the job ends with it.
+    if (!isObservable(result)) return result;
+    return role.decorator === 'Processor'
+      ? subscribing(() => result)(args[0] as Delivery)
+      : Promise.resolve(result);
+  };
+  const adaptation = {
+    jobTimeoutMs: role.options.jobTimeoutMs,
+    warn: (text: string) => new Logger(name).warn(`${name}.${method} ${text}`),
+  };
+  let adapted: ((invocation: Invocation) => unknown) | undefined;
   const call = (instance: Methods, ...args: Parameters<Method>): unknown => {
-    if (typeof instance[method] !== 'function') throw createMissingMethodError(name);
-    const result = instance[method](...args);
-    const isAsync =
-      typeof (result as PromiseLike<unknown> | null)?.then === 'function' || isObservable(result);
-    // The SDK sees only a wrapper, so it cannot warn of a method in the form of Bull's `(job, done)`.
-    if (isAsync || instance[method].length <= args.length) return result;
-    if (waited === undefined)
-      new Logger(name).warn(
-        `${name}.${method} has a second parameter and returned no promise. It gets no callback, and its job is acked when it returns. If it starts asynchronous work, return a promise.`,
-      );
-    waited ??= delay(Math.min(CALLBACK_WAIT_MS, ...timeouts));
-    return waited.then(() => result);
+    const declared = instance[method];
+    if (typeof declared !== 'function') throw createMissingMethodError(name);
+    if (declared.length <= args.length) return declared.apply(instance, args);
+    // The consumer sees only a wrapper, so it cannot recognize the form `(job, done)` itself.
+    adapted ??= adaptHandler(declared, invoke, adaptation);
+    return adapted({ instance, args });
   };
   const { host } = wrapper;
   if (host === undefined || isSingleton(wrapper))

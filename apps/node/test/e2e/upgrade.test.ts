@@ -202,6 +202,10 @@ const RETURNED_VALUES_CORRECTION = [
 
 /** `publish('welcome', data)` has this form, and would lose its data. */
 const TEXT_CORRECTION = 'a text and an object with no known option';
+/** These calls would lose their data in the same way. */
+const DATA_CORRECTION = ['a name and a text', 'a name and a list', 'a name, data and options'];
+/** A `(job, done)` handler gets a callback, because its job would be acked before its work. */
+const CALLBACK_CORRECTION = 'a handler that relies on getting no callback';
 /** An instance whose only members are methods is now a set of handlers. */
 const INSTANCE_CORRECTION = 'a loop whose options are an instance with a method and no option';
 /** Release 72be65ad gave each handle its own enumerable methods, which broke comparisons, clones and other spies. */
@@ -213,12 +217,18 @@ const OWN_METHODS_CORRECTION = [
 /** `corrections` names the programs that worked with the earlier SDK, and fail now. */
 const callsOf = (
   earlier: () => string,
-  corrections = [TEXT_CORRECTION, INSTANCE_CORRECTION],
+  corrections = [TEXT_CORRECTION, ...DATA_CORRECTION, CALLBACK_CORRECTION, INSTANCE_CORRECTION],
 ): void => {
   it('programs that worked still work, except for named corrections', async () => {
     const [current = {}, previous = {}] = await runCalls([THIS_RELEASE, earlier()]);
     const failed = Object.entries(current).filter(([, outcome]) => outcome !== 'works');
-    const known = [TEXT_CORRECTION, INSTANCE_CORRECTION, ...OWN_METHODS_CORRECTION];
+    const known = [
+      TEXT_CORRECTION,
+      ...DATA_CORRECTION,
+      CALLBACK_CORRECTION,
+      INSTANCE_CORRECTION,
+      ...OWN_METHODS_CORRECTION,
+    ];
     expect(Object.keys(current).length).toBeGreaterThan(70);
     expect(failed.filter(([name]) => !known.includes(name))).toEqual([]);
     const broken = failed.map(([name]) => name).filter((name) => previous[name] === 'works');

@@ -1,6 +1,8 @@
 import { bindMethods } from '../common/bound-methods.ts';
 import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
+import { adaptHandler } from '../handlers/callback-handlers.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import type { Validator } from '../common/schema.ts';
 import type { JobParts } from '../handlers/job.ts';
 import {
@@ -23,7 +25,6 @@ import {
   invalidMessageReporter,
   tracingHandler,
   validatingHandler,
-  watchForCallback,
   wrapLoops,
 } from './topic-consumer.ts';
 
@@ -62,10 +63,16 @@ function consume<Body>(
   const found = isCallable<Body>(first) ? first : findHandlers<Body>(args);
   if (found !== undefined) {
     checkOptions('consume()', options, OPTIONS.handle);
-    const wrap = (handler: Handler<Body>): Handler<Body> =>
-      validating(topic, watchForCallback(handler, topic, options), schemas, options);
+    const warn = (text: string): void =>
+      emitWarning(`A handler of topic ${JSON.stringify(topic)} ${text}`, 'RRMQ_CALLBACK_HANDLER');
+    const adaptation = { warn, jobTimeoutMs: options.jobTimeoutMs };
+    const wrap = (declared: Handler<Body>, bound = declared): Handler<Body> =>
+      validating(topic, adaptHandler(declared, bound, adaptation), schemas, options);
     const inner = Array.isArray(found)
-      ? dispatchByName(topic, new Map(found.map(([name, each]) => [name, wrap(each.bind(first))])))
+      ? dispatchByName(
+          topic,
+          new Map(found.map(([name, each]) => [name, wrap(each, each.bind(first))])),
+        )
       : wrap(found);
     const handler = tracingHandler(
       applyMiddleware(inner, options.middleware),

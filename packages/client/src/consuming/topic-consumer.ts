@@ -1,14 +1,12 @@
 /** Adds validation and tracing to the three ways of receiving: handlers, `for await` loops and `receive`. */
 import type { Consumer } from './receiving/consumer.ts';
-import type { ConsumeOptions, HandleOptions } from './consuming.ts';
+import type { ConsumeOptions } from './consuming.ts';
 import { Delivery } from './jobs/delivery.ts';
 import { createReporter } from './jobs/error-reporting.ts';
 import { type Handler, Reject } from './running/handler-consumer.ts';
-import { propertyOf } from '../handlers/failure-text.ts';
 import { isSnooze } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
 import { reasonOf } from '../common/error.ts';
-import { delay } from '../platform/delay.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import type { Validator, Validated } from '../common/schema.ts';
 import { MessagingSpan, type ServerAttributes, isTracing } from '../common/tracing.ts';
@@ -25,30 +23,6 @@ export function invalidMessageReporter<Body>(
     emitWarning(text, 'RRMQ_INVALID_MESSAGE', reasonOf(error));
   };
   return createReporter(topic, { onError: onError ?? warn }).handlerFailed;
-}
-
-/** Long enough for a typical callback, and short enough for an application's tests. */
-const CALLBACK_WAIT_MS = 1000;
-
-/**
- * Warns of a handler that declares a second parameter and returns no promise, like Bull's `(job, done) => …`. Its first
- * acks wait, so that a call of the missing callback crashes the worker before the worker has acked a backlog.
- */
-export function watchForCallback<Body>(
-  handler: Handler<Body>,
-  topic: string,
-  { jobTimeoutMs = Infinity }: HandleOptions<Body>,
-): Handler<Body> {
-  if (handler.length < 2) return handler;
-  const text = `A handler of topic ${JSON.stringify(topic)} has a second parameter and returned no promise. It gets no callback, and its job is acked when it returns. If it starts asynchronous work, return a promise.`;
-  let waited: Promise<void> | undefined;
-  return (job) => {
-    const result = handler(job);
-    if (typeof propertyOf(result, 'then') === 'function') return result;
-    if (waited === undefined) emitWarning(text, 'RRMQ_CALLBACK_HANDLER');
-    waited ??= delay(Math.min(CALLBACK_WAIT_MS, jobTimeoutMs / 2));
-    return waited.then(() => result);
-  };
 }
 
 /** Wraps a handler so that it sees only valid messages. An invalid message becomes a dead letter. */

@@ -361,12 +361,51 @@ describe('a handler', () => {
     await expect(topic.publishAndWait(1)).rejects.toThrow('Out of tea');
   });
 
+  type Done = (error?: unknown, value?: unknown) => void;
+
+  it.each<[string, (job: Delivery, done?: Done) => unknown, string]>([
+    ['passes a result later', (_, done) => setImmediate(() => done?.(null, 'tea')), 'tea'],
+    ['passes an error later', (_, cb) => setImmediate(() => cb?.(new Error('No tea'))), 'No tea'],
+    ['passes nothing', (_, callback) => [setImmediate(() => callback?.()), 'tea'][1], 'tea'],
+    ['calls it twice', (_, done) => [done?.(null, 'tea'), done?.('No tea')], 'tea'],
+    ['returns an error', ({ body }, done) => (body ? new Error('No tea') : done?.()), 'No tea'],
+    ['resolves without it', async ({ body }, done) => (body ? 'tea' : done?.()), 'tea'],
+    ['passes a result and resolves', async (_, done) => done?.(null, 'tea'), 'tea'],
+    ['passes an error and resolves', async (_, done) => done?.(new Error('No tea')), 'No tea'],
+    [
+      'calls it and rejects',
+      (_, done) => Promise.reject(new Error('No tea', { cause: done?.() })),
+      'No tea',
+    ],
+  ])('that takes a callback and %s has that outcome', async (_label, each, expected) => {
+    for (const handlers of [each, { welcome: each }]) {
+      const topic = client.topic(await createTopic());
+      await using _ = topic.consume(handlers);
+      const outcome = await topic
+        .publishAndWait(1, { name: 'welcome' })
+        .catch((error: Error) => error.message.split('failed: Error: ')[1]);
+      expect(outcome).toBe(expected);
+    }
+  });
+
+  it('that calls its callback after its promise has resolved causes a warning', async () => {
+    const topic = client.topic(await createTopic());
+    const { calls } = jest.spyOn(process, 'emitWarning').mock;
+    let late: Done | undefined;
+    await using _ = topic.consume(async (_job, done?: Done) => void (late = done));
+    await topic.publishAndWait(1);
+    late?.(new Error('No tea'));
+    expect(calls).toMatchObject([
+      [expect.stringContaining('No tea'), { code: 'RRMQ_CALLBACK_HANDLER' }],
+    ]);
+  });
+
   it('that may expect a callback causes one warning, and its first job is not acked at once', async () => {
     const topic = client.topic(await createTopic());
     const { calls } = jest.spyOn(process, 'emitWarning').mock;
     const events: string[] = [];
     await using _ = topic.consume(
-      (_job, done?: () => void) => void setTimeout(() => events.push(typeof done), 100),
+      (_job, finish?: () => void) => void setTimeout(() => events.push(typeof finish), 100),
       { onCompleted: () => events.push('acked') },
     );
     await topic.publishAndWait(1);

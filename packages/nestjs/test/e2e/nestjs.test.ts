@@ -402,7 +402,7 @@ describe('the NestJS module', () => {
     await expect(start([Empty])).rejects.toThrow('Empty has @Processor() but no process() method.');
   });
 
-  it('runs methods with a second parameter, and warns once of the one that returns no promise', async () => {
+  it('runs methods with a second parameter, and warns once of the one that has no promise or callback', async () => {
     using warn = jest.spyOn(Logger.prototype, 'warn').mockImplementation(() => undefined);
     const topic = defineTopic('callbacks', { settings });
     @Injectable()
@@ -415,13 +415,18 @@ describe('the NestJS module', () => {
       }
 
       @Processor(topic, { name: 'sync' })
-      immediate(_: unknown, done?: () => string): string {
-        return done?.() ?? 'sync';
+      immediate(_: unknown, token?: string): string {
+        return token ?? 'sync';
+      }
+
+      @Processor(topic, { name: 'callback' })
+      later(_: unknown, done?: (error: null, result: string) => void): void {
+        setImmediate(() => done?.(null, 'callback'));
       }
     }
     const app = await start([Worker]);
     const handle = app.get(Worker).client.topic(topic);
-    for (const name of ['async', 'sync', 'sync'])
+    for (const name of ['async', 'sync', 'sync', 'callback'])
       expect(await handle.publishAndWait([undefined], { name })).toBe(name);
     await app.close();
     expect(warn.mock.calls).toEqual([[expect.stringContaining('Worker.immediate has a second')]]);

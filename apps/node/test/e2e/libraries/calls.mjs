@@ -178,6 +178,13 @@ const consuming = {
     work(job);
     done?.();
   }),
+  'a handler that does its work before it calls back': completes((work) => (job, done) => {
+    if (done === undefined) throw new Error('The handler got no callback.');
+    setTimeout(() => done(null, work(job)), 50);
+  }),
+  'a handler with optional dependencies': completes(
+    (work) => (job, deps) => (deps ?? { work }).work(job),
+  ),
   'a frozen handler': completes((work) =>
     Object.freeze(function handle() {
       work();
@@ -360,11 +367,20 @@ const corrected = {
   'a text and an object with no known option': publishes((topic) =>
     topic.publish('user-1', { tenant: 'a' }),
   ),
+  'a name and a text': publishes((topic) => topic.publish('user-1', 'ada@example.com')),
+  'a name and a list': publishes((topic) => topic.publish('user-1', ['ada@example.com'])),
+  'a name, data and options': publishes((topic) =>
+    topic.publish('user-1', { name: 'Ada', plan: 'pro' }, { attempts: 3 }),
+  ),
   'a loop whose options are an instance with a method and no option': loops(
     new (class {
       validate() {}
     })(),
   ),
+  'a handler that relies on getting no callback': completes((work) => (job, done) => {
+    assert.equal(done, undefined);
+    work(job);
+  }),
   'a spread handle': publishes((topic) => ({ ...topic }).publish('user-1')),
 };
 
