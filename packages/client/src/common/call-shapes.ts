@@ -13,19 +13,38 @@ const FOREIGN_OPTION = /^(?:removeOn|keepLogs|singleton|stackTraceLimit|persiste
 const NAME = /^[^\n"{[<]{1,128}$/;
 
 /** Returns whether the arguments are those that `map` and `forEach` pass to a callback. */
-const isIteration = (item: unknown, key: unknown, collection: unknown): boolean =>
-  typeof collection === 'object' &&
-  collection !== null &&
-  (collection instanceof Map || collection instanceof Set
-    ? collection.has(key)
-    : typeof key !== 'object' && Reflect.get(collection, key as string) === item);
+function isIteration(item: unknown, key: unknown, collection: unknown): boolean {
+  if (typeof collection !== 'object' || collection === null) return false;
+  // Maps, sets and similar collections, such as `URLSearchParams`, do not keep items in properties.
+  const has: unknown = Reflect.get(collection, 'has');
+  if (typeof has === 'function') return has.call(collection, key) === true;
+  return typeof key !== 'object' && Reflect.get(collection, key as string) === item;
+}
+
+/** Returns why the argument after a name must be the job's data, or nothing if it could be options. */
+function explainData(second: unknown, third: unknown, rules: OptionRules): string | undefined {
+  if (Array.isArray(second)) return 'expects options after the body, but received a list.';
+  if (typeof second === 'string' && second !== '')
+    return 'expects options after the body, but received a string.';
+  if (!isObject(second)) return undefined;
+  const [field] =
+    Object.entries(second).find(
+      ([name, value]) => value !== undefined && rules.known[name] !== true,
+    ) ?? [];
+  if (field === undefined) return undefined;
+  const hasOption =
+    Object.keys(rules.known).some((name) => name in second) ||
+    Object.keys(second).some((name) => FOREIGN_OPTION.test(name));
+  if (hasOption && !isObject(third)) return undefined;
+  return `has no option ${JSON.stringify(field)}.${explainUnknown(field, rules).advice}`;
+}
 
 const showBodyFirst = (method: string, leading: string): string =>
   `Pass the job's data as the body, and its name as an option, as in ${method}(${leading}data, { name: 'welcome' }).`;
 
 /**
  * Returns the options that follow a body, and warns of any other argument. `leading` shows the arguments before the body.
- * @throws {RrmqError} `invalid-parameter` for `publish(name, data)`, which is a text and an object with no known option.
+ * @throws {RrmqError} `invalid-parameter` for `publish(name, data)`.
  */
 export function selectOptions<Options extends object>(
   method: string,
@@ -37,13 +56,12 @@ export function selectOptions<Options extends object>(
     return {};
   const given: Partial<Options> = isObject(options) ? options : {};
   const isName = typeof body === 'string' && NAME.test(body);
-  if (isName && !Object.keys(rules.known).some((name) => name in given)) {
-    const [field] = Object.entries(given).find(([, value]) => value !== undefined) ?? [];
-    if (field !== undefined && !Object.keys(given).some((name) => FOREIGN_OPTION.test(name))) {
-      const problem = `${method}() has no option ${JSON.stringify(field)}.${explainUnknown(field, rules).advice}`;
-      throw invalidCall('invalid-parameter', `${problem} ${showBodyFirst(method, leading)}`);
-    }
-  }
+  const problem = isName ? explainData(options, extra, rules) : undefined;
+  if (problem !== undefined)
+    throw invalidCall(
+      'invalid-parameter',
+      `${method}() ${problem} ${showBodyFirst(method, leading)}`,
+    );
   if (given !== options || extra !== undefined)
     warnOnce(
       `${method}() expects only an object with options after the body, and ignores other arguments. ${showBodyFirst(method, leading)}`,

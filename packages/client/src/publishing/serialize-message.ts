@@ -10,9 +10,14 @@ export async function serializeMessage(
   target: TopicTarget,
   body: unknown,
   given: MessageFields,
+  extra?: unknown,
 ): Promise<string> {
   checkTarget('enqueue', 'transaction, ', target, body);
-  const fields = selectOptions('enqueue', 'transaction, topic, ', OPTIONS.stage, [body, given]);
+  const fields = selectOptions('enqueue', 'transaction, topic, ', OPTIONS.stage, [
+    body,
+    given,
+    extra,
+  ]);
   checkOptions('A message', fields, OPTIONS.stage);
   const tracer = { api: { server: {} }, traced: withTraceContext };
   const { members, validation } = encodeAddressed(tracer, target, { ...fields, body }, 'message');
