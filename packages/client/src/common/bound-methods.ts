@@ -16,7 +16,13 @@ const binders = new WeakMap<object, object>();
 /** Binds the methods of an instance, and keeps the binding in a hidden property. */
 export function bindMethods<Instance extends object>(instance: Instance): Instance {
   let binding: Binding | undefined;
-  Object.defineProperty(instance, BINDING, { value: () => (binding ??= [instance, new Map()]) });
+  const getBinding = (): Binding => (binding ??= [instance, new Map()]);
+  // Sinon replaces every function of a stubbed object, and throws if it cannot.
+  Object.defineProperty(instance, BINDING, {
+    value: getBinding,
+    writable: true,
+    configurable: true,
+  });
   return bindOnRead(instance, (value: { [BINDING]?: () => Binding }) => value[BINDING]?.());
 }
 

@@ -336,6 +336,28 @@ const handling = {
     stub.publish(1);
     sinon.assert.calledOnce(stub.publish);
   },
+  'stubs of all methods of a client, a topic, a consumer and a job': async ({
+    client,
+    topic,
+    other,
+  }) => {
+    await topic.publish('user-1');
+    const [job] = await topic.receive();
+    const consumer = other.consume(() => undefined);
+    const owners = { close: client, list: client.topics, publish: topic, stop: consumer, ack: job };
+    try {
+      for (const [method, owner] of Object.entries(owners)) {
+        sinon.stub(owner)[method].returns('stubbed');
+        assert.equal(owner[method](), 'stubbed');
+      }
+    } finally {
+      sinon.restore();
+      await consumer.stop();
+    }
+    const { publish } = topic;
+    await Promise.all([job.ack(), publish('user-2')]);
+    assert.deepEqual(await readBodies(topic), ['user-2']);
+  },
   'a comparison of two handles': ({ client, topic }) => {
     const [spy, same] = [fn(), client.topic(topic.name)];
     spy(topic);
