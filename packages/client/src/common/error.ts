@@ -57,6 +57,21 @@ export interface RrmqErrorDetails {
   readonly cause?: Error;
 }
 
+/** Tells the SDK's errors apart in every copy of the SDK. Bundlers such as Next.js load several. */
+export const ERROR_KIND: unique symbol = Symbol.for('rrmq.error');
+
+/**
+ * Implements `instanceof` across copies of the SDK, for a class whose prototype has the property
+ * `brand`. An application's subclass only inherits that property, and keeps the usual test.
+ */
+export function isInstance(value: unknown, prototype: object, brand: symbol): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  if (Object.prototype.isPrototypeOf.call(prototype, value)) return true;
+  const inherited = Reflect.getPrototypeOf(value);
+  if (inherited === null || !Object.hasOwn(prototype, brand)) return false;
+  return Reflect.get(inherited, brand) === Reflect.get(prototype, brand);
+}
+
 /** The error that client methods reject with. `code` identifies the cause. Check `outcome` before retrying. */
 export class RrmqError extends Error {
   override readonly name = 'RrmqError';
@@ -102,6 +117,14 @@ export class RrmqError extends Error {
     if (details.messageId !== undefined) this.messageId = details.messageId;
     if (details.rejectedBy !== undefined) this.rejectedBy = details.rejectedBy;
     if (details.field !== undefined && details.field !== '') this.field = details.field;
+  }
+
+  get [ERROR_KIND](): string {
+    return 'rrmq-error';
+  }
+
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isInstance(value, this.prototype, ERROR_KIND);
   }
 }
 

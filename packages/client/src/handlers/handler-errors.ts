@@ -1,9 +1,10 @@
 import { DELAY_MS_MAX } from '@rrmq/contract';
+import { isInstance } from '../common/error.ts';
 import { describeFailure, propertyOf } from './failure-text.ts';
 import { type SettlementOf, releaseOf } from './settlements.ts';
 
 /**
- * Identifies the errors in this file. Unlike `instanceof`, a registered symbol also works if the handler loaded
+ * Identifies the errors in this file. A registered symbol also works if the handler loaded
  * another copy of the SDK, such as the CommonJS build or a copy in a `node:vm` context.
  */
 const KIND = Symbol.for('rrmq.handler-error');
@@ -27,6 +28,10 @@ export class RetryLater extends Error {
   get [KIND](): string {
     return 'retry-later';
   }
+
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isInstance(value, this.prototype, KIND);
+  }
 }
 
 /** Throw this from a handler to move the message to the dead-letter queue without retrying it. */
@@ -35,6 +40,10 @@ export class Reject extends Error {
 
   get [KIND](): string {
     return 'reject';
+  }
+
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isInstance(value, this.prototype, KIND);
   }
 }
 
@@ -58,6 +67,10 @@ export class Snooze extends Error {
 
   get [KIND](): string {
     return 'snooze';
+  }
+
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isInstance(value, this.prototype, KIND);
   }
 }
 

@@ -3,7 +3,14 @@ import { outdatedError } from '../transport/feature-support.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import type { JobOutcome } from './wait-target.ts';
 import type { Waits } from './waits.ts';
-import { RrmqError, amended, asSentence, invalidCall } from '../common/error.ts';
+import {
+  RrmqError,
+  amended,
+  asSentence,
+  invalidCall,
+  ERROR_KIND,
+  isInstance,
+} from '../common/error.ts';
 import type { PublishReceipt } from '../messages/message-codec.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -26,6 +33,14 @@ export class JobFailed extends Error {
     this.reason = reason;
     // The property is not enumerable, so that logging the error does not print the message body.
     Object.defineProperty(this, 'job', { value: job });
+  }
+
+  get [ERROR_KIND](): string {
+    return 'job-failed';
+  }
+
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return isInstance(value, this.prototype, ERROR_KIND);
   }
 }
 
