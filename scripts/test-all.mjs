@@ -1,8 +1,8 @@
 /**
  * Runs the steps of `npm test`: the installation, the build, and the unit and smoke suites. With `--slow`, runs the steps of
  * `npm run test:slow` instead: the build with type declarations, the static checks, a short run on the recommended Node.js
- * version, and all other suites. A failed step fails the run but does not stop later steps. Other arguments are passed to
- * Jest, can select tests of any suite, and skip the short run.
+ * version, and all other suites. A failed step fails the run, but only a static check stops it. Other arguments are passed
+ * to Jest, can select tests of any suite, and skip the short run.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -59,7 +59,11 @@ const isBuilt = run('build', [
   ...tasks,
   '--continue=dependencies-successful',
 ]);
-if (isSlow) run('check', ['run', 'check']);
+if (isSlow && !run('check', ['run', 'check'])) {
+  console.log(`Failed before the tests: ${failedSteps.join(', ')}`);
+  console.log(`0 passed, ${failedSteps.length} failed`);
+  process.exit(1);
+}
 if (isSlow && isBuilt && jestArguments.length === 0) tryRecommendedNode();
 if (isQuick)
   process.env['RRMQ_CLOSING_HINT'] =

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
  * @property {string} [packageManager]
  * @property {string[]} [files]
  * @property {Record<string, string>} [dependencies]
+ * @property {Record<string, string>} [devDependencies]
  * @property {Record<string, string>} [peerDependencies]
  * @property {Record<string, object>} [peerDependenciesMeta]
  * @property {{ access?: string, exports?: object }} [publishConfig]
