@@ -25,7 +25,7 @@ let real: RealNodes;
 let version9: RealNodes;
 
 beforeAll(async () => {
-  real = await RealNodes.start(3);
+  real = await RealNodes.start(1);
   version9 = await RealNodes.start(1, ['--hold-version', '9']);
 });
 

@@ -1,4 +1,4 @@
-// Stages incidents on one cluster with 100,000 completed jobs, and answers each question with one command.
+// Stages incidents on one node with 100,000 completed jobs, and answers each question with one command.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { MessageFields, Topic, TopicSettings } from '@rrmq/client';
 import { until } from '@rrmq/test-support/until';
@@ -37,7 +37,7 @@ async function fail(topic: Topic, count: number, reason: string, fields: Message
 }
 
 beforeAll(async () => {
-  real = await RealNodes.start(3);
+  real = await RealNodes.start(1);
   const archive = await create('archive', { retention });
   const wanted = { key: 'customer-9', dedupId: 'doc-17', attributes: { region: 'eu' } };
   await archive.publishMany(
@@ -280,6 +280,13 @@ describe('retrying what failed', () => {
     const { code, err } = await running;
     expect(code).toBe(130);
     expect(err).toContain(`stopped after it moved ${(await stats(open)).ready - 3} dead letter`);
+  });
+});
+
+describe('retrying what failed on three nodes', () => {
+  beforeAll(async () => {
+    await real[Symbol.asyncDispose]();
+    real = await RealNodes.start(3);
   });
 
   it('retries each recent failure once, through a leader change', async () => {

@@ -112,7 +112,8 @@ function install({ folder }: TestCluster): void {
 }
 
 async function runPage(page: string): Promise<string> {
-  await using cluster = await TestCluster.start(3, STEADY_LEADER);
+  const needsPeers = /:700[23]|rrmq cluster|\.cluster\./.test(page);
+  await using cluster = await TestCluster.start(needsPeers ? 3 : 1, STEADY_LEADER);
   install(cluster);
   await cluster.leader();
   const filledIn = page

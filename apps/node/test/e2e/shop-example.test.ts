@@ -11,7 +11,7 @@ const shop = fileURLToPath(new URL('../../../../examples/shop.mjs', import.meta.
 
 describe('the shop in examples', () => {
   it('processes orders, emails, reminders and the report', async () => {
-    await using cluster = await TestCluster.start(3, STEADY_LEADER);
+    await using cluster = await TestCluster.start(1, STEADY_LEADER);
     const options = { env: { RRMQ_URL: cluster.urls.join(',') }, timeout: PATIENCE_MS };
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [shop], options);
     const lines = (start: string) => stdout.split('\n').filter((line) => line.startsWith(start));
