@@ -10,9 +10,9 @@ import { until } from '@rrmq/test-support/until';
 const cwd = fileURLToPath(new URL('.', import.meta.url));
 
 async function startApp(urls: readonly string[], ledger: string) {
-  const child = spawn(process.execPath, ['--import', 'tsx', 'cqrs-app.ts', urls.join(), ledger], {
-    cwd,
-  });
+  // Node.js 26 deprecates `module.register`, which tsx calls.
+  const args = ['--disable-warning=DEP0205', '--import', 'tsx', 'cqrs-app.ts', urls.join(), ledger];
+  const child = spawn(process.execPath, args, { cwd });
   const closed = once(child, 'close');
   let [url, errors] = ['', ''];
   child.stdout.on('data', (chunk) => (url += String(chunk)));
