@@ -209,6 +209,7 @@ interface OptionTypes {
   publishFlow: sdk.PublishFlowOptions;
   stepPolicy: sdk.StepPolicy;
   stepBackoff: NonNullable<sdk.StepPolicy['backoff']>;
+  race: sdk.RaceOptions;
   waitForSignal: sdk.WaitForSignalOptions;
   signal: sdk.SignalOptions;
   steps: sdk.StepsOptions;

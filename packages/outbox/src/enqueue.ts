@@ -33,12 +33,11 @@ export async function enqueue<Target extends TopicTarget>(
   transaction: Transaction,
   topic: Target,
   body: InputOf<Target>,
-  options: MessageFields = {},
-  ...extra: never[]
+  ...[options = {}, extra]: [options?: MessageFields | undefined, extra?: never]
 ): Promise<Enqueued> {
   // The ID is added later, so that the validation sees only the application's options. A unique job needs its own ID.
   const given = { ...options };
-  const json = await serializeMessage(topic, body, options, extra[0]);
+  const json = await serializeMessage(topic, body, options, extra);
   const { dedupId = GENERATED_ID_PREFIX + randomUUID(), onDuplicate } = given;
   const message =
     given.dedupId === undefined ? `${json.slice(0, -1)},"dedupId":"${dedupId}"}` : json;

@@ -87,7 +87,7 @@ describe('the Express guide', () => {
     };
   }
 
-  it('accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
+  it('starts during an outage, accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
     await using cluster = await TestCluster.start(1, STEADY_LEADER);
     const { folder } = cluster;
     install(folder);
@@ -98,9 +98,12 @@ describe('the Express guide', () => {
     const env = { RRMQ_URL: cluster.url(0), PORT: String(port) };
     const url = `http://127.0.0.1:${port}/reports`;
 
+    cluster.node(0).signal('SIGSTOP');
     await using server = start('server.mjs', folder.path, env);
-    const unknown = await until('the server', () => fetch(`${url}/none`).catch(() => undefined));
-    expect(unknown.status).toBe(404);
+    await until('the server', () => fetch(url).catch(() => undefined)).finally(() =>
+      cluster.node(0).signal('SIGCONT'),
+    );
+    expect((await fetch(`${url}/none`)).status).toBe(404);
     const accepted = await fetch(url, {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },

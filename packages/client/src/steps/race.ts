@@ -55,7 +55,7 @@ export async function race(
     const thrown: unknown = outcome.reason;
     failure = { error: recordRaceError(thrown, winner), isNew: true, thrown };
   } else if (step?.phase === 'caught' && step.error !== undefined)
-    failure = restoreFailure(step.error, branch);
+    failure = restoreFailure(branch, step.error);
 
   const losers = options.cancelLosers
     ? [...branches.values()].filter((each) => each !== branch)
@@ -88,7 +88,7 @@ function parseBranches(given: object): Map<string, Promise<unknown>> {
 }
 
 /** Restores a caught failure. It is final, even if work outside a step succeeds in this run. */
-function restoreFailure(error: RaceFailure['error'], branch: Promise<unknown>): RaceFailure {
+function restoreFailure(branch: Promise<unknown>, error: RaceFailure['error']): RaceFailure {
   const failure: RaceFailure = { error, isNew: false, thrown: restoreRaceError(error) };
   branch.catch((thrown: unknown) => (failure.thrown = thrown));
   return failure;
