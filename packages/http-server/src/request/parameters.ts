@@ -121,6 +121,9 @@ export const wantsNoLease = prefers('lease', 'none');
 /** Returns the position of a receive request in its lane. See `ReceiveLanes`. */
 export const readLane = preference('lane');
 
+/** Returns the ID of a receive request, with which a settle request can report more free slots. */
+export const readPollId = preference('poll');
+
 const slotsText = preference('slots');
 
 /**

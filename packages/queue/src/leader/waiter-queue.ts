@@ -8,6 +8,10 @@ export interface ReceiveRequest {
   readonly topic: string;
   /** Maximum number of messages, from 1 to `MESSAGES_PER_COMMAND_MAX`. */
   readonly max: number;
+  /** Number of messages that the consumer can start at once. Without it, all of `max` can start. */
+  readonly slots?: number | undefined;
+  /** A random ID with which the consumer can report more free slots while the request waits. */
+  readonly pollId?: string | undefined;
   /** See `Receive.leaseMs`. */
   readonly leaseMs?: number;
   /** See `Receive.sameKey`. */
@@ -67,6 +71,8 @@ export interface Waiter {
   readonly request: ReceiveRequest;
   readonly waitList: WaiterQueue;
   readonly done: (outcome: ReceiveOutcome) => void;
+  /** The free slots that the consumer has last reported, or 0 if it reports none. */
+  slots: number;
   /** `proposed` means that a command is in flight for this waiter. */
   state: 'waiting' | 'proposed' | 'over';
   /** The outcomes of the request's settlements, or `undefined` if they have not been applied yet. */
@@ -77,6 +83,11 @@ export interface Waiter {
   confirming: boolean;
   cancelTimer: () => void;
 }
+
+const countWanted = ({ request, slots }: Waiter): number => Math.max(request.max, slots);
+
+const countStartable = ({ request, slots }: Waiter): number =>
+  request.slots === undefined ? request.max : slots;
 
 /**
  * The receive requests that are waiting for messages from one topic, in arrival order. A waiter keeps its position in
@@ -89,7 +100,10 @@ export class WaiterQueue {
   /** The waiters that have a timeout. */
   readonly timed = new Set<Waiter>();
   readonly #waiters = new Set<Waiter>();
+  readonly #byPollId = new Map<string, Waiter>();
   #waiting = 0;
+  /** The sum of the waiters' `slots`. */
+  #slots = 0;
   /** Maximum number of messages that the in-flight commands can lease. */
   #requested = 0;
 
@@ -112,7 +126,10 @@ export class WaiterQueue {
   }
 
   join(waiter: Waiter): void {
+    const { pollId } = waiter.request;
+    if (pollId !== undefined) this.#byPollId.set(pollId, waiter);
     this.#waiters.add(waiter);
+    this.#slots += waiter.slots;
     if (!waitsForever(waiter.request)) this.timed.add(waiter);
     this.#waiting += 1;
   }
@@ -120,7 +137,11 @@ export class WaiterQueue {
   leave(waiter: Waiter): void {
     if (waiter.state === 'waiting') this.#waiting -= 1;
     waiter.state = 'over';
+    const { pollId = '' } = waiter.request;
+    // A retry has the same ID as the request that it replaces.
+    if (this.#byPollId.get(pollId) === waiter) this.#byPollId.delete(pollId);
     this.#waiters.delete(waiter);
+    this.#slots -= waiter.slots;
     this.timed.delete(waiter);
     this.overdue.delete(waiter);
   }
@@ -141,18 +162,73 @@ export class WaiterQueue {
     this.#waiting += 1;
   }
 
-  /** Returns the oldest idle waiters, taking only as many as are needed to receive `count` messages. */
-  firstFor(count: number): Waiter[] {
-    const first: Waiter[] = [];
-    if (this.#waiting === 0) return first;
-    let left = count;
-    for (const waiter of this.#waiters) {
-      if (left <= 0 || first.length === this.#waiting) break;
-      if (waiter.state !== 'waiting') continue;
-      first.push(waiter);
-      left -= waiter.request.max;
+  /** Raises a waiter's free slots. Reports can overtake each other, so a lower one is ignored. */
+  raiseSlots(pollId: string, slots: number): void {
+    const waiter = this.#byPollId.get(pollId);
+    if (waiter?.request.slots === undefined || slots <= waiter.slots) return;
+    this.#slots += slots - waiter.slots;
+    waiter.slots = slots;
+  }
+
+  /**
+   * Returns how many messages the only waiter without a command in flight may lease. It prefetches
+   * only those of the `count` messages that the free slots of the other waiters cannot need.
+   */
+  findShare(waiter: Waiter, count: number): number {
+    const otherSlots = this.#slots - waiter.slots;
+    if (otherSlots === 0 || waiter.request.slots === undefined) return countWanted(waiter);
+    return Math.min(Math.max(count - otherSlots, waiter.slots), countWanted(waiter));
+  }
+
+  /** Returns whether a share would fill a prefetch buffer while another waiter has a free slot. */
+  isContested(waiter: Waiter, share: number): boolean {
+    return share > countStartable(waiter) && this.#slots > waiter.slots;
+  }
+
+  /**
+   * Divides `count` messages among the waiters that have no command in flight. The messages go
+   * evenly to free slots, and then evenly to prefetch buffers. Older waiters come first, and one
+   * that reports no slots gets its whole batch.
+   */
+  deal(count: number): Map<Waiter, number> {
+    const shares = new Map<Waiter, number>();
+    if (this.#waiting === 0 || count <= 0) return shares;
+    if (this.#waiters.size === 1) {
+      for (const waiter of this.#waiters) shares.set(waiter, countWanted(waiter));
+      return shares;
     }
-    return first;
+    const left = this.#dealUpTo(countStartable, count, shares);
+    // A command in flight may lease nothing, so its waiter's slots also come before any buffer.
+    let unserved = this.#slots;
+    for (const waiter of shares.keys()) unserved -= waiter.slots;
+    // Older SDKs do not report new slots, so a consumer that reported none may be idle by now.
+    const spare = this.#dealUpTo(() => 1, left - unserved, shares);
+    this.#dealUpTo(countWanted, spare, shares);
+    return shares;
+  }
+
+  /** Adds messages to the shares in rounds, up to each waiter's limit. Returns how many are left. */
+  #dealUpTo(limit: (waiter: Waiter) => number, count: number, shares: Map<Waiter, number>): number {
+    let left = count;
+    let round: Iterable<Waiter> = this.#waiters;
+    let step = 1;
+    while (left > 0) {
+      const served: Waiter[] = [];
+      for (const waiter of round) {
+        const share = shares.get(waiter) ?? 0;
+        const room = waiter.state === 'waiting' ? limit(waiter) - share : 0;
+        if (room <= 0) continue;
+        const more = waiter.request.slots === undefined ? room : Math.min(step, room);
+        shares.set(waiter, share + more);
+        served.push(waiter);
+        left -= more;
+        if (left <= 0) return 0;
+      }
+      if (served.length === 0) break;
+      round = served;
+      step = Math.max(1, Math.floor(left / served.length));
+    }
+    return left;
   }
 
   all(): Waiter[] {

@@ -119,7 +119,16 @@ export class WaitingReceives {
     const leased = queue.stats(topic)?.leased ?? 0;
     if (settings === undefined || paused?.receiving === true || queue.isPurging(topic)) return;
     if (leased + waitList.requested >= settings.limits.maxInFlight) return;
-    for (const waiter of waitList.firstFor(count)) this.#propose(waiter, waiter.request.max);
+    const shares = waitList.deal(count);
+    // Keys and duplicates can leave fewer messages than `count`, and the first buffer would get them
+    // all. The exact number is known when the publish has been applied.
+    for (const [waiter, share] of shares) if (waitList.isContested(waiter, share)) return;
+    for (const [waiter, share] of shares) this.#propose(waiter, share);
+  }
+
+  /** Lets a pending request lease `slots` messages, because its consumer has more free slots now. */
+  raiseSlots(topic: string, pollId: string, slots: number): void {
+    this.#topics.find(topic)?.raiseSlots(pollId, Math.min(slots, MESSAGES_PER_COMMAND_MAX));
   }
 
   /** Ends all waits. Commands that are already in flight complete normally. */
@@ -145,6 +154,7 @@ export class WaitingReceives {
       request,
       waitList,
       done,
+      slots: Math.min(request.slots ?? 0, request.max),
       state: 'waiting',
       settled: settle.length > 0 ? undefined : [],
       confirmed: waitsForever(request),
@@ -186,23 +196,25 @@ export class WaitingReceives {
 
   /** Proposes a new waiter's settlements. Any messages that the settlements unblock go to earlier waiters first. */
   #settleFirst(waiter: Waiter): void {
-    const { waitList, request } = waiter;
+    const { waitList } = waiter;
     const mayLease = waitList.waiting === 1 && !this.#options.queue.isPurging(waitList.topic);
-    this.#propose(waiter, mayLease ? request.max : 0);
+    this.#propose(waiter, mayLease ? waitList.findShare(waiter, this.#unrequested(waitList)) : 0);
   }
 
   /** Serves a new waiter. Skips scanning the queue if all other waiters already have a command in flight. */
   #serveNew(waiter: Waiter): void {
-    const { waitList, request } = waiter;
+    const { waitList } = waiter;
     if (waitList.waiting > 1) return this.#serve(waitList);
-    return this.#unrequested(waitList) > 0 ? this.#propose(waiter, request.max) : undefined;
+    const count = this.#unrequested(waitList);
+    const share = count > 0 ? waitList.findShare(waiter, count) : 0;
+    return share > 0 ? this.#propose(waiter, share) : undefined;
   }
 
-  /** Proposes receive commands for the oldest waiters, until every available message has been requested. */
+  /** Proposes receive commands for the available messages that no command has requested yet. */
   #serve(waitList: WaiterQueue): void {
     if (waitList.waiting === 0) return;
-    for (const waiter of waitList.firstFor(this.#unrequested(waitList))) {
-      this.#propose(waiter, waiter.request.max);
+    for (const [waiter, share] of waitList.deal(this.#unrequested(waitList))) {
+      this.#propose(waiter, share);
     }
   }
 

@@ -28,6 +28,7 @@ import {
   MINIMAL_APPLIED,
   isPrefetching,
   readLane,
+  readPollId,
   slotsOf,
   wantsMinimal,
   wantsNoLease,
@@ -62,8 +63,6 @@ const TOO_MANY = new ErrorReply(
 interface Receive extends ReceiveRequest {
   /** The lease tokens in `settle`, as the client sent them. */
   readonly tokens: readonly string[];
-  /** Number of messages that the client can start immediately, if the client reported it. */
-  readonly slots: number | undefined;
   readonly lane: LaneRequest | undefined;
   renew: ReceiveRequest['renew'];
 }
@@ -98,6 +97,7 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
       return isCapped ? Math.max(slots, 1) : max;
     },
     slots,
+    pollId: readPollId(call),
     waitMs: Math.min(waitMs, input.timeoutMs),
     settle: settlements,
     onSettled: (results) => workers.settled(call, topic, settlements, results),

@@ -2,7 +2,7 @@ import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract';
 import type { Settled } from '@rrmq/queue';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { type Clocks, timeText } from '../../json/message-text.ts';
-import { isPrefetching } from '../../request/parameters.ts';
+import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
 import { ErrorReply, invalidBody, jsonTextReply } from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { checkLeases } from './check-leases.ts';
@@ -32,11 +32,13 @@ const tokensOrItems = <Body extends { tokens: string[] }>(body: Body) =>
   Object.keys(body).length === 1 ? body.tokens : perToken(body);
 
 function settle(call: Call, topic: string, body: SettleBody, path?: ''): MaybeReply {
-  const { queue, workers } = call.node;
+  const { queue, workers, receives } = call.node;
   const prefetchDefaultMs = isPrefetching(call) ? queue.topic(topic)?.settings.leaseMs : undefined;
   const settlements = settlementsOf(call, { topic, body, path, prefetchDefaultMs });
   if (settlements instanceof ErrorReply) return settlements;
   if (settlements.length === 0) return NO_SETTLEMENTS;
+  const pollId = readPollId(call);
+  if (pollId !== undefined) receives.raiseSlots(topic, pollId, slotsOf(call) ?? 0);
   return withTopic(call, topic, () =>
     commit(call, { kind: 'settle', topic, settle: settlements }, 'settled', ({ settled }) => {
       workers.settled(call, topic, settlements, settled);
