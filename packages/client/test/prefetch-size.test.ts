@@ -1,27 +1,52 @@
 import { describe, expect, it } from '@jest/globals';
 import { PrefetchSize } from '../src/consuming/receiving/prefetch-size.ts';
 
+/** Runs rounds of jobs in all slots, and leaves the next round running. */
+function run(roundTripMs: number, jobMs: number, concurrency = 1, rounds = 100): PrefetchSize {
+  const size = new PrefetchSize(concurrency);
+  size.noteRoundTrip(roundTripMs);
+  for (let round = 0; round <= rounds; round++) {
+    size.noteRunning(0, round * jobMs);
+    size.noteRunning(concurrency, round * jobMs);
+  }
+  return size;
+}
+
 describe('The prefetch size', () => {
-  it('starts at the concurrency and stays there if those messages are taken quickly', () => {
-    const prefetch = new PrefetchSize(undefined, 3000, 400);
-    expect(prefetch.size).toBe(400);
-    prefetch.filled(false, 0, 400);
-    prefetch.starve();
-    expect(prefetch.size).toBe(400);
+  // `test_prefetch.py` has the same table.
+  it.each([
+    [10, 4, 1, 7],
+    [10, 7, 20, 85],
+    [10, 50, 1, 0],
+    [1, 3, 1, 6],
+    [80, 50, 1, 5],
+    [80, 300, 1, 1],
+    [80, 5000, 1, 0],
+    [1000, 50, 1, 8],
+  ])('for round trips of %i ms, jobs of %i ms and %i slots is %i', (tripMs, jobMs, slots, size) => {
+    expect(run(tripMs, jobMs, slots).estimate(100 * jobMs)).toBe(size);
   });
 
-  it('is 1 when messages are handled one at a time', () => {
-    const prefetch = new PrefetchSize(undefined, 1000, 1);
-    expect(prefetch.size).toBe(1);
-    prefetch.filled(false, 0, 1);
-    expect(prefetch.size).toBe(1);
+  it('grows with the number of finished jobs', () => {
+    expect([0, 1, 10].map((rounds) => run(10, 0, 1, rounds).estimate(0))).toEqual([0, 8, 80]);
   });
 
-  it('is fixed when the user sets it', () => {
-    const prefetch = new PrefetchSize(7, 1000, 400);
-    expect(prefetch.size).toBe(7);
-    prefetch.filled(true, 0, 7);
-    prefetch.starve();
-    expect(prefetch.size).toBe(7);
+  it('is 0 during and after a slow job that follows quick ones', () => {
+    const size = run(10, 0);
+    expect(size.estimate(100)).toBe(0);
+    size.noteRunning(0, 100);
+    expect(size.estimate(100)).toBe(0);
+  });
+
+  it('is 0 for jobs that arrive after a lull', () => {
+    const size = run(10, 0);
+    size.noteResponse(1000);
+    expect(size.estimate(0)).toBe(0);
+  });
+
+  it('barely follows one slow response', () => {
+    const size = run(10, 4);
+    size.noteRoundTrip(5000);
+    expect(size.estimate(400)).toBe(9);
   });
 });

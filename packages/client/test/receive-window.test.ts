@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ReceiveWindow } from '../src/consuming/receiving/receive-window.ts';
 
-const FULL = { requested: 1000, received: 1000, bytes: 700_000, wasAwaited: true };
+const FULL = { requested: 1000, received: 1000, bytes: 700_000, downloadMs: 1, wasAwaited: true };
 
 describe('The receive window', () => {
   it.each([
@@ -17,9 +17,15 @@ describe('The receive window', () => {
     expect(window.receives).toBe(receives);
   });
 
+  it('requests only what a slow connection downloads in half a second', () => {
+    const window = new ReceiveWindow(20);
+    window.responded({ ...FULL, downloadMs: 5000 });
+    expect([window.batchMax, window.receives]).toEqual([100, 1]);
+  });
+
   it('buffers only a few large messages', () => {
     const window = new ReceiveWindow(800);
-    window.responded({ requested: 800, received: 4, bytes: 4_200_000, wasAwaited: true });
+    window.responded({ ...FULL, requested: 800, received: 4, bytes: 4_200_000 });
     expect([window.batchMax, window.messages]).toEqual([2, 6]);
   });
 });

@@ -31,7 +31,7 @@ const DRAIN_MS = 10_000;
 export interface ConsumeOptions<Body = unknown> {
   /**
    * Number of messages to buffer in the client (0 to 1,000). Buffered messages are unavailable to other consumers. By
-   * default, the buffer adapts to the smallest size that keeps the consumer busy. With 0, and on any topic that has a
+   * default, the buffer holds about three network round trips of work. With 0, and on any topic that has a
    * rate or concurrency limit, the consumer receives a message only when it can start that message.
    */
   readonly prefetch?: number | undefined;

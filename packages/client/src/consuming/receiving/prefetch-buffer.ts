@@ -30,6 +30,8 @@ interface PrefetchBufferOptions {
 export class PrefetchBuffer<Body> {
   readonly #options: PrefetchBufferOptions;
   readonly #waiting = new Fifo<JobRecord<Body>>();
+  /** The time at which each of those messages arrived. */
+  readonly #arrivals = new Fifo<number>();
   #freshMs = FRESH_MS_MIN;
   #isConfirming = false;
   /** Number of messages that have left the front of the buffer since the last confirmation. */
@@ -45,8 +47,14 @@ export class PrefetchBuffer<Body> {
     return this.#waiting.size;
   }
 
-  push(record: JobRecord<Body>): void {
+  /** The time at which the oldest message arrived, or `undefined` if the buffer is empty. */
+  get oldestMs(): number | undefined {
+    return this.#arrivals.first();
+  }
+
+  push(record: JobRecord<Body>, nowMs: number): void {
     this.#waiting.push(record);
+    this.#arrivals.push(nowMs);
   }
 
   /** Returns the next message that may start. Returns `undefined` if the buffer is empty or awaits a confirmation. */
@@ -60,6 +68,7 @@ export class PrefetchBuffer<Body> {
         return undefined;
       }
       this.#waiting.shift();
+      this.#arrivals.shift();
       this.#shifted++;
       if (lease === undefined) continue;
       const { expiresAt } = record;
@@ -74,6 +83,7 @@ export class PrefetchBuffer<Body> {
 
   /** Releases the last `count` messages. */
   releaseLast(count: number): void {
+    this.#arrivals.cut(count);
     for (const record of this.#waiting.cut(count)) this.#options.release(record);
   }
 

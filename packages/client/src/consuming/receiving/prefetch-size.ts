@@ -1,103 +1,90 @@
-import { performance } from '../../platform/timers.ts';
+// The Python SDK has the same rule in `prefetch_size.py`.
 
-/**
- * Maximum time that a prefetched message should wait in the client. After that, the message should go to another
- * consumer.
- */
+/** How long a prefetched message may wait in the client before it goes to another consumer. */
 export const WAITING_MS_MAX = 500;
 
-/** Maximum factor by which the prefetch size grows from one receive request to the next. */
+/** The buffer is refilled when it is half empty, and the rest must outlast a slow round trip. */
+const ROUND_TRIPS = 3;
+
+/** With less work per request, the requests would cost more CPU time than quick handlers do. */
+const WORK_MS_MIN = 20;
+
+/** A full buffer must drain within `WAITING_MS_MAX`. */
+const WORK_MS_MAX = 400;
+
+/** From this round trip on, an idle handler costs more than a job that waits behind another. */
+const DISTANT_MS = 20;
+
+/** Maximum number of prefetched messages per recently finished job. */
 const GROWTH_MAX = 8;
 
-/** After a surplus, each message that a handler takes lets the size grow by this much, which bounds further releases. */
+/** After a surplus, each finished job adds this much, so that bursts cause few further releases. */
 const REGROWTH = 0.25;
 
-/**
- * Adapts the number of messages to prefetch. The target is the smallest number that keeps the handlers busy, capped so
- * that no message waits longer than `WAITING_MS_MAX` for a handler. A size set by the user never changes.
- */
+/** The weight that earlier jobs keep at each response. */
+const MEMORY = 0.8;
+
+/** A blocked event loop looks like a slow network, so the round trip rises by at most this factor. */
+const RISE_MAX = 1.25;
+
+/** Estimates how many messages the handlers finish in three round trips. */
 export class PrefetchSize {
-  readonly #isFixed: boolean;
-  readonly #max: number;
-  /** The limit for growth. A surplus lowers it, because bursty handlers would otherwise fetch the same messages repeatedly. */
+  concurrency: number;
+  /** The recent duration of a request that does not wait for messages, or 0 if it is unknown. */
+  roundTripMs = 0;
+  #running = 0;
+  #countedMs = 0;
+  /** The recent jobs, and the time during which any of them was running. */
+  #finished = 0;
+  #busyMs = 0;
   #ceiling = Infinity;
-  /**
-   * Number of messages to request at first. All handlers are idle at that point, so the number defaults to the
-   * concurrency.
-   */
-  readonly #first: number;
-  #size: number;
-  /** Number of messages in the last receive response. */
-  #lastReceived = 0;
-  #filledMs = Infinity;
-  /** The time at which a handler first found the buffer empty since the last receive response. */
-  #starvedMs: number | undefined;
-  /** Number of messages taken from the buffer in the current measurement interval. */
-  #taken = 0;
-  /** Number of messages that were buffered at the start of the current measurement interval. */
-  #bufferedAtStart = 0;
 
-  constructor(given: number | undefined, max: number, concurrency = 1) {
-    this.#isFixed = given !== undefined;
-    this.#size = given ?? 1;
-    this.#max = max;
-    this.#first = given ?? Math.min(concurrency, max);
+  constructor(concurrency: number) {
+    this.concurrency = concurrency;
   }
 
-  /** The target buffer size. If it is 0, the next message is fetched only when a handler is idle. */
-  get size(): number {
-    if (this.#filledMs === Infinity) return Math.max(1, this.#first);
-    return this.#starvedMs === undefined ? this.#size : Math.max(1, this.#size);
+  get #workMs(): number {
+    return Math.min(Math.max(ROUND_TRIPS * this.roundTripMs, WORK_MS_MIN), WORK_MS_MAX);
   }
 
-  took(): void {
-    this.#taken++;
-    this.#ceiling += REGROWTH;
+  /** Returns how many messages to request in addition to those for the free slots. */
+  estimate(nowMs: number): number {
+    if (this.#isStuck(nowMs)) return 0;
+    const growth = Math.min(this.#workMs / this.#busyMs, GROWTH_MAX);
+    const size = Math.min(this.#finished * growth, this.#ceiling);
+    return this.roundTripMs < DISTANT_MS ? Math.floor(size) : Math.round(size);
   }
 
-  /** Records that an idle handler found the buffer empty. */
-  starve(): void {
-    if (this.#starvedMs !== undefined) return;
-    this.#starvedMs = performance.now();
-    const wasQuick = this.#starvedMs - this.#filledMs < WAITING_MS_MAX;
-    if (!this.#isFixed && wasQuick) this.#grow(this.#lastReceived);
+  /** Records the number of running handlers. A decrease means that jobs have finished. */
+  noteRunning(running: number, nowMs: number): void {
+    if (this.#isStuck(nowMs)) this.#finished = 0;
+    if (this.#running > 0) this.#busyMs += nowMs - this.#countedMs;
+    const finished = Math.max(0, this.#running - running);
+    this.#finished += finished;
+    this.#ceiling += finished * REGROWTH;
+    this.#running = running;
+    this.#countedMs = nowMs;
   }
 
-  /**
-   * Adjusts the prefetch size after a receive request. `wasFull` means that the response had as many messages as
-   * requested. `tookMs` is the response's download time, which grows with the prefetch size on a slow connection.
-   */
-  filled(wasFull: boolean, tookMs = 0, received = 0): void {
-    const lastedMs = (this.#starvedMs ?? Infinity) - this.#filledMs;
-    if (!this.#isFixed && tookMs > WAITING_MS_MAX) this.#size = Math.ceil(this.#size / 2);
-    else if (!this.#isFixed && wasFull && lastedMs + 2 * tookMs < WAITING_MS_MAX) {
-      const isQuick = (lastedMs + tookMs) * GROWTH_MAX < WAITING_MS_MAX;
-      this.#grow(Math.max(1, this.#size * (isQuick ? GROWTH_MAX : 2)));
-    }
-    this.#starvedMs = undefined;
-    this.#filledMs = performance.now();
-    this.#lastReceived = received;
+  noteRoundTrip(tookMs: number): void {
+    this.roundTripMs = Math.min(tookMs, this.roundTripMs * RISE_MAX || tookMs);
   }
 
-  /** Starts a measurement interval with `waiting` messages in the buffer. Call `surplusOf` after `WAITING_MS_MAX`. */
-  startInterval(waiting: number): void {
-    this.#bufferedAtStart = waiting;
-    this.#taken = 0;
+  /** Records a response. Jobs that arrive after a lull may be unlike the earlier ones. */
+  noteResponse(waitedMs: number): void {
+    const weight = waitedMs - this.roundTripMs > 2 * this.#workMs ? 0 : MEMORY;
+    this.#finished *= weight;
+    this.#busyMs *= weight;
   }
 
-  /**
-   * Returns how many buffered messages would wait too long at the current processing rate, and reduces the prefetch
-   * size accordingly.
-   */
-  surplusOf(waiting: number): number {
-    const taken = this.#taken;
-    if (this.#isFixed || this.#bufferedAtStart <= taken || waiting <= taken) return 0;
-    this.#size = Math.min(this.#size, taken);
-    this.#ceiling = Math.max(taken, this.#first);
-    return waiting - taken;
+  /** Records that messages waited too long. */
+  noteSurplus(): void {
+    this.#finished = 0;
+    this.#ceiling = this.concurrency;
   }
 
-  #grow(size: number): void {
-    this.#size = Math.max(this.#size, Math.min(size, this.#max, Math.floor(this.#ceiling)));
+  /** Returns whether all handlers have been busy for so long that earlier jobs predict nothing. */
+  #isStuck(nowMs: number): boolean {
+    return this.#running >= this.concurrency && nowMs - this.#countedMs > 2 * this.#workMs;
   }
 }

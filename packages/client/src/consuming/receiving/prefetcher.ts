@@ -1,17 +1,18 @@
-import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits } from '@rrmq/contract';
+import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits, headers } from '@rrmq/contract';
 import { POLL_MS_MAX } from '../../transport/api-caller.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
 import { RrmqError, hasCode } from '../../common/error.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { coalesce, delay } from '../../platform/delay.ts';
+import { randomUUID } from '../../platform/runtime.ts';
 import { type Timer, performance, setTimeout } from '../../platform/timers.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
-import { ReceiveWindow } from './receive-window.ts';
+import { ReceiveWindow, countSlotReceives } from './receive-window.ts';
 import { type Receive, type Received, Receiver, type ReceiverOptions } from './receiver.ts';
 import type { SettlerHooks } from '../settling/settler.ts';
 import { isBodyRefusal } from '../../handlers/settle-errors.ts';
@@ -30,6 +31,9 @@ const FAILURE_PAUSE_MS = 200;
 
 /** Settlements stop waiting for a receive request that is this old, for example because its topic is paused. */
 const CARRY_WAIT_MS_MAX = 250;
+
+/** The shortest time between two checks for messages that have been buffered too long. */
+const SURPLUS_CHECK_MS_MIN = 50;
 
 /**
  * A message redelivered this many times with no recorded failure may be crashing its consumers. A single redelivery is
@@ -93,12 +97,13 @@ export class Prefetcher<Body> {
     this.closed = options.lifecycle.stopping.then(() => this.#close());
     this.leases = new ConsumerLeases(options, {
       isTaken: () => this.#takesSettlements(),
+      reportSlots: () => this.#reportSlots(),
       onDrained: options.onChange,
       onFailed: options.onFailed,
     });
     this.#receiver = new Receiver(options, {
       onWaiting: () => this.#resumeSettling(),
-      isWanted: (receive) => this.#countWanted(receive).max >= receive.max,
+      isWanted: (receive) => this.#isCurrent(receive),
     });
     this.#buffer = new PrefetchBuffer({
       extender: this.leases.extender,
@@ -107,11 +112,7 @@ export class Prefetcher<Body> {
       onConfirmed: options.onChange,
     });
     this.#window = new ReceiveWindow(options.concurrency);
-    this.#prefetch = new PrefetchSize(
-      options.prefetch,
-      this.#window.messagesMax,
-      options.concurrency,
-    );
+    this.#prefetch = new PrefetchSize(options.concurrency);
   }
 
   /** Whether a message may start. */
@@ -145,14 +146,15 @@ export class Prefetcher<Body> {
   take(untilMs = Infinity): JobRecord<Body> | undefined {
     if (!this.isOpen) return undefined;
     this.nowMs = performance.now();
+    // The caller has a free slot, even if it is a loop that does not count as waiting yet.
+    const free = Math.max(1, this.#options.freeSlots());
+    const running = Math.max(0, this.#prefetch.concurrency - free);
+    this.#prefetch.noteRunning(running, this.nowMs);
     if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
     const record = this.#buffer.take(this.nowMs);
     this.#scheduleRefill();
-    if (record === undefined) {
-      if (this.#buffer.size === 0) this.#prefetch.starve();
-      return undefined;
-    }
-    this.#prefetch.took();
+    if (record === undefined) return undefined;
+    this.#prefetch.noteRunning(running + 1, this.nowMs);
     return record.leaveBuffer();
   }
 
@@ -182,6 +184,7 @@ export class Prefetcher<Body> {
   }
 
   setConcurrency(concurrency: number): void {
+    this.#prefetch.concurrency = concurrency;
     this.#window.setConcurrency(concurrency);
     this.leases.setConcurrency(concurrency);
   }
@@ -217,42 +220,84 @@ export class Prefetcher<Body> {
     this.#buffer.releaseLast(this.#buffer.size);
   }
 
-  /** Periodically releases messages that would stay buffered too long, so that other consumers can get them. */
+  /** Releases the messages without a free slot if one has waited too long, so that others get them. */
   #releaseSurplus(): void {
     this.#surplusTimer = undefined;
-    if (this.#isLimited) return;
-    this.#buffer.releaseLast(this.#prefetch.surplusOf(this.#buffer.size));
+    const { size, oldestMs = Infinity } = this.#buffer;
+    const surplus = size - Math.max(0, this.#options.freeSlots());
+    if (!this.#isLimited && surplus > 0 && performance.now() - oldestMs >= WAITING_MS_MAX) {
+      this.#buffer.releaseLast(surplus);
+      this.#prefetch.noteSurplus();
+    }
     this.#scheduleSurplusCheck();
   }
 
   #scheduleSurplusCheck(): void {
-    if (this.#surplusTimer !== undefined || this.#buffer.size === 0) return;
-    this.#prefetch.startInterval(this.#buffer.size);
-    this.#surplusTimer = setTimeout(() => this.#releaseSurplus(), WAITING_MS_MAX).unref();
+    if (this.#isLimited || this.#options.prefetch !== undefined) return;
+    const { oldestMs } = this.#buffer;
+    if (this.#surplusTimer !== undefined || oldestMs === undefined) return;
+    const dueInMs = Math.ceil(oldestMs + WAITING_MS_MAX - performance.now());
+    const delayMs = Math.max(dueInMs, SURPLUS_CHECK_MS_MIN);
+    this.#surplusTimer = setTimeout(() => this.#releaseSurplus(), delayMs).unref();
   }
 
-  /** Sends receive requests while the buffer has space. Several run concurrently only if the topic has a backlog. */
+  /** Sends receive requests while the buffer has space, or a free slot has no request yet. */
   #refill(): void {
-    while (this.#lifecycle.state === 'running' && this.#receives.size < this.#window.receives) {
+    while (this.#lifecycle.state === 'running') {
+      const isExtra = this.#receives.size >= this.#window.receives;
+      if (isExtra && !this.#mayOverlap()) return;
       const { max, slots } = this.#countWanted();
-      if (max < 1) return;
+      if (max < 1 || (isExtra && slots < 1)) return;
       const settlements = this.leases.settler.take();
       // A long poll would delay the results of the settlements.
       const isLongPoll = settlements === undefined && this.#wasEmpty;
       const pollMs = this.#isLimited ? LIMITED_WAIT_MS : POLL_MS_MAX;
       const receive = {
+        pollId: randomUUID(),
         max,
         slots,
+        firstSlots: slots,
         settlements,
         startedMs: performance.now(),
         waitMs: isLongPoll ? pollMs : 0,
         isWaiting: isLongPoll,
         // On a busy topic, a held request would return the first job alone, and smaller batches cost more than a request.
-        mayHold: !this.#isLimited && (settlements?.size ?? 0) <= 1,
+        mayHold: !this.#isLimited && !isExtra && (settlements?.size ?? 0) <= 1,
         signal: this.#isLimited ? this.#lifecycle.untilAborted : this.#lifecycle.whileRunning,
       };
       this.#receives.set(receive, this.#receive(receive));
     }
+  }
+
+  /** Returns whether free slots may get their own request, instead of waiting for a distant node. */
+  #mayOverlap(): boolean {
+    const { roundTripMs, concurrency } = this.#prefetch;
+    if (this.#receives.size >= countSlotReceives(roundTripMs, concurrency)) return false;
+    // A waiting request shows that no message is available, but an ack makes room under a limit.
+    const makesRoom = this.#isLimited && this.leases.settler.hasBatch;
+    // More requests would not help during an outage.
+    const overdueMs = performance.now() - roundTripMs - CARRY_WAIT_MS_MAX;
+    return [...this.#receives.keys()].every(
+      ({ isWaiting, startedMs, waitMs }) =>
+        (makesRoom || !isWaiting) && startedMs + waitMs > overdueMs,
+    );
+  }
+
+  /** Adds the newly freed slots to a waiting request, and returns the header that tells the leader. */
+  #reportSlots(): Record<string, string> | undefined {
+    const receive = [...this.#receives.keys()].find(({ isWaiting }) => isWaiting);
+    if (receive === undefined || this.#lifecycle.state !== 'running') return undefined;
+    const { slots } = this.#countWanted(receive);
+    if (slots <= receive.slots) return undefined;
+    receive.slots = slots;
+    receive.max = Math.max(receive.max, slots);
+    return { [headers.prefer]: `slots=${slots}, poll=${receive.pollId}` };
+  }
+
+  /** Returns whether a held request may go on. The leader can miss a report of free slots. */
+  #isCurrent(receive: Receive): boolean {
+    const { max, slots } = this.#countWanted(receive);
+    return max > 0 && slots >= receive.slots && slots <= 2 * receive.firstSlots;
   }
 
   /** Returns the size of the next request, or of the one that would follow `ending`. */
@@ -263,19 +308,23 @@ export class Prefetcher<Body> {
     const isOnDemand = this.#isLimited || this.#options.prefetch === 0;
     // On a quiet topic, a busy consumer lets its next ack carry the request.
     const isEarly = this.#isQuiet && slots === 0 && this.#options.prefetch === undefined;
-    const wanted = isOnDemand || isEarly ? slots : this.#space(reserved);
-    return { max: Math.min(wanted, this.#window.batchMax), slots };
+    const wanted = isOnDemand || isEarly ? slots : this.#space(reserved, slots);
+    const max = Math.min(wanted, this.#window.batchMax);
+    return { max, slots: Math.min(slots, max) };
   }
 
   /** Returns the free space in the buffer, or 0 if there is too little to justify a request. */
-  #space(reserved: number): number {
+  #space(reserved: number, slots: number): number {
     const { messages, batchMax } = this.#window;
-    const size = this.#options.prefetch ?? Math.min(this.#prefetch.size, messages);
+    const { prefetch, freeSlots } = this.#options;
+    const useful = Math.max(0, freeSlots()) + this.#prefetch.estimate(performance.now());
+    const size = prefetch ?? Math.min(useful, messages);
     // Messages with queued settlements are still leased. Those messages use up space unless this request carries
     // their settlements.
     const space =
       size - reserved - (this.#receives.size > 0 ? this.leases.settler.waitingBehind : 0);
-    return space < Math.min(size, batchMax) / 2 ? 0 : space;
+    const hasIdleSlot = slots > 0 && this.#buffer.size === 0 && size < batchMax;
+    return space < (hasIdleSlot ? 1 : Math.min(size, batchMax) / 2) ? 0 : space;
   }
 
   /**
@@ -362,6 +411,7 @@ export class Prefetcher<Body> {
       requested: receive.max,
       received: messages.length,
       bytes: body.length + (bodies?.length ?? 0),
+      downloadMs: performance.now() - respondedMs,
       wasAwaited: this.#buffer.size === 0,
     });
     this.#isLeaseReported = received.leaseMs !== undefined;
@@ -371,9 +421,8 @@ export class Prefetcher<Body> {
     if (!this.isOpen) this.#buffer.releaseLast(this.#buffer.size);
     this.#wasEmpty = messages.length === 0;
     this.#isQuiet = receive.isWaiting && messages.length <= receive.slots;
-    if (limited) return;
-    const wasFull = messages.length === receive.max;
-    this.#prefetch.filled(wasFull, performance.now() - respondedMs, messages.length);
+    if (!receive.isWaiting) this.#prefetch.noteRoundTrip(performance.now() - received.sentMs);
+    this.#prefetch.noteResponse(receive.isWaiting ? respondedMs - receive.startedMs : 0);
     this.#scheduleSurplusCheck();
   }
 
@@ -397,12 +446,13 @@ export class Prefetcher<Body> {
     const origin = { settler: this.leases, maxFailures, maxCrashes, retains };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall);
+    const nowMs = performance.now();
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
     // bodies.
     for (const message of messages) {
       const record = new JobRecord<Body>(message, origin);
       extender.keep(record, lease);
-      this.#buffer.push(record);
+      this.#buffer.push(record, nowMs);
       if (leaseMs !== extender.leaseMs) extender.extendNow([record]);
     }
   }

@@ -39,15 +39,19 @@ export interface ReceiverOptions {
 export interface HoldHooks {
   /** Called when the node starts to hold a request that was expected to end at once. */
   readonly onWaiting: () => void;
-  /** Returns whether the consumer still has room for the messages that a request asked for. */
+  /** Returns whether a request still describes the room that the consumer has. */
   readonly isWanted: (receive: Receive) => boolean;
 }
 
 /** One receive request of a consumer. */
 export interface Receive {
-  readonly max: number;
+  /** Identifies the request to the leader, so that a settle request can raise `slots` and `max`. */
+  readonly pollId: string;
+  max: number;
   /** Number of the requested messages that could start immediately. */
-  readonly slots: number;
+  slots: number;
+  /** The value of `slots` in the request itself. */
+  readonly firstSlots: number;
   /** The settlements that the request carries, until the node has confirmed them. */
   settlements: SettleBatch | undefined;
   readonly startedMs: number;
@@ -153,7 +157,7 @@ export class Receiver {
   }
 
   async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
-    const { max, slots, waitMs, signal } = receive;
+    const { pollId, max, slots, waitMs, signal } = receive;
     const { topic, api, lifecycle, jobTimeoutMs } = this.#options;
     const timeout = jobTimeoutMs ? `, job-timeout=${jobTimeoutMs}` : '';
     let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
@@ -174,7 +178,10 @@ export class Receiver {
     const request = (scope: CallScope): DataRequest<Received> => ({
       name: 'receive',
       topic,
-      headers: { [headers.prefer]: `${PREFERENCES}, slots=${slots}${timeout}`, ...ACCEPT_BYTES },
+      headers: {
+        [headers.prefer]: `${PREFERENCES}, slots=${slots}, poll=${pollId}${timeout}`,
+        ...ACCEPT_BYTES,
+      },
       encode: () => {
         const { settlements } = receive;
         sentMs = answeredMs = performance.now();

@@ -48,6 +48,8 @@ export type Failure = Extract<SettleItem, { kind: 'nack' | 'reject' }>;
 export interface SettlerHooks {
   /** Called before each settle request. Returns true if a receive request will carry the settlements instead. */
   readonly isTaken: () => boolean;
+  /** Returns the headers with which a settle request reports the slots that have become free. */
+  readonly reportSlots?: () => Readonly<Record<string, string>> | undefined;
   /** Called when `isBacklogged` has become false. */
   readonly onDrained: () => void;
   /** Called when the cluster has confirmed a nack or a rejection. */
@@ -113,6 +115,11 @@ export class Settler {
   /** Number of queued settlements that a receive request can carry, excluding the batch that will be sent next. */
   get waitingBehind(): number {
     return this.#plain.waiting.reduce((sum, { size }, index) => (index === 0 ? 0 : sum + size), 0);
+  }
+
+  /** Whether `take` would return a batch. */
+  get hasBatch(): boolean {
+    return this.#plain.waiting.length > 0;
   }
 
   /** Whether handlers produce follow-up messages or progress reports faster than the cluster accepts them. */
@@ -276,12 +283,16 @@ export class Settler {
 
   async #send(batch: SettleBatch, isRisky: boolean): Promise<void> {
     const { topic, api, isPrefetch = false } = this.#options;
-    const headers = isPrefetch ? { headers: FETCH_AHEAD } : {};
+    const headers = isPrefetch ? FETCH_AHEAD : this.#hooks.reportSlots?.();
     // A consumer waits for disk space, because dropping a settlement would repeat the job.
     const waitsForDisk = !isRisky && this.#hooks !== NO_HOOKS;
     const shouldRetry = ({ retryable, code }: RrmqError): boolean =>
       retryable || (waitsForDisk && code === 'disk-full');
-    const request = { ...settleRequest(topic, batch.text, batch.size), ...headers, shouldRetry };
+    const request = {
+      ...settleRequest(topic, batch.text, batch.size),
+      ...(headers && { headers }),
+      shouldRetry,
+    };
     try {
       const results = await api.pending.runUncounted({}, (scope) => api.send(request, scope));
       // The acks of a request share the limit on copies, so an ack is at fault only if it exceeds that limit alone.

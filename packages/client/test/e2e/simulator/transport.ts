@@ -62,10 +62,10 @@ class Connection extends Duplex {
   /** Each connection has its own constant latency, so its bytes stay in order but can overtake those of another. */
   readonly #latencyMs: number;
 
-  constructor(client: Process, server: Server) {
+  constructor(client: Process, server: Server, distanceMs: number) {
     super();
     [this.#client, this.#server] = [client, server.process];
-    this.#latencyMs = client.simulation.random.between(1, LATENCY_MS_MAX);
+    this.#latencyMs = distanceMs + client.simulation.random.between(1, LATENCY_MS_MAX);
     this.#server.after(this.#latencyMs, () => server.accept(this));
   }
 
@@ -138,6 +138,8 @@ export class SimulatedTransport implements TransportPort {
   onTraffic: TrafficListener = () => undefined;
   /** Whether an interim response silences its connection, as behind a proxy that mistakes it for the final one. */
   stallsAtInterims = false;
+  /** The time that new connections add in each direction. */
+  distanceMs = 0;
   readonly #process: Process;
   readonly #server: Server;
   readonly #responseTimeoutMs: number;
@@ -219,7 +221,7 @@ export class SimulatedTransport implements TransportPort {
     for (const each of pool) if (!each.isOpen) pool.delete(each);
     const connection =
       [...pool].find(({ exchange }) => exchange === undefined) ??
-      new Connection(this.#process, this.#server);
+      new Connection(this.#process, this.#server, this.distanceMs);
     pool.add(connection);
     const parser = new ResponseParser();
     const end: Exchange['end'] = (result) => {
