@@ -8,6 +8,7 @@ import pytest
 
 from rrmq._consuming import slots as slots_module
 from rrmq._consuming.consumer import TICK_SECONDS
+from rrmq._consuming.prefetch_size import PrefetchSize
 from rrmq._consuming.slots import Slots
 from rrmq._messages.delivery import Delivery
 
@@ -19,6 +20,7 @@ QUICK_SECONDS = 0.0001
 @dataclass
 class Controls:
     concurrency: int
+    prefetch: int | None = None
     reserved_slots: int = 0
     waiting_max: int = 1000
     is_paused: bool = False
@@ -54,6 +56,8 @@ def drain(
     while started < JOBS:
         if now >= response_at:
             slots.add([cast(Delivery, Job(now)) for _ in range(wanted)])
+            slots.prefetch_size.note_round_trip(ROUND_TRIP_SECONDS)
+            slots.prefetch_size.note_response(0)
             response_at = math.inf
         for job in [each for each, end in ends.items() if end <= now]:
             del ends[job]
@@ -65,7 +69,7 @@ def drain(
             ends[taken] = max(now + QUICK_SECONDS, 0 if is_durable else stalled_until)
         controls.waiting_max = 0 if is_durable and now < stalled_until else 1000
         if now >= tick_at:
-            ready += len(slots.shed(now))
+            ready += len(slots.shed(now, 30))
             tick_at = now + TICK_SECONDS
         if response_at == math.inf and (wanted := min(slots.count_wanted(may_prefetch=True), ready)) > 0:
             ready, deliveries, receives = ready - wanted, deliveries + wanted, receives + 1
@@ -74,11 +78,14 @@ def drain(
     return deliveries, receives
 
 
-@pytest.mark.parametrize("concurrency", [1, 20])
-def test_a_fast_worker_gets_large_batches(monkeypatch: pytest.MonkeyPatch, concurrency: int) -> None:
+# One handler buffers 200 of these jobs, and requests half of that at a time.
+@pytest.mark.parametrize(("concurrency", "receives_max"), [(1, 65), (20, 20)])
+def test_a_fast_worker_gets_large_batches(
+    monkeypatch: pytest.MonkeyPatch, concurrency: int, receives_max: int
+) -> None:
     deliveries, receives = drain(monkeypatch, concurrency, JOBS, 0)
     assert deliveries == JOBS
-    assert receives <= 20
+    assert receives <= receives_max
 
 
 def test_large_batches_return_after_one_stall(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,3 +100,28 @@ def test_a_worker_that_keeps_stalling_prefetches_less(
 ) -> None:
     deliveries, _ = drain(monkeypatch, concurrency, 150, JOBS, is_durable=is_durable)
     assert deliveries <= 1.5 * JOBS
+
+
+# `prefetch-size.test.ts` has the same table.
+@pytest.mark.parametrize(
+    ("trip_ms", "job_ms", "concurrency", "expected"),
+    [
+        (10, 4, 1, 7),
+        (10, 7, 20, 85),
+        (10, 50, 1, 0),
+        (1, 3, 1, 6),
+        (80, 50, 1, 5),
+        (80, 300, 1, 1),
+        (80, 5000, 1, 0),
+        (1000, 50, 1, 8),
+    ],
+)
+def test_a_worker_prefetches_three_round_trips_of_work(
+    trip_ms: int, job_ms: int, concurrency: int, expected: int
+) -> None:
+    size = PrefetchSize()
+    size.note_round_trip(trip_ms / 1000)
+    for index in range(101):
+        size.note_running(0, concurrency, index * job_ms / 1000)
+        size.note_running(concurrency, concurrency, index * job_ms / 1000)
+    assert size.estimate(100 * job_ms / 1000) == expected

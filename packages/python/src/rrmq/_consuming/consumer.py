@@ -9,6 +9,7 @@ from time import monotonic
 from typing import Any
 
 from .._common.call_shapes import check_options
+from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import Duration, to_ms
 from .._common.log import log
 from .._errors import RrmqError
@@ -23,6 +24,7 @@ from .isolation import get_isolation
 from .leases import Leases
 from .options import WorkerOptions
 from .outcomes import Outcomes
+from .prefetch_size import WAITING_SECONDS_MAX
 from .receiver import Receiver
 from .settler import Settler
 from .slots import Slots
@@ -46,6 +48,12 @@ def _check_count(name: str, count: object) -> int:
     if not isinstance(count, int) or count < 1:
         raise ValueError(f"{name} must be a positive integer, but it is {count!r}.")
     return count
+
+
+def _check_prefetch(count: object) -> int | None:
+    if count is None or (type(count) is int and 0 <= count <= MESSAGES_PER_CALL_MAX):
+        return count
+    raise ValueError(f"prefetch must be an integer from 0 to {MESSAGES_PER_CALL_MAX}, but it is {count!r}.")
 
 
 class Observer:
@@ -93,6 +101,7 @@ class Consumer:
         self.options = options
         self.parent = parent
         self.concurrency = _check_count("concurrency", options.get("concurrency", 1))
+        self.prefetch = _check_prefetch(options.get("prefetch"))
         self.reserved_slots = 0
         self.waiting_max = _check_count("max_waiting", options.get("max_waiting", waiting_default))
         self._shutdown_timeout = _to_limit(options.get("shutdown_timeout"))
@@ -125,9 +134,23 @@ class Consumer:
         job_timeout = _to_limit(options.get("job_timeout"))
         self._leases.set_job_timeout(min(job_timeout, self.observer.hard_timeout))
         self._job_timeout = JobTimeout(codec.name, job_timeout, slots, self.decide)
-        self._settler = Settler(transport, codec.name, self._forget, self._queue_hook)
+        self._settler = Settler(
+            transport,
+            codec.name,
+            self._forget,
+            self._queue_hook,
+            self._report_slots,
+            slots.prefetch_size.note_round_trip,
+        )
         self._receiver = Receiver(
-            transport, codec.name, slots, self._leases, self._settler, self._add, self._wants_jobs
+            transport,
+            codec.name,
+            slots,
+            self._leases,
+            self._settler,
+            self._add,
+            self._accepts_jobs,
+            self._end_poll,
         )
         self._outcomes = Outcomes(codec.name, self._settler, self.version, self._lock, self._notify)
         # Wakes the suspended jobs that need it when the worker stops. It takes a deadline.
@@ -313,6 +336,9 @@ class Consumer:
                     self._outcomes.progress.add(delivery)
 
     def needs_announcement(self, delivery: Delivery) -> bool:
+        # A job can wait in a fixed buffer for long, and may have been canceled since.
+        if self.prefetch and delivery.started_at - delivery.confirmed_at > WAITING_SECONDS_MAX:
+            return True
         return self._leases.needs_announcement(delivery)
 
     async def announce(self, delivery: Delivery) -> None:
@@ -464,21 +490,29 @@ class Consumer:
                 log.error("The worker for %r has stopped: %s", self.codec.name, error)
                 raise error
 
-    def _wants_jobs(self) -> bool:
+    def _accepts_jobs(self) -> bool:
         has_backlog = (
             self._outcomes.is_full or self.output.is_full or len(self._completions) >= COMPLETIONS_MAX
         )
-        return (
-            self._is_prepared and not (self.is_stopping or has_backlog) and self._receiver.count_wanted() > 0
-        )
+        return self._is_prepared and not (self.is_stopping or has_backlog or self._receiver.error)
+
+    def _report_slots(self) -> dict[str, str]:
+        return self._receiver.report_slots()
 
     async def _receive_all(self) -> None:
-        while True:
+        receiver = self._receiver
+        while receiver.is_busy or not (self.is_stopping or receiver.error):
+            self._changed.clear()
+            receiver.refill(POLL_SECONDS)
             self._plan_tick()
-            await self._wait_until(lambda: self.is_stopping or self._wants_jobs())
-            if self.is_stopping:
-                return
-            await self._receiver.poll(POLL_SECONDS)
+            await self._changed.wait()
+        if receiver.error:
+            raise receiver.error
+
+    def _end_poll(self) -> None:
+        # The next request starts before the settler wakes, so that it can carry the queued acks.
+        self._receiver.refill(POLL_SECONDS)
+        self._changed.set()
 
     def _add(self, deliveries: list[Delivery]) -> None:
         if deliveries:
@@ -515,7 +549,7 @@ class Consumer:
         with self._lock:
             for delivery in list(self._outcomes.progress):
                 self._outcomes.flush_progress(delivery)
-            for delivery in self._slots.shed(now):
+            for delivery in self._slots.shed(now, self.lease):
                 self.decide(Settlement(delivery, "release"))
             running = (each for each in self._slots.running if not each.is_decided)
             stopping = [*running, *self._slots.waiting] if self.is_stopping else []

@@ -19,6 +19,12 @@ class WorkerOptions(TypedDict, total=False):
 
     concurrency: int
     """The number of handlers that run at once. The default is 1."""
+    prefetch: int | None
+    """The number of jobs to buffer, from 0 to 1,000. Buffered jobs are unavailable to other workers.
+
+    By default, the buffer holds about three network round trips of work. With 0, and on a topic with a rate
+    or concurrency limit, the worker receives a job only when it can start that job.
+    """
     lease: Duration | None
     """How long a crashed worker keeps its jobs. The default is the topic's setting."""
     job_timeout: Duration | None

@@ -2,9 +2,12 @@
 
 import asyncio
 import json
+import math
+import os
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from time import monotonic
 
-from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import to_ms
 from .._common.json import Json
 from .._common.log import log
@@ -20,10 +23,39 @@ from .slots import Slots
 
 # The time between the interim responses of a held request. A shorter poll would time out between them.
 HOLD_SECONDS = 1
+# Requests for free slots overlap so that a slot waits about this long for the next request.
+SLOT_WAIT_SECONDS = 0.004
+# Below this round trip, the larger batches of a single request are worth the wait.
+OVERLAP_SECONDS_MIN = 0.012
+# Each overlapping request needs a connection.
+POLLS_MAX = 20
+# More requests would not help while one is this late, because the cluster is probably unavailable.
+OVERDUE_SECONDS = 0.25
 
 
 class _Unwanted(Exception):
-    """Cancels a held request, because the worker no longer has room for its jobs."""
+    """Cancels a held request, because it no longer describes the room that the worker has."""
+
+
+@dataclass(eq=False, slots=True)
+class _Poll:
+    """One receive request."""
+
+    wanted: int
+    # The number of the wanted jobs that could start at once.
+    slots: int
+    # The acks in the request, until the node has confirmed them.
+    acks: list[Settlement]
+    # How long the node waits for jobs.
+    wait: float
+    may_hold: bool
+    # Identifies the request to the leader, so that a settle request can raise `slots` and `wanted`.
+    id: str = field(default_factory=lambda: os.urandom(16).hex())
+    started_at: float = field(default_factory=monotonic)
+
+    @property
+    def may_wait(self) -> bool:
+        return self.wait > 0 or self.may_hold
 
 
 class Receiver:
@@ -35,9 +67,12 @@ class Receiver:
         leases: Leases,
         settler: Settler,
         on_received: Callable[[list[Delivery]], None],
-        wants_jobs: Callable[[], bool],
+        accepts_jobs: Callable[[], bool],
+        on_end: Callable[[], None],
     ) -> None:
-        self.is_busy = False
+        """`on_end` is called after each request."""
+        # The permanent error that has ended a request.
+        self.error: Exception | None = None
         # Whether the topic limits its concurrency or its rate.
         self.is_limited = False
         self._transport = transport
@@ -46,9 +81,11 @@ class Receiver:
         self._leases = leases
         self._settler = settler
         self._on_received = on_received
-        self._wants_jobs = wants_jobs
-        # The acks in the current request, until the node has confirmed them.
-        self._carried: list[Settlement] = []
+        self._accepts_jobs = accepts_jobs
+        self._on_end = on_end
+        self._polls: dict[_Poll, asyncio.Task[None]] = {}
+        # Whether the last response had all the jobs that were requested, which suggests a backlog.
+        self._was_full = False
         # Whether interim responses are known to arrive. Without them, a held request would delay its acks.
         self._gets_interims = False
         # Whether the last response emptied the topic with a few jobs, so that prefetching would gain nothing.
@@ -56,22 +93,86 @@ class Receiver:
         self._is_lease_reported = False
         self._is_outage_logged = False
 
-    def count_wanted(self) -> int:
-        with self._slots.lock:
-            if self._is_quiet and self._slots.count_wanted(may_prefetch=False) <= 0:
-                return 0
-            # A prefetched message would count toward the topic's limits.
-            return self._slots.count_wanted(may_prefetch=not self.is_limited)
+    @property
+    def is_busy(self) -> bool:
+        return bool(self._polls)
 
-    async def poll(self, wait: float) -> None:
-        """Receives one batch. Raises only if the error is permanent."""
-        self.is_busy = True
+    def refill(self, wait: float) -> None:
+        """Starts a request if the worker has room for jobs. A long poll takes `wait` seconds."""
+        if not self._accepts_jobs() or (self._polls and not self._may_overlap()):
+            return
+        wanted, slots = self._count_wanted()
+        if not (slots if self._polls else wanted):
+            return
+        may_wait = self._find_waiting() is None
+        may_hold = may_wait and wait >= HOLD_SECONDS and not self.is_limited
+        may_overlap = self._count_polls_max() > 1
+        may_carry = self._gets_interims if may_hold else may_overlap
+        acks = self._settler.lend(may_overlap=may_overlap) if may_carry else []
+        # A long poll would delay the results of the acks, but a held request reports them at once.
+        poll = _Poll(wanted, slots, acks, wait if may_wait and not acks else 0, may_hold)
+        self._polls[poll] = asyncio.create_task(self._run(poll, wait))
+
+    def report_slots(self) -> dict[str, str]:
+        """Adds the newly freed slots to a waiting request, and returns the header that tells the leader."""
+        poll = self._find_waiting()
+        if poll is None or not self._accepts_jobs():
+            return {}
+        _, slots = self._count_wanted(poll)
+        if slots <= poll.slots:
+            return {}
+        poll.slots = slots
+        poll.wanted = max(poll.wanted, slots)
+        return {"Prefer": f"slots={slots}, poll={poll.id}"}
+
+    def _find_waiting(self) -> _Poll | None:
+        return next((each for each in self._polls if each.may_wait), None)
+
+    def _count_polls_max(self) -> int:
+        round_trip = self._slots.prefetch_size.round_trip
+        return 1 if round_trip < OVERLAP_SECONDS_MIN else min(int(round_trip / SLOT_WAIT_SECONDS), POLLS_MAX)
+
+    def _may_overlap(self) -> bool:
+        """Returns whether free slots may get their own request, instead of waiting for a distant node."""
+        if len(self._polls) >= self._count_polls_max() or self._is_outage_logged:
+            return False
+        overdue_at = monotonic() - self._slots.prefetch_size.round_trip - OVERDUE_SECONDS
+        if any(each.started_at + each.wait < overdue_at for each in self._polls):
+            return False
+        # Even if no job is available, an ack makes room under a limit.
+        makes_room = self.is_limited and self._settler.count_lendable(may_overlap=True) > 0
+        return makes_room or self._was_full or self._find_waiting() is None
+
+    def _count_wanted(self, ending: _Poll | None = None) -> tuple[int, int]:
+        """Returns the size and the free slots of the next request, or of the one after `ending`."""
+        requested = sum(each.wanted for each in self._polls if each is not ending)
+        with self._slots.lock:
+            slots = self._slots.count_wanted(requested, may_prefetch=False)
+            # A prefetched message would count toward the topic's limits.
+            if self.is_limited or (self._is_quiet and not slots):
+                return slots, slots
+            wanted = self._slots.count_wanted(requested, may_prefetch=True)
+            return wanted, min(slots, wanted)
+
+    async def _run(self, poll: _Poll, wait: float) -> None:
         try:
-            await self._receive(wait)
+            await self._outlast_outage(poll, wait)
+        except Exception as error:
+            self.error = self.error or error
+        finally:
+            self._return_acks(poll, None)
+            del self._polls[poll]
+            self._on_end()
+
+    async def _outlast_outage(self, poll: _Poll, wait: float) -> None:
+        """Receives one batch. Raises only if the error is permanent."""
+        try:
+            await self._receive(poll, wait)
             self._is_outage_logged = False
         except RrmqError as error:
+            self._was_full = False
             # An ack may be the cause. If the request itself is at fault, the next one fails too.
-            if self._return_acks(None):
+            if self._return_acks(poll, None):
                 return
             if not is_outage(error):
                 raise
@@ -79,48 +180,53 @@ class Receiver:
                 log.warning("Cannot receive from %r, and will keep trying: %s", self._topic, error)
                 self._is_outage_logged = True
             await asyncio.sleep(wait / 2)
-        finally:
-            self._return_acks(None)
-            self.is_busy = False
 
-    async def _receive(self, wait: float) -> None:
+    async def _receive(self, poll: _Poll, wait: float) -> None:
+        size = self._slots.prefetch_size
+        needs_settings = self._leases.seconds == math.inf
         await self._leases.refresh()
-        with self._slots.lock:
-            slots = min(max(self._slots.count_free() - len(self._slots.buffer), 0), MESSAGES_PER_CALL_MAX)
-        wanted = max(self.count_wanted(), 1)
-        may_hold = wait >= HOLD_SECONDS and not self.is_limited
-        if may_hold and self._gets_interims:
-            self._carried = self._settler.lend()
-        # A long poll would delay the results of the acks, but a held request reports them at once.
-        options = {"max": wanted, "waitMs": 0 if self._carried else to_ms(wait)}
+        if needs_settings:
+            # The worker's room may have changed in the meantime, so the next request asks for the jobs.
+            return size.note_round_trip(monotonic() - poll.started_at)
+        wanted = poll.wanted
+        slots = poll.slots
+        options = {"max": wanted, "waitMs": to_ms(poll.wait)}
         if not (self._leases.follows_topic and self._is_lease_reported):
             options["leaseMs"] = to_ms(self._leases.seconds)
         body = encode(options)
-        if self._carried:
-            body = with_field(body, b"settle", b'{"ack":%b}' % encode_list(self._carried))
+        if poll.acks:
+            body = with_field(body, b"settle", b'{"ack":%b}' % encode_list(poll.acks))
 
         def on_interim(headers: Mapping[str, str]) -> bool:
             self._gets_interims, self._is_outage_logged = True, False
             if settled := headers.get("Rrmq-Settled"):
-                self._return_acks(expand_results({"settled": json.loads(settled)}))
+                self._return_acks(poll, expand_results({"settled": json.loads(settled)}))
             if "Rrmq-Ping" not in headers:
                 return False
-            if not self._wants_jobs() or self.count_wanted() < wanted:
+            room, free = self._count_wanted(poll)
+            # The leader can miss a report of free slots.
+            is_current = room > 0 and poll.slots <= free <= 2 * slots
+            if not (is_current and self._accepts_jobs()):
                 raise _Unwanted
             return True
 
         try:
-            preferences = f"return=minimal, bodies=raw, fetch=ahead, slots={slots}"
+            preferences = f"return=minimal, bodies=raw, fetch=ahead, slots={slots}, poll={poll.id}"
             if self._leases.timeout_preference:
                 preferences += f", {self._leases.timeout_preference}"
-            deliveries, reply = await self._send(body, preferences, wait, on_interim if may_hold else None)
+            deliveries, reply = await self._send(
+                body, preferences, wait, on_interim if poll.may_hold else None
+            )
         except _Unwanted:
             # The next request of the lane makes the node release any jobs that were on their way.
             deliveries, _ = await self._send(encode({"waitMs": 0}), "lease=none, fetch=ahead", wait, None)
             return self._on_received(deliveries)
-        self._return_acks(expand_results(reply))
+        self._return_acks(poll, expand_results(reply))
+        self._was_full = len(deliveries) >= wanted
+        with self._slots.lock:
+            size.note_response(monotonic() - poll.started_at if poll.may_wait else 0)
         self.is_limited = reply.get("limited", False)
-        self._is_quiet = len(deliveries) < min(wanted, slots + 1)
+        self._is_quiet = len(deliveries) < min(poll.wanted, poll.slots + 1)
         self._on_received(deliveries)
         self._is_lease_reported = "leaseMs" in reply
         if self._is_lease_reported:
@@ -140,9 +246,12 @@ class Receiver:
         )
         return parse_received(response)
 
-    def _return_acks(self, results: list[Json] | None) -> bool:
+    def _return_acks(self, poll: _Poll, results: list[Json] | None) -> bool:
         """Passes the carried acks back to the settler, and returns whether there were any."""
-        acks, self._carried = self._carried, []
+        acks = poll.acks
+        poll.acks = []
+        if acks and results:
+            self._slots.prefetch_size.note_round_trip(monotonic() - poll.started_at)
         if acks:
             self._settler.take_back(acks, results)
         return bool(acks)

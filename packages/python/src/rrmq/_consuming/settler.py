@@ -54,14 +54,23 @@ class Settler:
         topic: str,
         on_settled: Callable[[Delivery], None],
         start_hook: Callable[[Any, object], None],
+        report_slots: Callable[[], dict[str, str]],
+        on_round_trip: Callable[[float], None],
     ) -> None:
+        """`report_slots` returns the headers that report the slots that have become free."""
         self.unsent: deque[Settlement] = deque()
         self.wake = asyncio.Event()
         self._transport = transport
         self._topic = topic
         self._on_settled = on_settled
         self._start_hook = start_hook
-        self._is_sending = False
+        self._report_slots = report_slots
+        self._on_round_trip = on_round_trip
+        self._sending: list[Settlement] = []
+        # The number of acks that receive requests are carrying.
+        self._lent = 0
+        # Whether a receive request has failed with acks that have not been sent by themselves since.
+        self._has_returned = False
         # The time of each blocked ack's next attempt, or `None` while an attempt is under way.
         self._blocked: dict[Settlement, float | None] = {}
         self._is_closing = False
@@ -72,7 +81,7 @@ class Settler:
 
     @property
     def is_busy(self) -> bool:
-        return self._is_sending or bool(self.unsent)
+        return bool(self._sending or self._lent or self.unsent)
 
     def close(self) -> None:
         """Makes `run` return after it has tried each settlement one last time."""
@@ -86,31 +95,41 @@ class Settler:
                 if due is not None and (self._is_closing or due <= monotonic()):
                     self.unsent.append(each)
                     self._blocked[each] = None
-            if self._is_sending:
+            if self._lent:
                 await self.wake.wait()
             elif self.unsent:
-                self._is_sending = True
-                await self._send(self._take_batch())
-                self._is_sending = False
+                self._has_returned = False
+                self._sending = self._take_batch()
+                await self._send(self._sending)
+                self._sending = []
             elif self._is_closing:
                 return
             else:
                 await self.wake.wait()
 
-    def lend(self) -> list[Settlement]:
-        """Returns the acks that a receive request can carry. The caller must pass them to `take_back`."""
-        acks = [] if self._is_sending or len(self.unsent) > CARRIED_MAX else list(self.unsent.copy())
-        if any(
+    def count_lendable(self, *, may_overlap: bool) -> int:
+        """Returns how many acks a receive request can carry. `may_overlap` lets them overtake others."""
+        must_wait = (self._sending or self._lent) and not may_overlap
+        if must_wait or self._has_returned or len(self.unsent) > CARRIED_MAX:
+            return 0
+        acks = self.unsent.copy()
+        is_heavy = any(
             each.kind != "ack" or each.targets or len(each.item) > CARRIED_ITEM_BYTES_MAX for each in acks
-        ):
-            return []
-        self._is_sending |= bool(acks)
-        return [self.unsent.popleft() for _ in acks]
+        )
+        # A job's progress must arrive before its ack.
+        return 0 if is_heavy or any(each.kind == "progress" for each in self._sending) else len(acks)
+
+    def lend(self, *, may_overlap: bool) -> list[Settlement]:
+        """Returns the acks that a receive request can carry. The caller must pass them to `take_back`."""
+        count = self.count_lendable(may_overlap=may_overlap)
+        self._lent += count
+        return [self.unsent.popleft() for _ in range(count)]
 
     def take_back(self, acks: list[Settlement], results: list[Json] | None) -> None:
         """Handles the results of lent acks. Without results, the acks are sent again by themselves."""
-        self._is_sending = False
+        self._lent -= len(acks)
         if results is None:
+            self._has_returned = True
             self.unsent.extendleft(reversed(acks))
         else:
             for each, result in zip(acks, results, strict=True):
@@ -131,11 +150,12 @@ class Settler:
     async def _send(self, batch: list[Settlement]) -> None:
         groups = {kind: [each for each in batch if each.kind == kind] for kind in get_args(Kind)}
         lists = [b'"%b":%b' % (kind.encode(), encode_list(group)) for kind, group in groups.items() if group]
+        sent_at = monotonic()
         try:
             response = await self._transport.request(
                 topic_path(self._topic, "settle"),
                 b"{%b}" % b",".join(lists),
-                headers=self._transport.worker_header,
+                headers={**self._transport.worker_header, **self._report_slots()},
                 urgent=True,
             )
         except RrmqError as error:
@@ -155,6 +175,7 @@ class Settler:
                 await self._send(batch[: len(batch) // 2])
                 await self._send(batch[len(batch) // 2 :])
             return
+        self._on_round_trip(monotonic() - sent_at)
         ordered = (each for group in groups.values() for each in group)
         for each, result in zip(ordered, expand_results(response.json()), strict=True):
             if result.get("code") == "too-many-copies" and len(batch) > 1:

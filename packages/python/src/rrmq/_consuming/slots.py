@@ -1,6 +1,5 @@
 """Decides when each received job may run, and how many jobs are worth prefetching."""
 
-import math
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -9,19 +8,14 @@ from typing import Protocol
 
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._messages.delivery import Delivery
-
-# The worker prefetches this much work, and returns messages that no handler has started in time.
-PREFETCH_SECONDS = 0.2
-BUFFERED_SECONDS_MAX = 0.5
-PREFETCH_GROWTH = 8
-# After the worker has returned messages, each finished job lets it prefetch only this much more.
-PREFETCH_REGROWTH = 0.25
+from .prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
 
 
 class Controls(Protocol):
     """The settings that can change while a worker runs."""
 
     concurrency: int
+    prefetch: int | None
     reserved_slots: int
     waiting_max: int
     is_paused: bool
@@ -44,11 +38,7 @@ class Slots:
         self._controls = controls
         self._on_return = on_return
         self._available = threading.Condition(self.lock)
-        self._mean_seconds = 0.0
-        # The number of jobs in the mean. It starts again from 0 when the worker has prefetched too much.
-        self._samples = 0
-        # Without this limit, a worker that stalls between bursts would fetch the same messages repeatedly.
-        self._ahead_max = math.inf
+        self.prefetch_size = PrefetchSize()
 
     @property
     def is_closed(self) -> bool:
@@ -60,13 +50,17 @@ class Slots:
             return 0
         return max(self._controls.concurrency - self._controls.reserved_slots - len(self.running), 0)
 
-    def count_wanted(self, *, may_prefetch: bool) -> int:
-        """Returns how many jobs the worker should receive now."""
-        useful = int(self._controls.concurrency * PREFETCH_SECONDS / max(self._mean_seconds, 1e-6))
-        allowed = int(min(self._samples * PREFETCH_GROWTH, self._ahead_max, MESSAGES_PER_CALL_MAX))
-        ahead = min(useful, allowed) if may_prefetch else 0
-        surplus = len(self.buffer) - self.count_free()
-        return 0 if self.is_closed or surplus > ahead // 2 else min(ahead - surplus, MESSAGES_PER_CALL_MAX)
+    def count_wanted(self, requested: int = 0, *, may_prefetch: bool) -> int:
+        """Returns how many jobs the worker should receive now, besides those that it has `requested`."""
+        free = self.count_free()
+        size = free
+        fixed = self._controls.prefetch
+        if may_prefetch and not self.is_closed:
+            size = free + self.prefetch_size.estimate(monotonic()) if fixed is None else fixed or free
+        size = min(size, free + MESSAGES_PER_CALL_MAX)
+        reserved = len(self.buffer) + requested
+        is_worthwhile = reserved < free or 2 * reserved <= size
+        return min(max(size - reserved, 0), MESSAGES_PER_CALL_MAX) if is_worthwhile else 0
 
     def add(self, deliveries: list[Delivery]) -> None:
         self.buffer += deliveries
@@ -81,6 +75,7 @@ class Slots:
         delivery = self.buffer.popleft()
         delivery.started_at = monotonic()
         self.running.add(delivery)
+        self.prefetch_size.note_running(len(self.running), controls.concurrency, delivery.started_at)
         return delivery
 
     def request(self, delivery: Delivery) -> bool:
@@ -93,10 +88,7 @@ class Slots:
         self._returning.pop(delivery, None)
         if delivery in self.running:
             self.running.remove(delivery)
-            seconds = monotonic() - delivery.started_at
-            self._samples = min(self._samples + 1, MESSAGES_PER_CALL_MAX)
-            self._ahead_max += PREFETCH_REGROWTH
-            self._mean_seconds += (seconds - self._mean_seconds) / self._samples
+            self.prefetch_size.note_running(len(self.running), self._controls.concurrency, monotonic())
         self.fill()
 
     def fill(self) -> None:
@@ -108,19 +100,23 @@ class Slots:
             self.running.add(delivery)
             # The job timeout starts again.
             delivery.started_at = monotonic()
+            self.prefetch_size.note_running(len(self.running), self._controls.concurrency, monotonic())
             self._on_return(delivery)
             delivery.note_change()
         if self.buffer:
             self._available.notify(self.count_free())
 
-    def shed(self, now: float) -> list[Delivery]:
+    def shed(self, now: float, lease: float) -> list[Delivery]:
         """Removes and returns the prefetched jobs that another worker should get."""
         controls, shed = self._controls, []
         idle = 0 if controls.is_stopping else self.count_free()
-        is_stale = self.buffer and now - self.buffer[0].confirmed_at > BUFFERED_SECONDS_MAX
+        # A fixed buffer stays as long as its leases are safe, because the worker does not extend them.
+        limit = lease / 2 if controls.prefetch else WAITING_SECONDS_MAX
+        is_stale = self.buffer and now - self.buffer[0].confirmed_at > limit
         while len(self.buffer) > idle and (is_stale or controls.is_stopping or controls.is_paused):
             shed.append(self.buffer.pop())
-            self._samples, self._ahead_max = 0, controls.concurrency
+        if shed and is_stale:
+            self.prefetch_size.note_surplus(controls.concurrency)
         if controls.is_stopping:
             self._available.notify_all()
         return shed
