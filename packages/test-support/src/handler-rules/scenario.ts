@@ -17,7 +17,7 @@ const settings = z.custom<TopicSettings>();
 const options = z
   .strictObject({
     concurrency: z.number(),
-    /** Python has no such option. It prefetches after it has seen a quick job. */
+    /** The Python worker ignores this, and prefetches after it has seen a quick job. */
     prefetch: z.number(),
     leaseMs: z.number(),
     jobTimeoutMs: z.number(),
