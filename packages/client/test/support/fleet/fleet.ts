@@ -69,7 +69,7 @@ export function runFleet(workload: Workload): Promise<Outcome> {
       while (!isDone()) await simulation.main.sleep(10);
     };
     for (const worker of workers.keys())
-      startWorker(cluster, workload, worker, { runs, onCompleted: () => void unfinished-- });
+      startWorker(cluster, workload, worker, { runs, onCompleted: () => unfinished-- });
     await simulation.main.sleep(500);
     if (warmUp !== undefined) await publish(warmUp.jobs, warmUp.jobMs, true).then(finish);
     await simulation.main.sleep(restMs);
