@@ -48,7 +48,12 @@ def test_a_batch_goes_to_slots_that_became_free_during_a_poll(
 def test_a_worker_without_prefetching_holds_only_its_running_job(cluster: Cluster, topic: rrmq.Topic) -> None:
     topic.publish_many(range(40))
     ready: list[int] = []
-    topic.start(lambda job: job.body == 20 and ready.append(cluster.stats(topic.name)["ready"]), prefetch=0)
+
+    def handle(job: rrmq.Job[int]) -> None:
+        if job.body == 20:
+            ready.append(cluster.stats(topic.name)["ready"])
+
+    topic.start(handle, prefetch=0)
     assert until(lambda: ready) == [19]
 
 
