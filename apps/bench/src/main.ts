@@ -5,6 +5,9 @@ const [role] = process.argv.slice(2);
 if (role === 'worker') {
   const { serveJobs } = await import('./load/jobs.ts');
   serveJobs();
+} else if (role === 'fleet-worker') {
+  const { runFleetWorker } = await import('./fleet/fleet-worker.ts');
+  await runFleetWorker(process.argv[3] ?? '');
 } else if (role === 'proxied-node') {
   const { runProxiedNode } = await import('./cluster/links.ts');
   await runProxiedNode();

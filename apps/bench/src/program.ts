@@ -3,6 +3,7 @@ import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
+import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
 import { IMPORT_FLAGS, runImports } from './import-start.ts';
 import { KEYS_FLAGS, runKeys } from './keys.ts';
 import { MEMORY_FLAGS, runMemory } from './memory.ts';
@@ -31,6 +32,7 @@ export function createProgram(): Command {
   };
   add('report', 'Measure every figure on the performance page', REPORT_FLAGS, runReport);
   add('compare', 'Compare RRMQ with BullMQ and NATS', COMPARE_FLAGS, runCompare);
+  add('fleet', 'Compare how RRMQ and BullMQ spread jobs across workers', FLEET_FLAGS, runFleet);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);

@@ -27,6 +27,7 @@ const SECTIONS = {
   memory: 'memory',
   import: 'import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
+  fleet: 'fleet',
   steps: 'steps --rounds 5 --warm-up-seconds 20',
   output: 'output',
   python: 'python --rounds 7',
@@ -41,7 +42,7 @@ const SECTIONS = {
 export const REPORT_FLAGS = {
   sections: flag.names('Sections to measure', namesOf(SECTIONS)).or(namesOf(SECTIONS)),
   from: flag.path(
-    'Path to a built checkout of another RRMQ commit, which compare, import, keys and steps also measure',
+    'Path to a built checkout of another RRMQ commit, which compare, fleet, import, keys and steps also measure',
   ),
 };
 
@@ -54,7 +55,9 @@ export async function runReport(
     const line = SECTIONS[section];
     run.print(`## ${section}: pnpm bench ${line}`);
     const before =
-      from !== undefined && /^(?:compare|import|keys|steps)\b/.test(line) ? ['--from', from] : [];
+      from !== undefined && /^(?:compare|fleet|import|keys|steps)\b/.test(line)
+        ? ['--from', from]
+        : [];
     const args = [
       process.argv[1] ?? '',
       ...line.split(' '),

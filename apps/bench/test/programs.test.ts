@@ -104,6 +104,20 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('fleet measures each kind of workload beside the ideal schedule', async () => {
+    const work = [
+      '--work=blocking-concurrent,urgent,pause,distant-limited',
+      '--systems=javascript',
+    ];
+    const { code, output } = await run(['fleet', ...work, '--nodes=1', `--directory=${data}`]);
+    expect(output).toMatch(/^blocking-concurrent +time ÷ ideal +[1-9][\d.]* +1$/m);
+    expect(output).toMatch(/^urgent +median wait, ms +[\d,.]+ +7\.96$/m);
+    expect(output).toMatch(/^pause +jobs started +\d+ +0$/m);
+    expect(output).toMatch(/^distant-limited +time ÷ ideal +[1-9][\d.]* +1$/m);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
   it('import times the SDK and BullMQ', async () => {
     const { code, output } = await run(['import', '--rounds=1', `--directory=${data}`]);
     expect(output).toMatch(/^RRMQ +[\d,.]+ +1 .*\nBullMQ +\d/m);

@@ -16,17 +16,21 @@ import { untilAborted } from '../waiting.ts';
 
 // BullMQ cannot be bundled, because it loads optional drivers and a native MessagePack module at runtime.
 const load = createRequire(import.meta.url);
-const { Queue, QueueEvents, Worker } = load('bullmq') as typeof BullMq;
+const bullmq = load('bullmq') as typeof BullMq;
+export const { Queue, Worker } = bullmq;
 const { Redis } = load('ioredis') as typeof IoRedis;
 
 /** Default number of jobs that a worker runs at once. BullMQ's guide suggests 100 to 300 for jobs that barely use the CPU. */
 const CONCURRENCY = 300;
 
+export const connectRedis = (port: number): IoRedis.Redis =>
+  new Redis(port, '127.0.0.1', { maxRetriesPerRequest: null });
+
 /** Opens a BullMQ queue that removes completed jobs, as RRMQ removes acked messages, unless the target keeps results. */
 export async function openBullmq(target: ClientTarget): Promise<QueueClient> {
   const { ports, topic, concurrency = CONCURRENCY, jobName = topic } = target;
   const messages = messagesOf(target.messages);
-  const connection = new Redis(ports[0] ?? 0, '127.0.0.1', { maxRetriesPerRequest: null });
+  const connection = connectRedis(ports[0] ?? 0);
   const defaultJobOptions = { removeOnComplete: target.retained ?? !target.keepsResults };
   const queue = new Queue<JobData>(topic, { connection, defaultJobOptions });
   // Each waiting caller adds a listener.
@@ -41,7 +45,7 @@ export async function openBullmq(target: ClientTarget): Promise<QueueClient> {
     publish: add,
     publishAndWait: async (): Promise<unknown> => {
       // The default position, `$`, could miss a job that finishes before the first read of the event stream.
-      events ??= new QueueEvents(topic, { connection, lastEventId: `${Date.now() - 1}-0` });
+      events ??= new bullmq.QueueEvents(topic, { connection, lastEventId: `${Date.now() - 1}-0` });
       return (await add()).waitUntilFinished(events);
     },
     consume: async (handled, signal) => {
