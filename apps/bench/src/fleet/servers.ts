@@ -1,5 +1,6 @@
 // Gives RRMQ and BullMQ one interface for the producer of the fleet benchmark.
 import { Cluster } from '../cluster/cluster.ts';
+import { urlOf } from '../cluster/server-process.ts';
 import { startRedis } from '../compare/redis.ts';
 import { times } from '../figures.ts';
 import { loadConnect } from '../load/queue-client.ts';
@@ -52,7 +53,7 @@ export async function startBullmq(parent: Run): Promise<CreateQueue> {
     run.defer(() => queue.close().then(() => connection.quit()));
     if (limit !== undefined) await queue.setGlobalConcurrency(limit);
     return {
-      urls: [server.url],
+      urls: [urlOf(server.port)],
       publish: (count, data) => {
         // In BullMQ, a job with a priority would wait for all jobs that have none.
         const opts = { removeOnComplete: true, lifo: data.label === 'urgent' };
