@@ -107,8 +107,8 @@ export const BURST_MAX = 100_000;
  */
 export const SUBSCRIPTIONS_MAX = 100;
 /**
- * Maximum number of fan-out copies that one publish can create. Creating copies blocks the event loop, and each copy
- * with a key, delay or time to live takes 5 to 10 µs.
+ * Maximum number of fan-out copies that one publish can create. Later entries wait for the copies,
+ * and each copy with a key, delay or time to live takes 5 to 10 µs.
  */
 export const COPIES_MAX = 10_000;
 /** Each copy stores its own attributes, so every 1,024 bytes of attributes count as an extra copy toward `COPIES_MAX`. */
@@ -265,6 +265,8 @@ interface Charges {
 export interface Budget {
   /** The work spent on subscription patterns, if any. See `MATCH_WORK_MAX`. */
   matchWork?: number;
+  /** The messages that count toward the entry's slices, if any. See `lifecycle/slices.ts`. */
+  slicedMessages?: number;
   /** With `countedCopies`, the part of `charges` that went to copies which subscribers could not accept. */
   overflowBytes?: number;
   readonly limits: BudgetLimits;

@@ -25,6 +25,7 @@ import { estimateUncountedBytes } from './compat/earlier-data.ts';
 import { findLostLeases, leaseEndsAt } from './lifecycle/lease.ts';
 import { obstaclesViewOf } from './lifecycle/obstacles.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
+import { type Sliced, finishSlices } from './lifecycle/slices.ts';
 import { toHistoryId } from './message/lease-token.ts';
 import type * as View from './views/queue-view.ts';
 import { createRelationsView } from './state/jobs/relations.ts';
@@ -112,12 +113,39 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   apply(command: Buffer, at: LogTime, index: LogIndex, isAwaited = true): QueueResult {
+    return finishSlices(this.applyInSlices(command, at, index, isAwaited));
+  }
+
+  /** Works like `apply`, but pauses if the command changes many messages. See `isPartlyApplied`. */
+  *applyInSlices(
+    command: Buffer,
+    at: LogTime,
+    index: LogIndex,
+    isAwaited = true,
+  ): Sliced<QueueResult> {
+    const opened = this.#get();
+    const before = this.reached;
     const state = this.#advance(at, index);
     state.isAwaited = state.isResultRead = isAwaited;
-    const result = applyCommand(state, command);
+    const slices = applyCommand(state, command);
+    let slice = slices.next();
+    for (; slice.done !== true; slice = slices.next()) {
+      opened.lastWhole = before;
+      // Reads differ between nodes, so they must not be able to spend the entry's budget.
+      const { budget } = state;
+      state.budget = newBudget(state.budgetLimits, state.version);
+      yield;
+      state.budget = budget;
+    }
+    opened.lastWhole = undefined;
+    const result = slice.value;
     hashResult(state.hash, index, result);
     state.recentHashes.note(index, state.hash.value);
     return result;
+  }
+
+  get isPartlyApplied(): boolean {
+    return this.#opened?.lastWhole !== undefined;
   }
 
   termStart(at: LogTime, gapMs: number, index: LogIndex): void {
@@ -155,6 +183,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   async flush(logged?: Promise<void>): Promise<LogIndex> {
     assert(this.#flushing === undefined, 'only one flush may run at a time');
+    assert(!this.isPartlyApplied, 'a flush must not include a part of an entry');
     if (this.#state().index === this.#flushedIndex) return this.#flushedIndex;
     const bytes = this.dirtyBytes;
     const done = this.#flush(logged);
@@ -200,7 +229,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   /** An integer below 2^53 that is the same on every node with the same `appliedIndex`. */
   get stateHash(): number {
-    return this.#state().hash.value;
+    return this.#get().lastWhole?.hash ?? this.#state().hash.value;
   }
 
   get reached(): AppliedState {
@@ -241,7 +270,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   get appliedIndex(): LogIndex {
-    return logIndex(this.#state().index);
+    return this.#get().lastWhole?.index ?? logIndex(this.#state().index);
   }
 
   get time(): number {
@@ -496,6 +525,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   #advance(at: LogTime, index: LogIndex): QueueState {
     const state = this.#state();
+    assert(!this.isPartlyApplied, 'the previous entry must be fully applied');
     assert(index > state.index, 'entries must be applied in order, exactly once');
     assert(at >= state.at, 'log time must never decrease');
     state.index = index;
@@ -511,6 +541,8 @@ interface Opened {
   readonly state: QueueState;
   readonly sweeper: Sweeper;
   readonly indexer: DelayIndexer;
+  /** The index and hash of the previous entry, while an entry is partly applied. */
+  lastWhole?: AppliedState | undefined;
 }
 
 /** Opens a generation of the store and loads its state. Throws if the state needs a newer cluster version. */

@@ -284,7 +284,7 @@ const BUGS: readonly Mutant[] = [
         file: SETTLE,
         find: 'settled.push(lateOutcomeOf(late(one), item.action));',
         replace:
-          'if (item.publish && late(one) === undefined) new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(late(one), item.action));',
+          'if (item.publish && late(one) === undefined) yield* new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(late(one), item.action));',
       },
     ],
   },
@@ -296,7 +296,7 @@ const BUGS: readonly Mutant[] = [
         file: SETTLE,
         find: 'settled.push(lateOutcomeOf(late(one), item.action));',
         replace:
-          'if (item.publish && late(one) === SettledAs.ack) new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(late(one), item.action));',
+          'if (item.publish && late(one) === SettledAs.ack) yield* new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(late(one), item.action));',
       },
     ],
   },
@@ -318,7 +318,7 @@ const BUGS: readonly Mutant[] = [
         file: FOLLOW_UPS,
         find: 'if (refusal !== undefined) return refusal;\n    this.#copies = copies;',
         replace:
-          'if (refusal !== undefined) {\n addAllWithCopies(state, allRoutes.slice(0, 1));\n return refusal;\n }',
+          'if (refusal !== undefined) {\n yield* addAllWithCopies(state, allRoutes.slice(0, 1));\n return refusal;\n }',
       },
     ],
   },

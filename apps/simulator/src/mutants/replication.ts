@@ -219,9 +219,9 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'raft/src/driver/applier.ts',
-        find: 'return machine.apply(',
+        find: 'this.#slices ??=',
         replace:
-          'Reflect.set(globalThis, "localMs", this.#options.clock.wallMs());\n      return machine.apply(',
+          'Reflect.set(globalThis, "localMs", this.#options.clock.wallMs());\n      this.#slices ??=',
       },
       USE_LOCAL_CLOCK,
     ],

@@ -157,7 +157,7 @@ const BUGS: readonly Mutant[] = [
         file: FAN_OUT,
         find: 'const { code, topic } = refusal;',
         replace:
-          'const { code, topic } = refusal;\n    const before = shares.slice(0, shares.findIndex((each) => each.topic === topic));\n    for (const share of before.slice(1)) addShare(state, share, startPublication(state, routes, run));',
+          'const { code, topic } = refusal;\n    const before = shares.slice(0, shares.findIndex((each) => each.topic === topic));\n    for (const share of before.slice(1)) yield* addShare(state, share, startPublication(state, routes, run));',
       },
     ],
   },

@@ -30,7 +30,7 @@ const WAKE_MS_MAX = 5;
 
 /** Wakes the long polls and streams for jobs and flows. The queue reports changes only while a request is waiting. */
 export class OutcomeWaits {
-  readonly #queue: Pick<QueueView, 'watchOutcomes'>;
+  readonly #queue: Pick<QueueView, 'watchOutcomes' | 'isPartlyApplied'>;
   readonly #limits: HttpLimits;
   /** For each open request, the callback that ends it when the node stops. */
   readonly #requests = new Set<() => void>();
@@ -59,7 +59,7 @@ export class OutcomeWaits {
     all: () => this.#all.forEach((_, wait) => this.schedule(wait)),
   };
 
-  constructor(queue: Pick<QueueView, 'watchOutcomes'>, limits: HttpLimits) {
+  constructor(queue: Pick<QueueView, 'watchOutcomes' | 'isPartlyApplied'>, limits: HttpLimits) {
     this.#queue = queue;
     this.#limits = limits;
   }
@@ -135,6 +135,11 @@ export class OutcomeWaits {
   }
 
   #wake(): void {
+    if (this.#queue.isPartlyApplied === true && this.#changed.size > 0) {
+      // The entry's slices keep the event loop running, unless the node has abandoned them.
+      setImmediate(() => this.#wake()).unref();
+      return;
+    }
     const untilMs = performance.now() + WAKE_MS_MAX;
     for (const wait of this.#changed) {
       this.#changed.delete(wait);

@@ -65,6 +65,11 @@ export function readState(call: Call, endsMs: number, read: () => void): undefin
 function readNow(call: Call, endsMs: number, read: () => void): void {
   call.respond(call.recheckAccess());
   if (call.isDone) return;
+  if (call.node.queue.isPartlyApplied === true) {
+    // The entry's slices keep the event loop running, unless the node has abandoned them.
+    setImmediate(() => readState(call, endsMs, read)).unref();
+    return;
+  }
   try {
     read();
   } catch (error) {

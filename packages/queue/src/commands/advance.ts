@@ -7,6 +7,7 @@ import { expire } from '../lifecycle/dead-letter.ts';
 import { endLeases } from '../lifecycle/lease.ts';
 import { keyReviewRunner, reviewKeyRate } from '../lifecycle/key-review.ts';
 import { pendingTimingOf } from '../lifecycle/reruns.ts';
+import { type Sliced, endsSlice } from '../lifecycle/slices.ts';
 import { endDelay, leaveState } from '../lifecycle/transitions.ts';
 import { type Budget, hasBudget } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
@@ -52,10 +53,10 @@ export const taskRunners: readonly TaskRunner[] = [
 const OBSOLETE_MAX = 1000;
 
 /** Performs due work in the order specified in `docs/internals/queue-rules.md#order-of-timed-work`. */
-function advance(state: QueueState): QueueResult {
+function* advance(state: QueueState): Sliced<QueueResult> {
   const { budget } = state;
   endLeases(state, budget);
-  applyDueItems(state, budget);
+  yield* applyDueItems(state, budget);
   forgetRequests(state, budget);
   runFlowTasks(state);
   enforceRetention(state);
@@ -63,7 +64,7 @@ function advance(state: QueueState): QueueResult {
   for (const topic of inCreationOrder(state.busy)) {
     if (!hasBudget(budget)) break;
     for (const runner of taskRunners) {
-      if (hasBudget(budget) && runner.isRunning(topic)) runner.step(state, topic);
+      if (hasBudget(budget) && runner.isRunning(topic)) yield* runner.step(state, topic) ?? [];
     }
   }
   countEarlierFlows(state);
@@ -101,7 +102,7 @@ export function nextDue(
   return known.length === 0 ? undefined : Math.min(...known);
 }
 
-function applyDueItems(state: QueueState, budget: Budget): void {
+function* applyDueItems(state: QueueState, budget: Budget): Sliced<void> {
   let obsolete = 0;
   while (hasBudget(budget) && obsolete < OBSOLETE_MAX) {
     const first = firstDue(state);
@@ -113,6 +114,7 @@ function applyDueItems(state: QueueState, budget: Budget): void {
     else {
       budget.bytes += applyDueItem(state, topic, row);
       budget.left -= 1;
+      if (row.item.kind !== DueKind.dedup && endsSlice(state)) yield;
     }
   }
 }

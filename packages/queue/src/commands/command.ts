@@ -1,5 +1,6 @@
 import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import { NotInLog } from '@rrmq/raft';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt, VersionUnsupported } from '../store/store-map.ts';
@@ -82,7 +83,7 @@ export function commandVersion(command: Command): number {
  * Applies an encoded command, or rejects it if it is malformed. The caller must first set `state.index` and `state.at`
  * from the log entry. Throws `StoreCorrupt`, `LogCorrupt`, `StateDiverged` or `VersionUnsupported`.
  */
-export function applyCommand(state: QueueState, bytes: Buffer): QueueResult {
+export function* applyCommand(state: QueueState, bytes: Buffer): Sliced<QueueResult> {
   const command = decodeCommand(bytes);
   if (command === undefined) return rejectUndecodable(state, bytes);
   // A release of the current version cannot decode a newer command, so every release must reject that command.
@@ -92,7 +93,7 @@ export function applyCommand(state: QueueState, bytes: Buffer): QueueResult {
   if (state.restore !== undefined && !definition.worksDuringRestore) return refused('restoring');
   state.command = bytes;
   try {
-    const result = COMMANDS.apply(state, command);
+    const result = yield* COMMANDS.apply(state, command);
     addDeadCopies(state);
     return result;
   } catch (error) {

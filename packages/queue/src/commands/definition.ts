@@ -4,6 +4,7 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
 import { type Fields, struct } from '../bytes/layout.ts';
 import { finishFlowTasks } from '../lifecycle/flow-tasks.ts';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
@@ -37,8 +38,11 @@ export interface CommandDefinition<Given extends Kinded, Decoded = Given> {
   encode(command: Given): Buffer;
   /** Decodes the fields after the header. Marks the reader as failed on malformed input. */
   read(from: ByteReader, flags: number): Decoded;
-  apply(state: QueueState, command: Decoded): QueueResult;
+  apply(state: QueueState, command: Decoded): Applied;
 }
+
+/** A command that can take long returns its work in slices. */
+type Applied = QueueResult | Sliced<QueueResult>;
 
 interface Kinded {
   readonly kind: string;
@@ -85,9 +89,9 @@ export function defineCommand<Given extends Kinded>(
 
 /** Wraps a handler so that it receives the command's topic. Rejects the command if the topic does not exist. */
 export function onTopic<Decoded extends { readonly topic: string }>(
-  apply: (state: QueueState, topic: Topic, command: Decoded) => QueueResult,
+  apply: (state: QueueState, topic: Topic, command: Decoded) => Applied,
 ) {
-  return (state: QueueState, command: Decoded): QueueResult => {
+  return (state: QueueState, command: Decoded): Applied => {
     const topic = state.topics.get(command.topic);
     if (topic === undefined) return refused('unknown-topic');
     topic.rates.note(state.at, topic.counters);
@@ -120,11 +124,15 @@ export class CommandTable<Given extends Kinded, Decoded> {
   }
 
   /** Applies a decoded command. */
-  apply(state: QueueState, command: Decoded & { readonly kind: Given['kind'] }): QueueResult {
+  *apply(
+    state: QueueState,
+    command: Decoded & { readonly kind: Given['kind'] },
+  ): Sliced<QueueResult> {
     const definition = this.get(command.kind);
     const mustWait = has(state, 'finalOutcomes') && definition.selectsByState?.(command) === true;
     if (mustWait && !finishFlowTasks(state)) return refused('dependents-pending');
-    return definition.apply(state, command);
+    const applied = definition.apply(state, command);
+    return 'ok' in applied ? applied : yield* applied;
   }
 
   /** Returns whether the header names a command format or kind that is not in this table. */

@@ -1,5 +1,6 @@
 import { addAllWithCopies, copyStepsOf, mayMatchPatterns, routesOf } from '../lifecycle/fan-out.ts';
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { COPIES_MAX } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { FollowUpRefusal } from '../results/result.ts';
@@ -19,11 +20,11 @@ export class FollowUps {
   }
 
   /** Publishes all follow-ups of one ack, or returns why it published none. */
-  publish(
+  *publish(
     source: Topic,
     sequence: number,
     followUps: readonly DecodedFollowUp[],
-  ): FollowUpRefusal | undefined {
+  ): Sliced<FollowUpRefusal | undefined> {
     const state = this.#state;
     const inherit = inheritSchedule(state, source, sequence);
     const byTopic = new Map<Topic, IncomingMessage[]>();
@@ -48,7 +49,7 @@ export class FollowUps {
     );
     const copies = allRoutes.reduce((sum, routes) => sum + copyStepsOf(routes), this.#copies);
     if (copies > COPIES_MAX || !mayMatchPatterns(state, matchWork)) return 'too-many-copies';
-    const refusal = addAllWithCopies(state, allRoutes);
+    const refusal = yield* addAllWithCopies(state, allRoutes);
     if (refusal !== undefined) return refusal;
     this.#copies = copies;
     for (const { topic, found } of publishes) applyDuplicates(state, topic, found);

@@ -1,5 +1,6 @@
 import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
 import type { StoredRequest } from '../views/queue-view.ts';
 import { type Success, decodeResult, encodeResult } from '../results/result-encoding.ts';
@@ -85,14 +86,14 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
 };
 
 /** Applies the inner command unless its idempotency key has a stored result. Only successful results are stored. */
-function applyOnce(state: QueueState, once: DecodedOnce): QueueResult {
+function* applyOnce(state: QueueState, once: DecodedOnce): Sliced<QueueResult> {
   const { at, requests } = state;
   const { key, command, bytes, request, resultBytes = state.budget.limits.resultBytes } = once;
   const known = requests.find({ key, command: bytes, request, at });
   if (known === 'key-reused') return refused(known);
   if (known !== undefined) return decodeStored(key, known);
   state.isResultRead = true;
-  const result = PLAIN_COMMANDS.apply(state, command);
+  const result = yield* PLAIN_COMMANDS.apply(state, command);
   if (!result.ok) return result;
   const stored = encodeResult(result);
   const isCounted = has(state, 'boundedResults') && hasLargeResult(command);

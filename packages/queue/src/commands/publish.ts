@@ -5,6 +5,7 @@ import { BytePiece } from '../bytes/byte-writer.ts';
 import { freeCapacity } from '../lifecycle/eviction.ts';
 import { addWithCopies, makesTooManyCopies, routesOf } from '../lifecycle/fan-out.ts';
 import { loadOf } from '../lifecycle/capacity.ts';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { addMessage, addRun } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
 import { type IncomingMessage, decodedOf, plainMessage } from '../message/incoming-message.ts';
@@ -66,7 +67,7 @@ function publishFeature(command: Publish | DecodedPublish): Feature {
   return messagesFeature(messages);
 }
 
-function publish(state: QueueState, topic: Topic, command: DecodedPublish): QueueResult {
+function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sliced<QueueResult> {
   assert(command instanceof ReadPublish, 'a publish command must come from `readPublish`');
   const { producer } = command;
   const { number: topicNumber } = topic;
@@ -93,8 +94,8 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   const firstSequence = topic.lastSequence + 1;
   if (count > 0) {
     const refusal = forwards
-      ? addWithFanOut(state, topic, added, command.run)
-      : addToTopic(state, topic, added, run);
+      ? yield* addWithFanOut(state, topic, added, command.run)
+      : yield* addToTopic(state, topic, added, run);
     if (refusal !== undefined) return refusal;
   }
   applyDuplicates(state, topic, found);
@@ -111,14 +112,14 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
  * Adds messages to a topic that has no subscribers. Pass the messages either individually in `messages` or as a batch
  * in `run`.
  */
-function addToTopic(
+function* addToTopic(
   state: QueueState,
   topic: Topic,
   messages: readonly IncomingMessage[],
   run: NewRun | undefined,
-): Refused | undefined {
+): Sliced<Refused | undefined> {
   noteIfEmpty(topic);
-  const refusal = freeCapacity(state, topic, run?.bodies ?? loadOf(messages));
+  const refusal = yield* freeCapacity(state, topic, run?.bodies ?? loadOf(messages));
   if (refusal !== undefined) return refused(refusal);
   if (run !== undefined) addRun(state, topic, run);
   for (const message of messages) addMessage(state, topic, message);
@@ -126,16 +127,16 @@ function addToTopic(
 }
 
 /** Adds the messages to a topic and its subscribers. If the messages were published as a batch, `run` is that batch. */
-function addWithFanOut(
+function* addWithFanOut(
   state: QueueState,
   topic: Topic,
   messages: readonly IncomingMessage[],
   run: NewRun | undefined,
-): Refused | undefined {
+): Sliced<Refused | undefined> {
   const routes = routesOf(state, topic, messages);
   if (makesTooManyCopies(routes)) return refused('too-many-copies');
   for (const share of routes.shares) noteIfEmpty(share.topic);
-  return addWithCopies(state, routes, run);
+  return yield* addWithCopies(state, routes, run);
 }
 
 /** Lets an empty topic skip the lookups for new keys. No message may be between two states, because it would not be counted. */

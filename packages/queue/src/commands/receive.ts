@@ -4,6 +4,7 @@ import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
 import { SECRET_BYTES, TokenSigner } from '../message/lease-token.ts';
 import { type Leased, endLeases, leaseMessages } from '../lifecycle/lease.ts';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import {
@@ -76,11 +77,11 @@ export const RECEIVE: CommandDefinition<Receive, DecodedReceive> = {
   apply: onTopic(receive),
 };
 
-function receive(state: QueueState, topic: Topic, command: DecodedReceive): QueueResult {
+function* receive(state: QueueState, topic: Topic, command: DecodedReceive): Sliced<QueueResult> {
   const { settle, secret } = command;
   if (topic.paused.receiving && settle.length === 0) return refused('paused');
   if (state.secret === undefined && secret !== undefined) state.secret = Buffer.from(secret);
-  const settled = settleAll(state, topic, settle);
+  const settled = yield* settleAll(state, topic, settle);
   // The command that applies the last settlement leases the messages.
   if (settled.length < deliveriesIn(settle)) return received(state, topic, settled, []);
   const cannotLease = topic.paused.receiving || state.secret === undefined;

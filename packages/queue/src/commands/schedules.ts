@@ -13,6 +13,7 @@ import { findUnfinished, noteScheduled } from '../lifecycle/scheduled-jobs.ts';
 import { type Conditional, conditionalFeature, expectedField } from '../settings/etags.ts';
 import { chargeBytes, sizeOf } from '../lifecycle/budget.ts';
 import { addWithCopies, mayMatchPatterns, routesOf } from '../lifecycle/fan-out.ts';
+import { finishSlices } from '../lifecycle/slices.ts';
 import {
   MESSAGES_PER_COMMAND_MAX,
   RUNS_KEPT_MAX,
@@ -363,7 +364,7 @@ function publishRun(
     ? withLinks(message.job, { schedule: schedule.name })
     : message.job;
   const routes = routesOf(state, topic, [incomingOf({ ...message, attributes, job })]);
-  const refusal = addWithCopies(state, routes);
+  const refusal = finishSlices(addWithCopies(state, routes));
   const bytes = message.body.length;
   if (refusal !== undefined) return { run: { ...run, outcome: refusal.code }, refusal, bytes };
   const { number: topicNumber, lastSequence: sequence } = topic;

@@ -15,9 +15,10 @@ import { type LateDelivery, reviveLease } from '../lifecycle/late-settlement.ts'
 import { isWatched, noteChange, noteEnd } from '../lifecycle/waiters.ts';
 import { TokenSigner } from '../message/lease-token.ts';
 import { requeue, retry } from '../lifecycle/retry.ts';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { removeBodies } from '../lifecycle/transitions.ts';
 import { hasBytes } from '../limits.ts';
-import type { Settled } from '../results/result.ts';
+import type { QueueResult, Settled } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import {
   DELIVERED_ONCE,
@@ -71,8 +72,8 @@ export const SETTLE: CommandDefinition<Settle, DecodedSettle> = {
     if (flags > 1 || settle.length === 0) from.fail();
     return { kind: 'settle', topic, settle, ...(flags === 1 && { late: true }) };
   },
-  apply: onTopic((state, topic, { settle, late }) => {
-    const settled = settleAll(state, topic, settle, late);
+  apply: onTopic(function* (state, topic, { settle, late }): Sliced<QueueResult> {
+    const settled = yield* settleAll(state, topic, settle, late);
     return { ok: true, kind: 'settled', topicNumber: topic.number, settled };
   }),
 };
@@ -81,12 +82,12 @@ export const SETTLE: CommandDefinition<Settle, DecodedSettle> = {
  * Applies settlements in order, and returns the outcome for each delivery. With `finalOutcomes`, it stops when the entry's
  * bytes are used up, and returns fewer outcomes. The remaining leases are untouched, so no outcome is ever half applied.
  */
-export function settleAll(
+export function* settleAll(
   state: QueueState,
   topic: Topic,
   items: readonly DecodedSettlement[],
   acceptsLate = false,
-): Settled[] {
+): Sliced<Settled[]> {
   if (items.length === 0) return [];
   state.dirty.touched(topic);
   const ranges = resolveTokens(state, topic, items);
@@ -118,7 +119,7 @@ export function settleAll(
           late = undefined;
         const code =
           item.publish &&
-          (followUps ??= new FollowUps(state)).publish(topic, one.sequence, item.publish);
+          (yield* (followUps ??= new FollowUps(state)).publish(topic, one.sequence, item.publish));
         settled.push(
           code === undefined ? settleOne(state, topic, lease, item) : { ok: false, code },
         );

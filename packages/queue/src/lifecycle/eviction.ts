@@ -15,24 +15,25 @@ import {
   refusalOf,
 } from './capacity.ts';
 import { addDeadLetter, mayCopyMessage } from './dead-letter.ts';
+import { type Sliced, endsSlice } from './slices.ts';
 import { removeMessage, unwatchExpiry } from './transitions.ts';
 
 /**
  * Frees capacity for new messages according to the topic's overflow policy. Returns an error code if the topic cannot
  * accept the messages. Evictions that exceed the entry's budget continue in the background.
  */
-export function freeCapacity(
+export function* freeCapacity(
   state: QueueState,
   topic: Topic,
   load: Load,
-): CapacityRefusal | undefined {
+): Sliced<CapacityRefusal | undefined> {
   const refusal = refusalOf(topic, load);
   if (refusal !== undefined) return refusal;
   const capacity = capacityLeftAfter(topic, load);
   if (fitsWithin(topic, capacity)) return undefined;
   if (!has(state, 'deferredEviction')) return evictWithoutBudget(state, topic, capacity);
   const [count, bytes] = [liveCount(topic), topic.bytes];
-  if (evictWithinBudget(state, topic, capacity)) return undefined;
+  if (yield* evictWithinBudget(state, topic, capacity)) return undefined;
   topic.evictingSince ??= state.at;
   noteTasks(state, topic);
   // Count only the growth that this publish causes, because the topic may be far over a limit that was lowered.
@@ -51,19 +52,21 @@ export const evictionRunner: TaskRunner = {
 };
 
 /** Performs one step of the task that evicts messages until the topic is within its limits again. */
-function evictionStep(state: QueueState, topic: Topic): void {
+function* evictionStep(state: QueueState, topic: Topic): Sliced<void> {
   const capacity = capacityLeftAfter(topic, loadOf([]));
   const mayEvict = topic.settings.limits.overflow !== 'reject';
-  if (!mayEvict || evictWithinBudget(state, topic, capacity)) topic.evictingSince = undefined;
+  if (!mayEvict || (yield* evictWithinBudget(state, topic, capacity)))
+    topic.evictingSince = undefined;
   noteTasks(state, topic);
 }
 
 /** Evicts messages until enough capacity is free or no message can be evicted. Returns false if the budget runs out first. */
-function evictWithinBudget(state: QueueState, topic: Topic, capacity: Capacity): boolean {
+function* evictWithinBudget(state: QueueState, topic: Topic, capacity: Capacity): Sliced<boolean> {
   const { budget } = state;
   for (; !fitsWithin(topic, capacity); budget.left -= 1) {
     if (!hasBudget(budget)) return false;
     if (!evictNext(state, topic)) break;
+    if (endsSlice(state)) yield;
   }
   return true;
 }

@@ -18,6 +18,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import { addAsDeadLetter } from './dead-letter.ts';
 import { capacityLeftAfter, fitsWithin, loadOf, refusalOf } from './capacity.ts';
 import { freeCapacity } from './eviction.ts';
+import { type Sliced, endsSlice } from './slices.ts';
 import { addMessage, addRun, leaveState, removeMessage } from './transitions.ts';
 import { type UndeliverableCopy, divertCopy } from './undeliverable-copies.ts';
 
@@ -58,32 +59,33 @@ interface Routes {
  * Atomically adds the messages to the source topic, and adds copies to that topic's subscribers. If the messages were
  * published as a batch, `run` is that batch.
  */
-export function addWithCopies(
+export function* addWithCopies(
   state: QueueState,
   routes: Routes,
   run?: NewRun,
-): (Refused & { readonly code: CapacityRefusal }) | undefined {
+): Sliced<(Refused & { readonly code: CapacityRefusal }) | undefined> {
   const { source, shares } = routes;
   if (routes.isIncomplete) return { ok: false, code: 'message-too-large' };
   let refusal = firstRefusal(shares);
   if (refusal === undefined) {
     // Copies cannot be deferred, so they come first, and evictions get the rest of the budget.
     state.budget.left -= copyStepsOf(routes);
-    refusal = freeRequiredCapacity(state, shares);
+    refusal = yield* freeRequiredCapacity(state, shares);
   }
   if (refusal !== undefined) {
     const { code, topic } = refusal;
     return topic === source ? { ok: false, code } : { ok: false, code, subscriber: topic.name };
   }
-  for (const copy of addShares(state, routes, run)) divertCopy(state, copy);
+  const undeliverable = yield* addShares(state, routes, run);
+  yield* divertCopies(state, undeliverable);
   return undefined;
 }
 
 /** Atomically adds messages to several topics and their subscribers. Returns an error code if it added nothing. */
-export function addAllWithCopies(
+export function* addAllWithCopies(
   state: QueueState,
   all: readonly Routes[],
-): CapacityRefusal | undefined {
+): Sliced<CapacityRefusal | undefined> {
   // Several publishes can reach the same topic, so check each topic against its total.
   const totals = new Map<Topic, Share & { messages: IncomingMessage[] }>();
   for (const { topic, messages, isRequired } of all.flatMap(({ shares }) => shares)) {
@@ -99,9 +101,18 @@ export function addAllWithCopies(
   const crowded = overflowBytes > 0 ? firstRefusal([...totals.values()], overflowBytes) : undefined;
   if (crowded !== undefined) return crowded.code === 'paused' ? 'paused' : 'topic-full';
   for (const routes of all) state.budget.left -= copyStepsOf(routes);
-  freeRequiredCapacity(state, [...totals.values()]);
-  for (const copy of all.flatMap((routes) => addShares(state, routes))) divertCopy(state, copy);
+  yield* freeRequiredCapacity(state, [...totals.values()]);
+  const undeliverable: UndeliverableCopy[][] = [];
+  for (const routes of all) undeliverable.push(yield* addShares(state, routes));
+  yield* divertCopies(state, undeliverable.flat());
   return undefined;
+}
+
+function* divertCopies(state: QueueState, copies: readonly UndeliverableCopy[]): Sliced<void> {
+  for (const copy of copies) {
+    divertCopy(state, copy);
+    if (endsSlice(state)) yield;
+  }
 }
 
 /** A publish whose messages are being added. */
@@ -134,15 +145,16 @@ function startPublication(
 }
 
 /** Adds the messages, and returns the copies to divert. Those come last, so that they take no capacity from a share. */
-function addShares(state: QueueState, routes: Routes, run?: NewRun): UndeliverableCopy[] {
+function* addShares(state: QueueState, routes: Routes, run?: NewRun): Sliced<UndeliverableCopy[]> {
   const { source, shares, copies, orphans } = routes;
   const publication = startPublication(state, routes, run);
   const { undeliverable } = publication;
-  for (const share of shares) addShare(state, share, publication);
+  for (const share of shares) yield* addShare(state, share, publication);
   for (const link of orphans) {
     for (const original of link.messages) {
       const message = publication.copy(original, link);
       undeliverable.push({ source, subscriber: link.subscriber, message, reason: 'unknown-topic' });
+      if (endsSlice(state)) yield;
     }
   }
   for (const { source: from, subscriber, count } of copies) {
@@ -271,28 +283,29 @@ function firstRefusal(shares: readonly Share[], deadBytesBefore = 0): TopicRefus
   return undefined;
 }
 
-function freeRequiredCapacity(
+function* freeRequiredCapacity(
   state: QueueState,
   shares: readonly Share[],
-): TopicRefusal | undefined {
+): Sliced<TopicRefusal | undefined> {
   for (const { topic, messages, isRequired } of shares) {
-    const code = isRequired ? freeCapacity(state, topic, loadOf(messages)) : undefined;
+    const code = isRequired ? yield* freeCapacity(state, topic, loadOf(messages)) : undefined;
     if (code !== undefined) return { code, topic };
   }
   return undefined;
 }
 
-function addShare(state: QueueState, share: Share, publication: Publication): void {
+function* addShare(state: QueueState, share: Share, publication: Publication): Sliced<void> {
   const { topic, messages, isRequired, links } = share;
   const { source, run, undeliverable } = publication;
   const { ttlMs, delayMs, onCopied } = topic.settings;
   topic.rates.note(state.at, topic.counters);
-  const fits = isRequired || freeCapacity(state, topic, loadOf(messages)) === undefined;
+  const fits = isRequired || (yield* freeCapacity(state, topic, loadOf(messages))) === undefined;
   const copied = onCopied === 'remove' ? [...new Set(share.forwarded)].flat() : [];
   const toRemove = new Set(onCopied === 'remove-all' ? messages : copied);
   const isWholeRun = run?.bodies.count === messages.length && links === undefined;
   if (isWholeRun && fits && (ttlMs ?? delayMs) === undefined && toRemove.size === 0) {
-    return addRun(state, topic, run);
+    addRun(state, topic, run);
+    return;
   }
   for (const original of messages) {
     const link = links?.get(original);
@@ -304,6 +317,7 @@ function addShare(state: QueueState, share: Share, publication: Publication): vo
       addAsDeadLetter(state, topic, message, refusal);
     else undeliverable.push({ source, subscriber: link.subscriber, message, reason: refusal });
     if (isRemoved) ackNewest(state, topic);
+    if (endsSlice(state)) yield;
   }
 }
 

@@ -17,6 +17,7 @@ import type { StepAttempt } from '../views/job-view.ts';
 import { readLive } from './budget.ts';
 import { loadOf, refusalOf } from './capacity.ts';
 import { freeCapacity } from './eviction.ts';
+import { finishSlices } from './slices.ts';
 import { createClaims } from './held-keys.ts';
 import { finishStep } from './job-outcomes.ts';
 import { noteChange } from './waiters.ts';
@@ -55,7 +56,7 @@ export function admitSteps(
   }
   for (const [topic, messages] of byTopic) {
     topic.rates.note(state.at, topic.counters);
-    freeCapacity(state, topic, loadOf(messages));
+    finishSlices(freeCapacity(state, topic, loadOf(messages)));
     ensureJobCounters(topic).hasSteps = true;
     state.dirty.touched(topic);
   }

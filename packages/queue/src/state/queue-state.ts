@@ -169,8 +169,11 @@ export interface TaskRunner {
   dueAt(state: QueueState, topic: Topic): number | undefined;
   /** Returns whether clients can be served before the next step. See `QueueView.nextDue`. */
   canWait?(state: QueueState, topic: Topic): boolean;
-  /** Performs the next step of a running task if that step is due, and then calls `noteTasks`. */
-  step(state: QueueState, topic: Topic): void;
+  /**
+   * Performs the next step of a running task if that step is due, and then calls `noteTasks`. A
+   * slow step returns its work in slices instead.
+   */
+  step(state: QueueState, topic: Topic): Iterable<void, void, void> | void;
 }
 
 const isBusy = ({ taskRunners }: QueueState, topic: Topic): boolean =>

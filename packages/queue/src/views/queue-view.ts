@@ -16,6 +16,11 @@ import type { ClockOffsets } from './clock-offsets.ts';
 export interface QueueView extends ClockOffsets {
   /** Index of the last log entry applied on this node. Reads include its effects. */
   readonly appliedIndex: number;
+  /**
+   * Whether reads also include some effects of the next entry, which is committed and is being
+   * applied in slices. A read that a client can observe should wait until this is false.
+   */
+  readonly isPartlyApplied?: boolean;
   /** Log time of the last applied entry, in ms since the Unix epoch. */
   readonly time: number;
   /**

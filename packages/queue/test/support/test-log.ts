@@ -57,8 +57,8 @@ export async function openLogged(
 ): Promise<void> {
   await machine.open(generation, log);
   if (log === undefined) return;
-  const apply = machine.apply.bind(machine);
-  machine.apply = (command, at, index, isAwaited) => {
+  const apply = machine.applyInSlices.bind(machine);
+  machine.applyInSlices = (command, at, index, isAwaited) => {
     log.append(index, command);
     return apply(command, at, index, isAwaited);
   };

@@ -5,6 +5,7 @@ import type { Raft } from '../core/raft.ts';
 import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
 import type { NodeContext } from './options.ts';
+import type { SlicedMachine } from './sliced-machine.ts';
 
 /** Maximum number of entries to apply before yielding to the event loop. */
 export const ENTRIES_MAX = 256;
@@ -33,12 +34,16 @@ export class ApplyFailed extends Error {
   }
 }
 
-interface ApplierOptions<Result> extends Pick<NodeContext, 'clock' | 'timers' | 'fail'> {
+interface ApplierOptions<Result> extends Pick<
+  NodeContext,
+  'clock' | 'timers' | 'schedule' | 'fail'
+> {
   readonly core: Pick<
     Raft,
     'applied' | 'committed' | 'installing' | 'termAt' | 'entriesFrom' | 'appliedThrough'
   >;
-  readonly machine: Pick<StateMachine<Result>, 'apply' | 'termStart' | 'clocksSet'>;
+  readonly machine: Pick<StateMachine<Result>, 'apply' | 'termStart' | 'clocksSet'> &
+    SlicedMachine<Result>;
   /** Used to read entries that have been evicted from memory. */
   readonly log: Pick<DurableLog, 'read'>;
   /** Returns whether the applier must pause. Call `poke` when the pause ends. */
@@ -62,6 +67,8 @@ export class Applier<Result> {
   #lastApplied: { index: LogIndex; at: LogTime };
   /** Incremented when a snapshot is installed, which invalidates entries read before it. */
   #epoch = 0;
+  /** The remaining slices of the entry after `core.applied`, if that entry is partly applied. */
+  #slices: Iterator<void, Result, void> | undefined;
 
   constructor(options: ApplierOptions<Result>) {
     this.#options = options;
@@ -92,6 +99,7 @@ export class Applier<Result> {
     this.#lastApplied = { index, at };
     this.#resume = undefined;
     this.#busy = false;
+    this.#slices = undefined;
     this.#epoch += 1;
   }
 
@@ -150,7 +158,9 @@ export class Applier<Result> {
   }
 
   #isPaused(): boolean {
-    return this.#options.core.installing !== undefined || this.#options.isPaused();
+    if (this.#options.core.installing !== undefined) return true;
+    // A pause may be waiting for a flush, which in turn waits for a partly applied entry.
+    return this.#slices === undefined && this.#options.isPaused();
   }
 
   #resumeApplying(): void {
@@ -176,17 +186,24 @@ export class Applier<Result> {
    * Entries that were already applied are skipped rather than sliced off, because slicing copies the batch.
    */
   #apply(batches: readonly EntryBatch[], budgetMs = BUDGET_MS): readonly EntryBatch[] {
-    const { core, clock } = this.#options;
+    const { core, clock, schedule } = this.#options;
     const deadline = clock.monotonicMs() + budgetMs;
     let count = 0;
     for (const [position, batch] of batches.entries()) {
       const from = logIndex(Math.max(batch.first, core.applied + 1));
       const through = logIndex(Math.min(batch.last, core.committed));
       for (let index = from; index <= through; index = logIndex(index + 1)) {
+        const wasPartlyApplied = this.#slices !== undefined;
         this.#applyOne(batch.entry(index));
+        if (this.#slices !== undefined) {
+          core.appliedThrough(logIndex(index - 1));
+          return batches.slice(position);
+        }
         count += 1;
+        // Flushes and reads have waited for this entry, so they get a turn before the next one.
+        if (wasPartlyApplied) schedule();
         // Check the elapsed time as well as the count, because one entry can contain a thousand messages.
-        if (count < ENTRIES_MAX && clock.monotonicMs() < deadline) continue;
+        else if (count < ENTRIES_MAX && clock.monotonicMs() < deadline) continue;
         core.appliedThrough(index);
         return batches.slice(index < through ? position : position + 1);
       }
@@ -200,10 +217,14 @@ export class Applier<Result> {
     const { machine, onResult } = this.#options;
     const { payload, at, index } = entry;
     switch (entry.type) {
-      case EntryType.command:
-        onResult(entry, this.#applyCommand(entry));
+      case EntryType.command: {
+        const slice = this.#applySlice(entry);
+        if (slice.done !== true) return;
+        this.#slices = undefined;
+        onResult(entry, slice.value);
         this.#lastApplied = { index, at };
         return;
+      }
       case EntryType.noOp: {
         const noOp = decodeNoOp(payload);
         if (typeof noOp === 'number') machine.termStart(at, noOp, index);
@@ -220,10 +241,13 @@ export class Applier<Result> {
     }
   }
 
-  #applyCommand({ payload, at, index }: Entry): Result {
+  /** Applies the next slice of a command. Most commands have only one. */
+  #applySlice({ payload, at, index }: Entry): IteratorResult<void, Result> {
     const { machine, isAwaited } = this.#options;
     try {
-      return machine.apply(payload, at, index, isAwaited());
+      this.#slices ??= machine.applyInSlices?.(payload, at, index, isAwaited());
+      if (this.#slices !== undefined) return this.#slices.next();
+      return { done: true, value: machine.apply(payload, at, index, isAwaited()) };
     } catch (error) {
       throw new ApplyFailed(index, payload, error);
     }

@@ -7,6 +7,7 @@ import { isDiskFull } from '../log/errors.ts';
 import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
 import type { FlushLimits, NodeContext } from './options.ts';
+import type { SlicedMachine } from './sliced-machine.ts';
 
 /** Delay before retrying a flush that failed because the disk was full. */
 const RETRY_MS = 1_000;
@@ -18,11 +19,15 @@ const RETRY_MS = 1_000;
  */
 const HOLD_MS_MAX = 500;
 
-interface FlusherOptions extends Pick<NodeContext, 'schedule' | 'emit' | 'fail'> {
+interface FlusherOptions extends Pick<
+  NodeContext,
+  'timers' | 'isStopped' | 'schedule' | 'emit' | 'fail'
+> {
   readonly machine: Pick<
     StateMachine<unknown>,
     'flush' | 'flushedIndex' | 'dirtyBytes' | 'neededFrom' | 'release'
-  >;
+  > &
+    SlicedMachine<unknown>;
   readonly core: Pick<Raft, 'durable' | 'installing' | 'markAt'>;
   readonly log: Pick<DurableLog, 'leavingThrough' | 'mark' | 'needsLess' | 'releaseBallast'>;
   readonly limits: FlushLimits;
@@ -99,8 +104,7 @@ export class Flusher {
     }
     this.#dirtySinceMs ??= nowMs;
     if (this.#flushing !== undefined || this.#stopped || nowMs < this.#notBeforeMs) return;
-    // Do not flush a state that a snapshot is about to replace.
-    if (core.installing === undefined && this.#isDue(nowMs)) void this.#begin(nowMs);
+    if (this.#isFlushable && this.#isDue(nowMs)) void this.#begin(nowMs);
   }
 
   /**
@@ -108,10 +112,14 @@ export class Flusher {
    * because the old state refers to entries that the log has already discarded.
    */
   async flushNow(): Promise<void> {
-    while (this.#flushing !== undefined) await this.#flushing;
-    const { machine, core, lastApplied } = this.#options;
-    if (core.installing !== undefined)
-      throw new Error('Cannot flush while a snapshot is being installed.');
+    const { machine, core, timers, isStopped, lastApplied } = this.#options;
+    while (this.#flushing !== undefined || !this.#isFlushable) {
+      if (this.#flushing !== undefined) await this.#flushing;
+      else if (core.installing !== undefined)
+        throw new Error('Cannot flush while a snapshot is being installed.');
+      else if (isStopped()) throw new Error('The node is shutting down.');
+      else await new Promise<void>((resolve) => timers.afterIo(resolve));
+    }
     const { index } = lastApplied();
     if (machine.flushedIndex >= index) return;
     await this.#begin(Number.NEGATIVE_INFINITY);
@@ -130,8 +138,14 @@ export class Flusher {
     const { machine, core, lastApplied } = this.#options;
     const { index } = lastApplied();
     const isWanted = !this.#storeless && machine.flushedIndex < index;
-    if (isWanted && core.durable >= index && core.installing === undefined) await this.#begin(0);
+    if (isWanted && core.durable >= index && this.#isFlushable) await this.#begin(0);
     this.#stopped = true;
+  }
+
+  /** Whether the state consists of whole entries, and no snapshot is about to replace it. */
+  get #isFlushable(): boolean {
+    const { machine, core } = this.#options;
+    return core.installing === undefined && machine.isPartlyApplied !== true;
   }
 
   /** Asks the state machine to copy what it needs from the entries that are about to be compacted. */

@@ -20,7 +20,7 @@ function batchOf(first: number, last: number, inTerm: number): EntryBatch {
 }
 
 /** An applier over a log of which `inMemory` is in memory, otherwise nothing. */
-function bench(inMemory?: readonly EntryBatch[]) {
+function bench(inMemory?: readonly EntryBatch[], slicedCommands: readonly string[] = []) {
   const log: Term[] = [];
   const core = {
     applied: logIndex(0),
@@ -35,6 +35,13 @@ function bench(inMemory?: readonly EntryBatch[]) {
   const turns: (() => void)[] = [];
   const reads: { answer: (batches: EntryBatch[]) => void; fail: (error: Error) => void }[] = [];
   const failures: unknown[] = [];
+  function* applyInSlices(command: Buffer): Generator<void, void, void> {
+    if (slicedCommands.includes(command.toString())) {
+      applied.push(`half of ${command.toString()}`);
+      yield;
+    }
+    applied.push(command.toString());
+  }
   const applier = new Applier<void>({
     core,
     machine: {
@@ -42,6 +49,7 @@ function bench(inMemory?: readonly EntryBatch[]) {
         if (command.toString() === '9:2') throw new RangeError('The machine has a bug.');
         applied.push(command.toString());
       },
+      ...(slicedCommands.length > 0 && { applyInSlices }),
       termStart: () => undefined,
       clocksSet: () => undefined,
     },
@@ -49,6 +57,7 @@ function bench(inMemory?: readonly EntryBatch[]) {
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     timers: { after: () => () => undefined, afterIo: (turn) => void turns.push(turn) },
     log: { read: () => new Promise((answer, fail) => void reads.push({ answer, fail })) },
+    schedule: () => void applied.push('main loop'),
     isAwaited: () => true,
     onResult: () => undefined,
     onApplied: () => undefined,
@@ -77,6 +86,47 @@ function bench(inMemory?: readonly EntryBatch[]) {
     turn: () => turns.shift()?.(),
   };
 }
+
+describe.each(['in memory', 'on disk'])('an entry %s that is applied in slices', (place) => {
+  async function startSecondEntry() {
+    const batch = batchOf(1, 3, 1);
+    const t = bench(place === 'in memory' ? [batch, batchOf(4, 5, 1)] : undefined, ['1:2']);
+    t.write(1, 5, 1);
+    t.core.committed = logIndex(3);
+    t.applier.poke();
+    await t.disk(batch);
+    expect(t.applied.splice(0)).toEqual(['1:1', 'half of 1:2']);
+    return t;
+  }
+
+  it('counts as applied after its last slice, and then lets the main loop run', async () => {
+    const { core, applied, applier, turn } = await startSecondEntry();
+    expect([core.applied, applier.lastApplied.index]).toEqual([1, 1]);
+    turn();
+    expect([core.applied, applier.lastApplied.index]).toEqual([2, 2]);
+    turn();
+    expect(applied).toEqual(['1:2', 'main loop', '1:3']);
+  });
+
+  it('is finished before the applier pauses for a flush', async () => {
+    const { core, held, turn } = await startSecondEntry();
+    held.isHeld = true;
+    turn();
+    turn();
+    expect(core.applied).toBe(2);
+  });
+
+  it('is abandoned for a snapshot', async () => {
+    const { core, applied, applier, disk, turn } = await startSecondEntry();
+    core.installing = logIndex(4);
+    turn();
+    Object.assign(core, { applied: 4, committed: 5, installing: undefined });
+    applier.replaced(logIndex(4), logTime(0));
+    applier.poke();
+    await disk(batchOf(5, 5, 1));
+    expect(applied).toEqual(['1:5']);
+  });
+});
 
 describe('the applier', () => {
   it('names the entry and its command if the machine throws, and applies nothing after it', () => {

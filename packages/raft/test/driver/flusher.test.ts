@@ -3,6 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type LogIndex, logIndex, logTime, term } from '../../src/core/numbers.ts';
 import type { SnapshotMark } from '../../src/core/ready.ts';
 import { Flusher } from '../../src/driver/flusher.ts';
+import { NodeTimers } from '../../src/node-ports.ts';
 
 /** Creates a flusher whose flushes the test completes manually. */
 function bench() {
@@ -20,6 +21,7 @@ function bench() {
   const machine = {
     flushedIndex: logIndex(0),
     dirtyBytes: 0,
+    isPartlyApplied: false,
     flush: (logged: Promise<void>) => {
       const index = core.applied;
       return new Promise<LogIndex>((resolve, reject) => {
@@ -38,7 +40,11 @@ function bench() {
   };
   const marks: SnapshotMark[] = [];
   const events: string[] = [];
-  const state = { generation: 1, leavingThrough: undefined as LogIndex | undefined };
+  const state = {
+    generation: 1,
+    isStopped: false,
+    leavingThrough: undefined as LogIndex | undefined,
+  };
   const flusher = new Flusher({
     machine,
     core,
@@ -65,6 +71,8 @@ function bench() {
     },
     lastApplied: () => ({ index: core.applied, at: logTime(9) }),
     generation: () => state.generation,
+    timers: new NodeTimers(),
+    isStopped: () => state.isStopped,
     schedule: () => undefined,
     emit: (event) => events.push(event.kind === 'flushed' ? `flushed ${event.index}` : event.kind),
     fail: (error) => events.push(`failed: ${String(error)}`),
@@ -90,6 +98,45 @@ function bench() {
     },
   };
 }
+
+describe('a partly applied entry', () => {
+  function startEntry() {
+    const t = bench();
+    t.apply(100);
+    t.machine.isPartlyApplied = true;
+    return t;
+  }
+
+  it('delays a flush that is due', () => {
+    const { machine, flusher, flushes } = startEntry();
+    flusher.poke(0);
+    expect(flushes).toHaveLength(0);
+    machine.isPartlyApplied = false;
+    flusher.poke(0);
+    expect(flushes).toHaveLength(1);
+  });
+
+  it('delays a requested flush', async () => {
+    const { machine, flusher, events, apply, ends } = startEntry();
+    const flushed = flusher.flushNow();
+    await setImmediate();
+    apply(101);
+    machine.isPartlyApplied = false;
+    await setImmediate();
+    await ends(({ resolve }) => resolve());
+    await flushed;
+    expect(events).toEqual(['flushed 101']);
+  });
+
+  it('is not flushed when the node stops', async () => {
+    const { flusher, flushes, state } = startEntry();
+    const flushed = flusher.flushNow();
+    state.isStopped = true;
+    await expect(flushed).rejects.toThrow('shutting down');
+    await flusher.finish();
+    expect(flushes).toHaveLength(0);
+  });
+});
 
 describe('data that the store references in segments due for compaction', () => {
   it('is requested until it is copied, and then the log is notified', () => {
