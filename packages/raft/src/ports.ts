@@ -203,6 +203,22 @@ export interface StateMachine<Result> {
    */
   apply(command: Buffer, at: LogTime, index: LogIndex, isAwaited?: boolean): Result;
   /**
+   * Has the same effect as `apply`, but does one *slice* of the work for each call of `next`. The
+   * node can run its event loop between slices. Until the last one, it applies no other entry and
+   * starts no flush, and `reached` must describe the previous entry.
+   *
+   * The node abandons the remaining slices if it stops or installs a snapshot. Implement both this
+   * method and `isPartlyApplied`, or neither.
+   */
+  applyInSlices?(
+    command: Buffer,
+    at: LogTime,
+    index: LogIndex,
+    isAwaited: boolean,
+  ): Iterator<void, Result, void>;
+  /** Whether the state has some, but not all, of the effects of an entry. */
+  readonly isPartlyApplied?: boolean;
+  /**
    * Applies the first entry of a new leader's term. `at` is the entry's log time, and `gapMs` is how long the group had
    * no leader.
    */

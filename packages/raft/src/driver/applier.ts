@@ -5,7 +5,6 @@ import type { Raft } from '../core/raft.ts';
 import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
 import type { NodeContext } from './options.ts';
-import type { SlicedMachine } from './sliced-machine.ts';
 
 /** Maximum number of entries to apply before yielding to the event loop. */
 export const ENTRIES_MAX = 256;
@@ -42,8 +41,10 @@ interface ApplierOptions<Result> extends Pick<
     Raft,
     'applied' | 'committed' | 'installing' | 'termAt' | 'entriesFrom' | 'appliedThrough'
   >;
-  readonly machine: Pick<StateMachine<Result>, 'apply' | 'termStart' | 'clocksSet'> &
-    SlicedMachine<Result>;
+  readonly machine: Pick<
+    StateMachine<Result>,
+    'apply' | 'termStart' | 'clocksSet' | 'applyInSlices'
+  >;
   /** Used to read entries that have been evicted from memory. */
   readonly log: Pick<DurableLog, 'read'>;
   /** Returns whether the applier must pause. Call `poke` when the pause ends. */

@@ -7,7 +7,6 @@ import { isDiskFull } from '../log/errors.ts';
 import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
 import type { FlushLimits, NodeContext } from './options.ts';
-import type { SlicedMachine } from './sliced-machine.ts';
 
 /** Delay before retrying a flush that failed because the disk was full. */
 const RETRY_MS = 1_000;
@@ -25,9 +24,8 @@ interface FlusherOptions extends Pick<
 > {
   readonly machine: Pick<
     StateMachine<unknown>,
-    'flush' | 'flushedIndex' | 'dirtyBytes' | 'neededFrom' | 'release'
-  > &
-    SlicedMachine<unknown>;
+    'flush' | 'flushedIndex' | 'dirtyBytes' | 'neededFrom' | 'release' | 'isPartlyApplied'
+  >;
   readonly core: Pick<Raft, 'durable' | 'installing' | 'markAt'>;
   readonly log: Pick<DurableLog, 'leavingThrough' | 'mark' | 'needsLess' | 'releaseBallast'>;
   readonly limits: FlushLimits;

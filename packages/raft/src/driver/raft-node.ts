@@ -339,6 +339,8 @@ export class RaftNode<Result> implements Group<Result> {
 
   /** Notifies the reads, membership changes and listeners that are waiting for entries to be applied. */
   #applied(): void {
+    // A read must not see a part of an entry. The applier calls again after the last slice.
+    if (this.#options.machine.isPartlyApplied === true) return;
     this.#reads.applied(this.#core.applied);
     this.#admin.committed();
     this.#progress.poke();
