@@ -75,6 +75,8 @@ export class LeaderLocator {
   #successorSearch: Promise<string | undefined> | undefined;
   /** When to search for a direct path next, or `undefined` if requests are not taking a detour. */
   #detourCheckMs: number | undefined;
+  /** Whether no request has failed and no search has started yet. */
+  #isNew = true;
   #rotation = 0;
   #forwardUntilMs = 0;
 
@@ -94,6 +96,12 @@ export class LeaderLocator {
     return this.#leader;
   }
 
+  /** The only URL of a new client. A search could not choose any other node. */
+  get firstGuess(): string | undefined {
+    if (!this.#isNew || this.#leader !== undefined) return undefined;
+    return this.known.length === 1 ? this.#configured[0] : undefined;
+  }
+
   /** All known node URLs, with the leader first. */
   get nodes(): readonly string[] {
     const { known } = this;
@@ -107,6 +115,7 @@ export class LeaderLocator {
    */
   locate(): Promise<string> {
     if (this.#leader !== undefined) return Promise.resolve(this.#leader);
+    this.#isNew = false;
     this.#search ??= this.#searchAll().finally(() => {
       this.#search = undefined;
     });
@@ -163,6 +172,7 @@ export class LeaderLocator {
 
   /** Stops treating `url` as the leader. */
   forget(url: string): void {
+    this.#isNew = false;
     if (this.#leader === url) this.#leader = undefined;
   }
 

@@ -254,7 +254,8 @@ export class RetryingCaller {
     scope: CallScope,
   ): Promise<AttemptResult<Value>> {
     this.#leaders.checkDetour();
-    let url = scope.end === undefined ? this.#leaders.leader : undefined;
+    const guess = this.#guessLeader(operation.name);
+    let url = scope.end === undefined ? (this.#leaders.leader ?? guess) : undefined;
     try {
       url ??= await scope.race(this.#leaders.locate());
     } catch (error) {
@@ -264,7 +265,13 @@ export class RetryingCaller {
     const tried = await operation.attempt(url);
     if (tried.kind === 'success' && operation.needsLeader)
       this.#leaders.confirm(url, this.#transport.getsRedirects);
-    return tried;
+    return tried.kind === 'failure' && guess !== undefined ? retryIfUnexpected(tried) : tried;
+  }
+
+  /** Saves a new client's publish the two round trips of a probe. A publish is safe to retry. */
+  #guessLeader(name: Retry['call']): string | undefined {
+    const guess = name === 'publishMessages' ? this.#leaders.firstGuess : undefined;
+    return guess !== undefined && this.#transport.maySkipProbe?.() === true ? guess : undefined;
   }
 
   /** Updates the known leader from a failure. Returns whether the failure pointed to a reachable leader. */
@@ -285,6 +292,13 @@ export class RetryingCaller {
     const longest = Math.min(retryDelayMsMax, grown);
     return Math.ceil(longest * (0.5 + Math.random() / 2));
   }
+}
+
+/** Allows a retry if a guessed URL may not lead to a node. The retry's probe then finds out. */
+function retryIfUnexpected(failure: Failure): Failure {
+  const { error } = failure;
+  if (error.code !== 'unexpected-reply') return failure;
+  return failed(amended(error, error.reason, { retryable: true }));
 }
 
 /** Creates the failure for an attempt abandoned because the leader changed. The attempt may have taken effect. */

@@ -171,6 +171,15 @@ export class Transport {
       : this.#exchangeWithGot(url, request, scope);
   }
 
+  /**
+   * Returns whether a publish may go to a node that has not been probed. The transport for `fetch`
+   * lacks this method, because only a probe lets it report that a failed publish was never sent.
+   */
+  maySkipProbe?(): boolean {
+    // An application's test may require that its mock of the probe is used.
+    return !isHttpMocked();
+  }
+
   /** Sends a request and resolves when the response headers arrive. */
   download(url: string, request: StreamRequest): Promise<StreamResponse> {
     return awaitResponse(this.#openStream(url, request));
