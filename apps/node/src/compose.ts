@@ -23,7 +23,6 @@ import {
   NodeClock,
   NodeDisk,
   type NodeEvent,
-  type NodeId,
   NodeNetwork,
   NodePeerAuth,
   NodeRandom,
@@ -41,6 +40,7 @@ import { startLeaderTasks } from './background/leader-tasks.ts';
 import { type ListenPlan, listen, requireFreePorts } from './network/listening.ts';
 import { resolver } from './network/name-resolver.ts';
 import { askReadiness, queryPeer } from './peers/peer-query.ts';
+import { PeerRefusals } from './peers/peer-refusals.ts';
 import { IS_WINDOWS } from './process/platform.ts';
 import { startReclaiming } from './background/reclaiming.ts';
 import type { Secrets } from './settings/secrets.ts';
@@ -132,9 +132,9 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const host = plan.overrides?.storeHost ?? new NodeStoreHost(plan.directory);
   const machine = new QueueMachine({ host, onFailure: plan.onFailure });
   const leader = new FirstLeader();
-  const health = new NodeHealth();
+  const refusals = new PeerRefusals();
   const timers = new NodeTimers();
-  const node = await openNode(plan, { machine, auth, network, timers, leader, health });
+  const node = await openNode(plan, { machine, auth, network, timers, leader, refusals });
   let historyPurgedAt: number | undefined;
   const onHistoryPurge = (): void => void (historyPurgedAt = node.logTime());
   const tasks = [
@@ -149,7 +149,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     node: {
       version: plan.version,
       ...node.identity,
-      health: () => health.problem,
+      refusal: () => refusals.latest,
       doOthersServe: () => doOthersServe(node.status(), tls),
       askReadiness: (peer) => askReadiness(peer, tls),
       historyPurgedAt: () => historyPurgedAt,
@@ -201,7 +201,7 @@ interface NodeParts {
   readonly network: NodeNetwork;
   readonly timers: NodeTimers;
   readonly leader: FirstLeader;
-  readonly health: NodeHealth;
+  readonly refusals: PeerRefusals;
 }
 
 function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResult>> {
@@ -236,7 +236,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
     onEvent: (event) => {
       logEvent(logger, event);
       parts.leader.observe(event);
-      parts.health.observe(event);
+      parts.refusals.observe(event);
       plan.onEvent?.(event);
     },
     onFailure,
@@ -279,31 +279,6 @@ async function doOthersServe({ id, members }: GroupStatus, tls: Secrets['tls']):
     others.map(({ address }) => queryPeer(address, '/readyz', { tls })),
   );
   return responses.some(({ status }) => status === 200);
-}
-
-/** Tracks whether a peer has rejected this node, and why. */
-class NodeHealth {
-  #problem: string | undefined;
-  #rejectedBy: NodeId | undefined;
-
-  /** The reason for the rejection, or `undefined` if there is no known problem. */
-  get problem(): string | undefined {
-    return this.#problem;
-  }
-
-  observe(event: NodeEvent): void {
-    if (event.kind === 'refused-by-peer') {
-      this.#rejectedBy = event.peer;
-      this.#problem = `node ${event.peer} rejected this node (${event.refusal.code}: ${event.refusal.text})`;
-    } else if (event.kind === 'stream-opened') {
-      this.#problem = undefined;
-    } else if (event.kind === 'configuration-changed') {
-      // If this node replaces a member at the same address, connections to the old member loop back to this node and
-      // are rejected. Clear that rejection once the old member is removed.
-      const isMember = event.configuration.members.some(({ id }) => id === this.#rejectedBy);
-      if (!isMember) this.#problem = undefined;
-    }
-  }
 }
 
 /**

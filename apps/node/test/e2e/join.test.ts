@@ -130,7 +130,10 @@ async function expectToldOfRemoval(program: Program, url: string): Promise<void>
     program.log.find(({ msg }) => msg.includes('This node was removed from the cluster')),
   );
   expect(line.level).toBe('error');
-  const answer = await fetch(`${url}/readyz`);
+  const answer = await until('the node to miss its leader', async () => {
+    const response = await fetch(`${url}/readyz`);
+    return response.ok ? undefined : response;
+  });
   expect(answer.status).toBe(503);
   expect(await answer.text()).toContain('removed');
 }

@@ -37,11 +37,10 @@ export interface NodeInfo {
   readonly clusterId: string;
   /** Increases each time the cluster is rebuilt from surviving data after it has lost a majority of its nodes. */
   readonly clusterEpoch: number;
-  /**
-   * Returns a human-readable reason why this node cannot serve requests, for example because its peers reject it.
-   * Returns `undefined` if the node is healthy.
-   */
+  /** Returns a human-readable reason why this node cannot serve requests, if there is one. */
   readonly health?: () => string | undefined;
+  /** Returns why a peer rejects this node. It is only a warning while the node can serve. */
+  readonly refusal?: () => string | undefined;
   /** Resolves to whether any other member reports that it is ready. */
   readonly doOthersServe?: () => Promise<boolean>;
   /** Resolves to the JSON of another member's `/readyz?verbose`, or to `undefined` if there is none. Never rejects. */

@@ -99,7 +99,7 @@ async function isAnotherMemberReady(info: NodeInfo): Promise<boolean | undefined
 }
 
 const checksOf = ({ group, admin, info }: ServingNode): Check[] =>
-  readinessChecks(group.status(), admin.gauges(), info.health?.());
+  readinessChecks(group.status(), admin.gauges(), info);
 
 function readiness(
   { admin }: ServingNode,
@@ -137,13 +137,9 @@ const LAG_ENTRIES_MAX = 1_000;
  * why the node is not ready. A full or slow disk is only a warning, because the other nodes probably have the same
  * problem, and requests that free up space must still get through. No write gets through a disk that hangs.
  */
-function readinessChecks(
-  status: GroupStatus,
-  gauges: GroupGauges,
-  problem: string | undefined,
-): Check[] {
+function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInfo): Check[] {
   return [
-    check('peers', true, problem),
+    checkPeers(status, info),
     check('leader', true, leaderProblem(status)),
     check('quorum', false, quorumProblem(status, gauges)),
     check('log', (gauges.unfinishedSyncMs ?? 0) >= DISK_HUNG_MS, logProblem(gauges)),
@@ -158,8 +154,18 @@ function check(name: string, blocks: boolean, problem: string | undefined): Chec
   return { name, ok: problem === undefined, blocks, detail: problem };
 }
 
-function leaderProblem({ ready, role }: GroupStatus): string | undefined {
+/** A refusal may be the peer's fault, so it blocks only as the reason for having no leader. */
+function checkPeers({ ready }: GroupStatus, info: NodeInfo): Check {
+  const problem = info.health?.();
+  const refusal = info.refusal?.();
+  if (problem === undefined && refusal !== undefined) return check('peers', !ready, refusal);
+  return check('peers', true, problem);
+}
+
+function leaderProblem({ ready, role, leader }: GroupStatus): string | undefined {
   if (ready) return undefined;
+  if (role !== 'leader' && leader !== undefined)
+    return `This node is not receiving the log from its last known leader, node ${leader.id}.`;
   return role === 'leader'
     ? 'This node is the leader, but a majority of nodes have not confirmed its leadership.'
     : 'No leader is known.';

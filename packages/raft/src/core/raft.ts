@@ -41,6 +41,9 @@ import { type TransferResult, transfer } from './transfer.ts';
 import { type GroupVersions, type VersionOffer, viewVersions } from './versions.ts';
 import { beAhead, takeClockJump, takeDifferingClocks } from './wall-clocks.ts';
 
+/** Election timeouts of silence after which a learner is cut off. A failover takes fewer. */
+const CUT_OFF_TIMEOUTS = 4;
+
 /**
  * The Raft algorithm as a pure, deterministic state machine, in the style of etcd/raft. Inputs are method calls, and
  * `ready()` returns the work that the driver must perform. The core uses no promises, clocks, sockets or files.
@@ -385,6 +388,17 @@ export class Raft {
     const core = this.#core;
     if (core.role.kind !== 'leader') return core.leader !== NO_NODE;
     return core.applied >= core.role.termStart && isConfirmed(core, core.role);
+  }
+
+  /**
+   * Whether this node cannot campaign and is not being supplied by a leader. Such a node, usually a
+   * learner, has no election timeout that would make it forget a silent leader.
+   */
+  get isCutOff(): boolean {
+    const { role, mayCampaign, committed, electionClockMs, settings } = this.#core;
+    if (role.kind !== 'follower' || mayCampaign) return false;
+    const silenceMsMax = CUT_OFF_TIMEOUTS * settings.electionTimeoutMaxMs;
+    return committed === 0 || electionClockMs - role.heardAt >= silenceMsMax;
   }
 
   /**

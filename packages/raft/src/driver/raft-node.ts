@@ -194,7 +194,7 @@ export class RaftNode<Result> implements Group<Result> {
       applied: core.applied,
       last: core.last,
       durable: core.durable,
-      ready: !this.#stopped && core.serving,
+      ready: !this.#stopped && core.serving && !core.isCutOff,
     };
   }
 
