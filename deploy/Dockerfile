@@ -24,8 +24,9 @@ RUN ln -s /opt/rrmq/bin/rrmq.js /usr/local/bin/rrmq \
   && install -d -o 10001 -g 0 -m 0770 /data
 
 # Use a subdirectory, because the volume's root may contain lost+found.
+# The address :: covers IPv6 and IPv4, and also works on a host without IPv6.
 ENV RRMQ_DATA_DIR=/data/node \
-  RRMQ_LISTEN=0.0.0.0 \
+  RRMQ_LISTEN=:: \
   RRMQ_URL=http://127.0.0.1:7001
 # A numeric user lets Kubernetes verify runAsNonRoot.
 USER 10001:10001

@@ -3,8 +3,13 @@ import type { Member, NodeAddress } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { type Endpoint, isAnyAddress } from './endpoints.ts';
 import { listenForRemotePeers } from './loopback-name.ts';
-import { resolver } from './name-resolver.ts';
-import { type AddressOrigin, type HeldPort, listenFailure, requireFreePort } from './ports.ts';
+import {
+  type AddressOrigin,
+  type HeldPort,
+  listenFailure,
+  requireFreePort,
+  resolveListenHost,
+} from './ports.ts';
 
 export interface ListenPlan {
   /** Addresses to bind to. Never empty. */
@@ -64,7 +69,7 @@ async function open(
 ): Promise<void> {
   for (const [index, { ip, [which]: port }] of addresses.entries()) {
     try {
-      const host = await resolver.addressOf(ip);
+      const host = await resolveListenHost(ip);
       if (index === 0) await httpPort.listen(port, host, holderOf(held, port));
       else if (!(await httpPort.listenAlso(port, host)))
         throw new Error('the address is unavailable');

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { type Server, createServer } from 'node:net';
 import type { Logger } from 'pino';
 import { isAnyAddress } from './endpoints.ts';
@@ -59,6 +60,8 @@ const HINTS: Readonly<
   },
 };
 
+const NO_IPV6_CODES = new Set(['EAFNOSUPPORT', 'EPROTONOSUPPORT', 'EADDRNOTAVAIL']);
+
 /** A reserved port. A placeholder server keeps other processes from taking the port. */
 export class HeldPort {
   readonly port: number;
@@ -88,7 +91,7 @@ export async function requireFreePort(address: ListenAddress): Promise<void> {
 
 /** Reserves a port. Rejects with a `NodeFailure` if the port is unavailable. */
 export async function holdPort(address: ListenAddress): Promise<HeldPort> {
-  const ip = await resolver.addressOf(address.ip).catch((error: unknown) => {
+  const ip = await resolveListenHost(address.ip).catch((error: unknown) => {
     throw listenFailure(error, address);
   });
   const holder = createServer((socket) => socket.destroy());
@@ -96,6 +99,23 @@ export async function holdPort(address: ListenAddress): Promise<HeldPort> {
     holder.once('error', (error) => reject(listenFailure(error, address)));
     holder.listen(address.port, ip, () => resolve(new HeldPort(address.port, holder)));
   });
+}
+
+/**
+ * Returns the IP address to bind to for a host. `::` accepts both IPv6 and IPv4 connections, and
+ * falls back to `0.0.0.0` on a machine without IPv6.
+ */
+export async function resolveListenHost(host: string): Promise<string> {
+  if (host !== '::') return resolver.addressOf(host);
+  const probe = createServer((socket) => socket.destroy());
+  try {
+    await once(probe.listen(0, host), 'listening');
+    return host;
+  } catch (error) {
+    return NO_IPV6_CODES.has(systemErrorCode(error) ?? '') ? '0.0.0.0' : host;
+  } finally {
+    probe.close();
+  }
 }
 
 /** Converts a listen error to a `NodeFailure` with a suitable hint. */

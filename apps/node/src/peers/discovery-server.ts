@@ -5,8 +5,7 @@ import { createServer as createTcpServer } from 'node:net';
 import { nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
-import { resolver } from '../network/name-resolver.ts';
-import { type AddressOrigin, listenFailure } from '../network/ports.ts';
+import { type AddressOrigin, listenFailure, resolveListenHost } from '../network/ports.ts';
 import type { Secrets } from '../settings/secrets.ts';
 
 export const WAITING_PATH = '/first-members';
@@ -45,7 +44,7 @@ export class DiscoveryServer {
 
   async open({ ip, port }: NodeAddress, origin: AddressOrigin): Promise<void> {
     try {
-      await once(this.#server.listen(port, await resolver.addressOf(ip)), 'listening');
+      await once(this.#server.listen(port, await resolveListenHost(ip)), 'listening');
     } catch (error) {
       throw listenFailure(error, { ip, port, origin });
     }

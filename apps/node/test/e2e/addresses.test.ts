@@ -1,5 +1,6 @@
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
+import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
 import { freePorts } from '@rrmq/test-support/free-ports';
 import { Program } from '@rrmq/test-support/program';
@@ -234,5 +235,41 @@ describe('a node', () => {
     node.signal('SIGTERM');
     expect(await node.exited).toMatchObject({ code: 0 });
     await hears(/STOPPING=1/);
+  });
+});
+
+describe("the image's listen address", () => {
+  const dockerfile = readFileSync(
+    new URL('../../../../deploy/Dockerfile', import.meta.url),
+    'utf8',
+  );
+  const RRMQ_LISTEN = /RRMQ_LISTEN=(\S+)/.exec(dockerfile)?.[1] ?? '';
+  const hasIpv6 = Object.values(networkInterfaces())
+    .flat()
+    .some((each) => each?.address === '::1');
+
+  /** Makes binding fail as it does on a kernel without IPv6. */
+  const NO_IPV6 = `process.binding('tcp_wrap').TCP.prototype.bind6 = () =>
+    -require('node:os').constants.errno.EAFNOSUPPORT;`;
+
+  (hasIpv6 ? it : it.skip)('serves peers over IPv6, and clients over both protocols', async () => {
+    await using site = new Site();
+    const ports = await freePorts(4);
+    const peers = [0, 2].map((at) => `[::1]:${ports[at]}:${ports[at + 1]}`);
+    for (const [index, RRMQ_ADVERTISE] of peers.entries())
+      site.start(`node-${index}`, { RRMQ_LISTEN, RRMQ_ADVERTISE, RRMQ_PEERS: peers.join() });
+    for (const host of ['[::1]', '127.0.0.1'])
+      for (const port of [ports[0], ports[2]]) await answers(`http://${host}:${port}/v1/topics`);
+  });
+
+  it('serves IPv4 on a host without IPv6', async () => {
+    await using site = new Site();
+    const ports = await freePorts(2);
+    const preload = site.folder.file('no-ipv6.cjs');
+    writeFileSync(preload, NO_IPV6);
+    const RRMQ_PEERS = `127.0.0.1:${ports.join(':')}`;
+    site.start('node', { RRMQ_LISTEN, RRMQ_PEERS, NODE_OPTIONS: `--require ${preload}` });
+    for (const port of ports) await answers(`http://127.0.0.1:${port}/readyz`);
+    expect(await statusOf(`http://[::1]:${ports[0]}/readyz`)).toBeUndefined();
   });
 });
