@@ -8,6 +8,7 @@ import signal
 import ssl
 import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import closing, suppress
 from functools import partial
@@ -43,8 +44,11 @@ def no_proxies(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture(scope="module")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A file with a key and a self-signed certificate for 127.0.0.1."""
-    file = tmp_path_factory.mktemp("tls") / "both.pem"
+    return create_certificate(tmp_path_factory.mktemp("tls") / "both.pem")
+
+
+def create_certificate(file: Path) -> Path:
+    """Writes a key and a self-signed certificate for 127.0.0.1."""
     key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout -"
     name = "-subj /CN=rrmq -addext subjectAltName=IP:127.0.0.1"
     command = f"openssl req -x509 {key} {name}".split()
@@ -138,6 +142,43 @@ async def test_a_certificate_needs_a_trusted_issuer_and_the_right_name(
     with pytest.raises(rrmq.RrmqError, match="CERTIFICATE_VERIFY_FAILED") as raised:
         await publish(url, 1, ssl_context=context, timeout=1)
     assert (raised.value.code, raised.value.outcome) == ("unreachable", "none")
+
+
+async def test_a_worker_waits_for_a_bad_certificate_to_be_replaced(
+    to_node: Handler, topic: rrmq.Topic, certificate: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    writers: list[Writer] = []
+    bodies: asyncio.Queue[object] = asyncio.Queue()
+
+    async def accept(reader: Reader, writer: Writer) -> None:
+        writers.append(writer)
+        await to_node(reader, writer)
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        bodies.put_nowait(job.body)
+
+    presented = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    presented.load_cert_chain(certificate)
+    trusted = ssl.create_default_context(cafile=certificate)
+    with closing(await asyncio.start_server(accept, "127.0.0.1", 0, ssl=presented)) as server:
+        url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        async with rrmq.connect_async(url, ssl_context=trusted, timeout=2) as client:
+            client.topic(topic.name).start(handle)
+            await client.topic(topic.name).wait_for(topic.publish("before").id)
+            assert bodies.get_nowait() == "before"
+
+            presented.load_cert_chain(create_certificate(tmp_path / "other.pem"))
+            deadline = time.monotonic() + TIMEOUT
+            while "CERTIFICATE_VERIFY_FAILED" not in caplog.text:
+                assert time.monotonic() < deadline
+                # A handshake that was in progress can still succeed with the first certificate.
+                while writers:
+                    writers.pop().transport.abort()
+                await asyncio.sleep(0.05)
+
+            presented.load_cert_chain(certificate)
+            topic.publish("after")
+            assert await asyncio.wait_for(bodies.get(), TIMEOUT) == "after"
 
 
 @pytest.mark.parametrize("proxy_scheme", ["http", "https", "socks5"])

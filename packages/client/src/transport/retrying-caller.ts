@@ -11,7 +11,7 @@ import { ClusterEpoch } from './cluster-epoch.ts';
 import type { Hold } from './connection.ts';
 import type { LeaderLocator } from './leader-locator.ts';
 import { type Failure, type RawReply, type AttemptResult, failed } from './reply.ts';
-import { isHandshakeFailure } from './tls-errors.ts';
+import { allowCertificateRetry, isHandshakeFailure } from './tls-errors.ts';
 import type { RawRequest, TransportPort } from './transport.ts';
 
 /**
@@ -73,6 +73,8 @@ export class RetryingCaller {
   readonly #epoch = new ClusterEpoch();
   /** Extra time for each attempt while the leader reports slow commits, and otherwise 0. */
   #patienceMs = 0;
+  /** Whether a certificate has passed verification, which shows that the TLS options are right. */
+  #hasVerified = false;
 
   constructor(transport: TransportPort, leaders: LeaderLocator, settings: RetrySettings) {
     this.#transport = transport;
@@ -108,7 +110,9 @@ export class RetryingCaller {
     const exchange = (sent: RawRequest): Promise<RawReply | RrmqError> =>
       untraced(() => this.#transport.exchange(url, sent, scope));
     const startedMs = performance.now();
-    const reply = await (rawJson ? exchangeRawJson(request, exchange) : exchange(request));
+    const result = await (rawJson ? exchangeRawJson(request, exchange) : exchange(request));
+    const reply =
+      result instanceof RrmqError && this.#hasVerified ? allowCertificateRetry(result) : result;
     onRequest?.({
       call: request.name,
       url,
@@ -122,6 +126,7 @@ export class RetryingCaller {
       if (!isEarly) this.#suspectPath(reply, request.name);
       return failed(reply);
     }
+    this.#hasVerified ||= url.startsWith('https:');
     if (this.#epoch.observe(reply)) this.#leaders.startOver();
     this.#observeCommits(reply, request.name);
     return { kind: 'success', value: reply };

@@ -1,4 +1,5 @@
 import {
+  amended,
   asSentence,
   RrmqError,
   type RrmqErrorCode,
@@ -45,6 +46,15 @@ export function handshakeFailure(cause: unknown, url: string): RrmqError | undef
   if (!isTls || !NO_TLS.test(cause.message)) return undefined;
   const text = `Cannot connect to ${url} because that port does not use TLS. Change the URL to http://.`;
   return failure('wrong-scheme', text, { url, cause });
+}
+
+/**
+ * Makes a certificate error retryable, and returns other errors unchanged. For a client that has
+ * connected before, a bad certificate is an outage that ends when the certificate is replaced.
+ */
+export function allowCertificateRetry(error: RrmqError): RrmqError {
+  if (error.code !== 'untrusted-certificate') return error;
+  return amended(error, error.reason, { retryable: true });
 }
 
 /** Returns whether an error is a TLS failure that requires a configuration change. */
