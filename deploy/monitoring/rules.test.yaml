@@ -590,3 +590,33 @@ tests:
             value: 1
           - labels: '{alertname="RRMQTopicPaused",job="q",kind="topic-paused",topic="t"}'
             value: 1
+
+  - name: certificates alert near the end of their lifetime
+    interval: 1m
+    input_series:
+      - series: rrmq_certificate_expiry_timestamp_seconds{job="q",instance="31-of-365-days",depth="0"}
+        values: 2678400x5
+      - series: rrmq_certificate_lifetime_seconds{job="q",instance="31-of-365-days",depth="0"}
+        values: 31536000x5
+      - series: rrmq_certificate_expiry_timestamp_seconds{job="q",instance="29-of-365-days",depth="0"}
+        values: 2505600x5
+      - series: rrmq_certificate_lifetime_seconds{job="q",instance="29-of-365-days",depth="0"}
+        values: 31536000x5
+      - series: rrmq_certificate_expiry_timestamp_seconds{job="q",instance="2-of-365-days",depth="0"}
+        values: 172800x5
+      - series: rrmq_certificate_lifetime_seconds{job="q",instance="2-of-365-days",depth="0"}
+        values: 31536000x5
+      - series: rrmq_certificate_expiry_timestamp_seconds{job="q",instance="4-of-24-hours",depth="0"}
+        values: 14400x5
+      - series: rrmq_certificate_lifetime_seconds{job="q",instance="4-of-24-hours",depth="0"}
+        values: 86400x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="RRMQCertificateExpiring",job="q",instance="29-of-365-days",depth="0"}'
+            value: 1
+          - labels: '{alertname="RRMQCertificateExpiring",job="q",instance="2-of-365-days",depth="0"}'
+            value: 1
+          - labels: '{alertname="RRMQCertificateAlmostExpired",job="q",instance="2-of-365-days",depth="0"}'
+            value: 1

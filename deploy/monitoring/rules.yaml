@@ -114,6 +114,25 @@ groups:
           summary: A write to the disk of {{ $labels.instance }} has taken {{ $value | humanizeDuration }}.
           description: Check whether the volume is detached or throttled. The node confirms no writes until its disk responds.
 
+      # The thresholds shrink with the lifetime, so a short-lived certificate that is renewed in time stays silent.
+      - alert: RRMQCertificateExpiring
+        expr: |
+          rrmq_certificate_expiry_timestamp_seconds - time()
+          < clamp_max(rrmq_certificate_lifetime_seconds / 10, 30 * 86400)
+        labels: { severity: warning }
+        annotations:
+          summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: Renew the certificate and overwrite the TLS files, which the node reloads without a restart. A depth above 0 means the certificate of a CA.
+
+      - alert: RRMQCertificateAlmostExpired
+        expr: |
+          rrmq_certificate_expiry_timestamp_seconds - time()
+          < clamp_max(rrmq_certificate_lifetime_seconds / 100, 3 * 86400)
+        labels: { severity: critical }
+        annotations:
+          summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: Renew the certificate now, because clients, peers and Prometheus cannot connect after it expires. A depth above 0 means the certificate of a CA.
+
       - alert: RRMQAuthFailures
         expr: sum by (job) (rate(rrmq_http_requests_total{status=~"401|403"}[5m])) > 1
         for: 5m

@@ -43,6 +43,7 @@ import { askReadiness, queryPeer } from './peers/peer-query.ts';
 import { PeerRefusals } from './peers/peer-refusals.ts';
 import { IS_WINDOWS } from './process/platform.ts';
 import { startReclaiming } from './background/reclaiming.ts';
+import { readChain } from './settings/certificate-chain.ts';
 import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
 
@@ -127,6 +128,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   await updateEmbeddedAddress(plan);
 
   let { tls } = secrets;
+  let certificates = readChain(tls);
   const network = new NodeNetwork(tls, resolver.lookup);
   const auth = new NodePeerAuth(secrets.clusterSecret);
   const host = plan.overrides?.storeHost ?? new NodeStoreHost(plan.directory);
@@ -150,6 +152,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       version: plan.version,
       ...node.identity,
       refusal: () => refusals.latest,
+      certificates: () => certificates,
       doOthersServe: () => doOthersServe(node.status(), tls),
       askReadiness: (peer) => askReadiness(peer, tls),
       historyPurgedAt: () => historyPurgedAt,
@@ -189,6 +192,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const renew = (renewed: Secrets): void => {
     auth.renew(renewed.clusterSecret);
     ({ tls } = renewed);
+    certificates = readChain(tls);
     if (tls !== undefined) network.renew(tls);
     http.renew(renewed);
   };

@@ -10,6 +10,7 @@ import {
   type Secrets,
   readSecrets,
 } from '../src/settings/secrets.ts';
+import { DAY_MS, type Issued, issue } from './support/certificates.ts';
 
 let folder: TempFolder;
 let renewal: SecretReloader;
@@ -51,6 +52,11 @@ function write(name: string, content = ''): void {
   writeFileSync(folder.file(name), content, { mode: 0o600 });
 }
 
+function install({ key, cert }: Issued): void {
+  write('key', key);
+  write('cert', cert);
+}
+
 function start(): void {
   const secrets = readSecrets(settings, () => undefined);
   const logger = pino({ base: null }, { write: (line) => void lines.push(line) });
@@ -90,6 +96,37 @@ describe('secret and certificate files', () => {
     write('cert', second?.cert);
     renewal.reload();
     expect(renewed[1]?.tls?.cert.toString()).toBe(second?.cert);
+  });
+
+  it.each([
+    ['has expired', [-9, -1], [-9, 9], 'expired at'],
+    ['has an expired CA', [-9, 9], [-9, -1], 'expired at'],
+    ['is not valid yet', [1, 9], [-9, 9], 'is not valid until'],
+  ] as const)('keep a valid certificate if its replacement %s', async (_, days, caDays, text) => {
+    const ca = await issue('ca', caDays[0], caDays[1]);
+    const { key, cert } = await issue('node', days[0], days[1], ca);
+    start();
+    install({ key, cert: `${cert}\n${ca.cert}` });
+    renewal.reload();
+    expect(renewed).toEqual([]);
+    expect(lines).toEqual([expect.stringMatching(`secrets-kept.*${text}`)]);
+  });
+
+  it('switch to an early replacement once it is valid', async () => {
+    start();
+    const early = await issue('node', 3000 / DAY_MS, 9);
+    install(early);
+    renewal.reload();
+    expect((await until('the new certificate', () => renewed[0])).tls?.cert).toBe(early.cert);
+  });
+
+  it('replace an expired certificate', async () => {
+    const valid = await issue('node', -1, 9);
+    install(await issue('node', -9, -1));
+    start();
+    install(valid);
+    renewal.reload();
+    expect(renewed[0]?.tls?.cert).toBe(valid.cert);
   });
 
   it('are not reapplied when their contents are unchanged', () => {

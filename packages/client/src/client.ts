@@ -236,7 +236,8 @@ export class RrmqClient {
   async problems(options: ObserveOptions = {}): Promise<ProblemList> {
     checkOptions('problems()', options, OPTIONS.observe);
     const query = { topic: topicName(options.topic) };
-    const request = { name: 'listProblems', query, headers: { prefer: 'problems=all' } } as const;
+    const prefer = 'problems=all, problem-kinds=2';
+    const request = { name: 'listProblems', query, headers: { prefer } } as const;
     return requestWith(this.#api, 'the list of problems', request, options);
   }
 

@@ -170,7 +170,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       const { streams, receives, openCalls } = node;
       for (const part of [streams, events, watch, receives, openCalls, metrics, forwarder])
         part.stop();
-      for (const part of [node.history, node.disks, node.outcomeWaits, problems]) part.stop();
+      for (const part of [node.history, node.reports, node.outcomeWaits, problems]) part.stop();
       await Promise.all([external.stop(), internal.stop()]);
     },
   };

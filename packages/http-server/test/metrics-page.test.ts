@@ -38,7 +38,9 @@ const peer: PeerGauges = {
 
 /** Scrapes a node on which every metric has a sample, because only samples show the labels. */
 async function scrapeEverything(): Promise<[string, Family][]> {
-  await using node = await startNode();
+  const certificates = () => [{ validFromMs: 0, validToMs: 1000 }];
+  const info = { version: 'test', clusterId: 'c', clusterEpoch: 1, certificates };
+  await using node = await startNode({}, { node: info });
   const differingClocks = [{ id: peer.id, aheadMs: 10_000 }];
   node.group.gaugeOverrides = { peers: [peer], differingClocks, freeBytes: 1 };
   await node.call('PUT', '/topic', { topic: 'orders' });

@@ -9,6 +9,7 @@ import type { Logger } from 'pino';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 import { IS_WINDOWS } from '../process/platform.ts';
+import { readValidity } from './certificate-chain.ts';
 import type { NamedFile, SecretSource, Settings, TlsPaths } from './settings.ts';
 
 /**
@@ -216,6 +217,9 @@ const POLL_MS = 1_000;
 /** Debounce delay before reloading, because a key and its certificate are not written at the same instant. */
 const DEBOUNCE_MS = 500;
 
+/** Longest wait before rereading a certificate that is not valid yet, since the clock can be set. */
+const RECHECK_MS_MAX = 60_000;
+
 const NONE: SecretSettings = { clusterSecret: undefined, adminToken: undefined, tls: undefined };
 
 const NAMES = {
@@ -276,16 +280,32 @@ export class SecretReloader {
     for (const file of filesOf(this.#options.settings)) unwatchFile(file);
   }
 
-  #scheduleReload(): void {
+  #scheduleReload(delayMs = DEBOUNCE_MS): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.reload(), DEBOUNCE_MS).unref();
+    this.#timer = setTimeout(() => this.reload(), delayMs).unref();
+  }
+
+  /** Throws if a certificate that is valid now would be replaced by one that is not. */
+  #checkReplacement(replacement: TlsFiles): void {
+    const nowMs = Date.now();
+    const current = readValidity(this.#secrets.tls);
+    if (nowMs < current.validFromMs || nowMs >= current.validToMs) return;
+    const { validFromMs, validToMs } = readValidity(replacement);
+    const subject = `The certificate in ${this.#options.settings.tls?.cert.path} or one of its CAs`;
+    if (nowMs >= validToMs)
+      throw new Error(`${subject} expired at ${new Date(validToMs).toISOString()}.`);
+    if (nowMs >= validFromMs) return;
+    this.#scheduleReload(Math.min(validFromMs - nowMs, RECHECK_MS_MAX));
+    throw new Error(`${subject} is not valid until ${new Date(validFromMs).toISOString()}.`);
   }
 
   #read<Name extends keyof Secrets>(name: Name): Secrets[Name] | undefined {
     const { settings, logger } = this.#options;
     try {
       const warn = (text: string): void => warnOperator(logger, { event: 'open-secret' }, text);
-      return readSecrets({ ...NONE, [name]: settings[name] }, warn)[name];
+      const found = readSecrets({ ...NONE, [name]: settings[name] }, warn);
+      if (found.tls !== undefined) this.#checkReplacement(found.tls);
+      return found[name];
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       const text = `${why} Keeping the current ${NAMES[name]}.`;

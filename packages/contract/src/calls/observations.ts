@@ -95,6 +95,7 @@ export const PROBLEM_KINDS = [
   'disk-full',
   'disk-slow',
   'node-down',
+  'certificate-expiring',
   'topic-full',
   'workers-crashing',
   'jobs-failing',

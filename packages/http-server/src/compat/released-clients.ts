@@ -17,7 +17,10 @@ const SECOND_AGENT = `${EARLIER_SDK_AGENT}/2`;
 /** The agent of two releases. The first knows the settings of cluster version 12, and the second those of version 16. */
 const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 
-/** The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`. */
+/**
+ * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
+ * and add `problem-kinds=2` if they know `certificate-expiring`.
+ */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
 /** The agents for which the leader adapts its behavior, so a follower must forward them. */
@@ -66,8 +69,11 @@ export function readableProblem(
   { headers }: IncomingMessage,
   problem: ClusterProblem,
 ): ClusterProblem {
-  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problems=all'))
-    return problem;
+  if (headers['user-agent'] !== FOURTH_AGENT) return problem;
+  // `disk-low` is the only advance warning about a node that these clients can parse.
+  if (problem.kind === 'certificate-expiring' && !headers['prefer']?.includes('problem-kinds=2'))
+    return { ...problem, kind: 'disk-low' };
+  if (headers['prefer']?.includes('problems=all')) return problem;
   const { jobs, action: _action, ...rest } = problem;
   if (jobs?.state === 'step-retrying') return { ...rest, jobs: { ...jobs, state: 'all' } };
   return problem.kind === 'disk-slow' ? { ...problem, kind: 'disk-low' } : problem;

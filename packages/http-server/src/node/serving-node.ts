@@ -16,7 +16,8 @@ import { KeepAlives } from '../wire/event-stream.ts';
 import { LeaderChanges } from './leader-changes.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { CallCounts } from '../metrics/call-counts.ts';
-import { Disks } from '../observations/disks.ts';
+import type { CertificateReport } from '../observations/certificates.ts';
+import { NodeReports } from '../observations/node-reports.ts';
 import { History } from '../observations/history.ts';
 import { RunTimes } from '../observations/run-times.ts';
 import { ScheduledJobs } from '../observations/scheduled-jobs.ts';
@@ -41,6 +42,8 @@ export interface NodeInfo {
   readonly health?: () => string | undefined;
   /** Returns why a peer rejects this node. It is only a warning while the node can serve. */
   readonly refusal?: () => string | undefined;
+  /** Returns the validity periods of this node's TLS certificate and then of its issuers. */
+  readonly certificates?: () => readonly CertificateReport[];
   /** Resolves to whether any other member reports that it is ready. */
   readonly doOthersServe?: () => Promise<boolean>;
   /** Resolves to the JSON of another member's `/readyz?verbose`, or to `undefined` if there is none. Never rejects. */
@@ -91,7 +94,7 @@ export function newServingNode(parts: NodeParts) {
     timings,
     runTimes,
     workers: new Workers({ group, queue, history, timings, runTimes }),
-    disks: new Disks(parts),
+    reports: new NodeReports(parts),
     scheduledJobs: new ScheduledJobs(queue),
     receives,
     responses,

@@ -4,6 +4,7 @@ import type { Registry } from 'prom-client';
 import type { Problem, Problems } from '../calls/diagnosis/problems.ts';
 import { versionView } from '../node/cluster-version.ts';
 import type { ServingNode } from '../node/serving-node.ts';
+import type { CertificateReport } from '../observations/certificates.ts';
 import { EventLoopWatch } from '../metrics/event-loop-watch.ts';
 import { type Sample, counter, gauge } from '../metrics/exposition.ts';
 import {
@@ -84,6 +85,7 @@ export class Metrics {
       ...raftMetrics(status, gauges, this.#leaderChanges),
       ...peerMetrics(status, gauges),
       ...diskMetrics(gauges, queue.reusableBytes),
+      ...certificateMetrics(info.certificates?.() ?? []),
       gauge(
         'rrmq_receives_waiting',
         'Receive requests waiting for messages on this node.',
@@ -132,6 +134,23 @@ function problemMetric(problems: readonly Problem[]): string {
   return gauge('rrmq_problems', 'Current problems, by kind. Reported by the leader only.', [
     ...samples.values(),
   ]);
+}
+
+function certificateMetrics(chain: readonly CertificateReport[]): string[] {
+  const toSamples = (readMs: (certificate: CertificateReport) => number): Sample[] =>
+    chain.map((certificate, depth) => ({ labels: { depth }, value: readMs(certificate) / 1000 }));
+  return [
+    gauge(
+      'rrmq_certificate_expiry_timestamp_seconds',
+      "Unix time at which a TLS certificate expires. Depth 0 is this node's certificate, and higher depths are its CAs.",
+      toSamples(({ validToMs }) => validToMs),
+    ),
+    gauge(
+      'rrmq_certificate_lifetime_seconds',
+      'Length of the whole validity period of a TLS certificate.',
+      toSamples(({ validFromMs, validToMs }) => validToMs - validFromMs),
+    ),
+  ];
 }
 
 function versionMetrics({ versions }: GroupGauges): string[] {

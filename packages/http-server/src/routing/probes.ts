@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from '../calls/root.ts';
+import { findExpiry } from '../observations/certificates.ts';
 import { DISK_HUNG_MS, toDiskReport } from '../observations/disks.ts';
 import { type Reply, jsonReply } from '../replies/reply.ts';
 import { send } from '../wire/send.ts';
@@ -102,13 +103,18 @@ const checksOf = ({ group, admin, info }: ServingNode): Check[] =>
   readinessChecks(group.status(), admin.gauges(), info);
 
 function readiness(
-  { admin }: ServingNode,
+  { admin, info }: ServingNode,
   checks: readonly Check[],
   query: URLSearchParams,
 ): Reply {
   const reason = checks.find(({ ok, blocks }) => !ok && blocks)?.detail;
   const body = { ready: reason === undefined, reason };
-  const details = query.has('verbose') && { checks, disk: toDiskReport(admin.gauges()) };
+  const certificates = info.certificates?.() ?? [];
+  const details = query.has('verbose') && {
+    checks,
+    disk: toDiskReport(admin.gauges()),
+    ...(certificates.length > 0 && { certificates }),
+  };
   return jsonReply(body.ready ? 200 : 503, { ...body, ...details });
 }
 
@@ -138,6 +144,7 @@ const LAG_ENTRIES_MAX = 1_000;
  * problem, and requests that free up space must still get through. No write gets through a disk that hangs.
  */
 function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInfo): Check[] {
+  const expiry = findExpiry(status.id, info.certificates?.() ?? [], Date.now());
   return [
     checkPeers(status, info),
     check('leader', true, leaderProblem(status)),
@@ -147,6 +154,7 @@ function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInf
     check('lag', false, lagProblem(status, gauges)),
     // Most nodes cannot evaluate the clock check, so that check is listed only when it fails.
     ...(gauges.differingClocks.length === 0 ? [] : [check('clocks', false, clockProblem(gauges))]),
+    ...(expiry === undefined ? [] : [check('certificate', false, expiry.summary)]),
   ];
 }
 

@@ -2,12 +2,8 @@
 import { type QueueView, type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
 import { isQuorum } from '@rrmq/raft';
-import {
-  DISK_HUNG_MS,
-  DISK_LOW_BYTES,
-  DISK_SLOW_MS,
-  toDiskReport,
-} from '../../observations/disks.ts';
+import { RENEWAL_ADVICE, findExpiry } from '../../observations/certificates.ts';
+import { DISK_HUNG_MS, DISK_LOW_BYTES, DISK_SLOW_MS } from '../../observations/disks.ts';
 import { quote } from '../../replies/error-text.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import type { Scan } from '../selecting/scanning.ts';
@@ -30,8 +26,8 @@ export function* findNodeFaults(
   const gauges = node.admin.gauges();
   const purgedAgoMs = now - (node.info.historyPurgedAt?.() ?? -Infinity);
   const nodes = [
-    { id: self, live: true, room: gauges.hasRoom, ...toDiskReport(gauges) },
-    ...gauges.peers.map(({ id, live, room }) => ({ id, live, room, ...node.disks.ofPeer(id) })),
+    { id: self, live: true, room: gauges.hasRoom, ...node.reports.ofSelf() },
+    ...gauges.peers.map(({ id, live, room }) => ({ id, live, room, ...node.reports.ofPeer(id) })),
   ];
   const impaired = nodes.filter(
     ({ live, room, slowSyncMs }) => live && (!room || slowSyncMs >= DISK_SLOW_MS),
@@ -41,7 +37,8 @@ export function* findNodeFaults(
   const isImpaired = impaired.length > 0 && !isQuorum(configuration, isHealthy);
   const findings: Finding[] = [];
   let usage: Advice | undefined;
-  for (const { id, live, room, freeBytes, syncMsMax, unfinishedSyncMs, slowSyncMs } of nodes) {
+  for (const { id, live, room, ...report } of nodes) {
+    const { freeBytes, syncMsMax, unfinishedSyncMs, slowSyncMs, certificates } = report;
     const isLearner = configuration.learners.includes(id);
     const severity = isLearner ? 'warning' : 'critical';
     const add = (fields: Finding['fields'], rest?: Partial<Finding>): void =>
@@ -58,6 +55,9 @@ export function* findNodeFaults(
       add({ kind: 'node-down', severity, summary, advice }, { graceMs: BRIEF_MS });
       continue;
     }
+    const expiry = findExpiry(id, certificates, Date.now());
+    if (expiry !== undefined)
+      add({ kind: 'certificate-expiring', ...expiry, advice: RENEWAL_ADVICE });
     const disk = `The disk of node ${id}`;
     if (slowSyncMs >= DISK_SLOW_MS) {
       const isHung = unfinishedSyncMs >= DISK_HUNG_MS;

@@ -1,0 +1,77 @@
+import type { Logger } from 'pino';
+
+const DAY_MS = 86_400_000;
+
+/**
+ * A certificate is due in the last part of its lifetime, and at most some days before it expires.
+ * Automatic renewal comes earlier, however short the lifetime. The alerts use the same thresholds.
+ */
+const THRESHOLDS = [
+  { severity: 'critical', share: 0.01, leftMsMax: 3 * DAY_MS },
+  { severity: 'warning', share: 0.1, leftMsMax: 30 * DAY_MS },
+] as const;
+
+export const RENEWAL_ADVICE =
+  'Clients and peers cannot connect to a node with an expired certificate. Renew it and overwrite the TLS files, which the node reloads without a restart.';
+
+/** The validity period of a certificate, in milliseconds since the Unix epoch. */
+export interface CertificateReport {
+  readonly validFromMs: number;
+  readonly validToMs: number;
+}
+
+/** Reads the reports from the JSON of another node. An earlier release sends none. */
+export const toCertificateReports = (given: unknown): CertificateReport[] =>
+  Array.isArray(given) ? given.filter(isReport) : [];
+
+const isReport = (given: Partial<CertificateReport> | null): given is CertificateReport =>
+  isTime(given?.validFromMs) && isTime(given?.validToMs);
+
+const isTime = (ms: unknown): boolean =>
+  typeof ms === 'number' && !Number.isNaN(new Date(ms).getTime());
+
+interface Expiry {
+  readonly severity: 'critical' | 'warning';
+  readonly summary: string;
+}
+
+/** Describes the most urgent certificate in a node's chain, if any is due for renewal. */
+export function findExpiry(
+  node: number,
+  chain: readonly CertificateReport[],
+  nowMs: number,
+): Expiry | undefined {
+  for (const { severity, share, leftMsMax } of THRESHOLDS) {
+    const isDue = ({ validFromMs, validToMs }: CertificateReport): boolean =>
+      validToMs - nowMs < Math.min(share * (validToMs - validFromMs), leftMsMax);
+    const due = chain.toSorted((a, b) => a.validToMs - b.validToMs).find(isDue);
+    if (due === undefined) continue;
+    const subject = due === chain[0] ? 'The TLS certificate' : 'A CA certificate';
+    const verb = due.validToMs > nowMs ? 'expires' : 'expired';
+    const time = new Date(due.validToMs).toISOString();
+    return { severity, summary: `${subject} of node ${node} ${verb} at ${time}.` };
+  }
+  return undefined;
+}
+
+/** Logs an expiry when it appears or changes, and then once a day. */
+export class ExpiryLog {
+  readonly #log: Logger;
+  #logged: Expiry | undefined;
+  #loggedAtMs = 0;
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  observe(expiry: Expiry | undefined, nowMs: number): void {
+    if (expiry === undefined) return;
+    const { severity, summary } = expiry;
+    const isKnown = severity === this.#logged?.severity && summary === this.#logged.summary;
+    if (isKnown && nowMs - this.#loggedAtMs < DAY_MS) return;
+    this.#logged = expiry;
+    this.#loggedAtMs = nowMs;
+    const level = severity === 'critical' ? 'error' : 'warn';
+    this.#log[level]({ event: 'certificate-expiring' }, `${summary} ${RENEWAL_ADVICE}`);
+  }
+}
