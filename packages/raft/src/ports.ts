@@ -85,6 +85,8 @@ export interface DirectoryLock {
 
 /** Provides ordered byte streams between nodes. */
 export interface Network {
+  /** Timeout for the peer handshake on an open stream. Defaults to one second. */
+  readonly handshakeMsMax?: number;
   /** Starts accepting streams from peers. `accept` is called for each stream before its first byte is delivered. */
   listen(accept: (stream: PeerStream) => void): void;
   /** Starts connecting to a peer. No handler is called before this method returns. */
@@ -121,10 +123,11 @@ export interface StreamHandlers {
  * Why a stream closed:
  * - `refused`: nothing listens at the address (ECONNREFUSED), so the peer process is down.
  * - `reset`: an open stream broke or ended, or connecting failed for another reason.
+ * - `timeout`: the server accepted the connection, but did not open the stream in time.
  * - `rejected`: the server at the address is not an RRMQ node.
  * - `untrusted`: the server did not present a certificate that is trusted for this address.
  */
-export type CloseReason = 'refused' | 'reset' | 'rejected' | 'untrusted';
+export type CloseReason = 'refused' | 'reset' | 'timeout' | 'rejected' | 'untrusted';
 
 /** Authenticates peers with a secret that all nodes of the cluster share. Without a secret, every peer is trusted. */
 export interface PeerAuth {

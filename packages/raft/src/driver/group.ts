@@ -75,7 +75,8 @@ export interface GroupStatus {
   readonly durable: LogIndex;
   /**
    * Whether the node can serve requests. A leader must have applied the first entry of its term and be in contact with
-   * a quorum. Other nodes must know the leader.
+   * a quorum. Other nodes must know the leader. A learner must also have committed an entry and
+   * have heard from the leader recently.
    */
   readonly ready: boolean;
 }

@@ -152,7 +152,8 @@ export class AcceptedStream {
     this.#context = context;
     this.#stream = stream;
     this.#owner = owner;
-    this.#cancelTimeout = context.timers.after(HANDSHAKE_MS_MAX, () => this.#timedOut());
+    const timeoutMs = context.network.handshakeMsMax ?? HANDSHAKE_MS_MAX;
+    this.#cancelTimeout = context.timers.after(timeoutMs, () => this.#timedOut());
     stream.handle({
       opened: () => undefined,
       received: (bytes) => this.#received(bytes),

@@ -77,7 +77,8 @@ export class DialedStream {
   #greet(): void {
     if (this.#state !== 'dialling') return;
     this.#state = 'greeting';
-    this.#cancelTimeout = this.#context.timers.after(HANDSHAKE_MS_MAX, () =>
+    const { network, timers } = this.#context;
+    this.#cancelTimeout = timers.after(network.handshakeMsMax ?? HANDSHAKE_MS_MAX, () =>
       this.#fail({ kind: 'handshake-timeout', peer: this.#peer.id }),
     );
     this.#stream.write(encodeHello(this.#hello).chunks);
@@ -210,6 +211,7 @@ export class DialedStream {
   #eventOf(reason: CloseReason, detail = ''): TransportEvent | undefined {
     const { id: peer } = this.#peer;
     if (reason === 'untrusted') return { kind: 'no-trusted-tls', peer, detail };
+    if (reason === 'timeout') return { kind: 'handshake-timeout', peer };
     return reason === 'rejected' ? { kind: 'no-node-there', peer } : undefined;
   }
 

@@ -50,10 +50,7 @@ export const HANDSHAKE_BYTES_MAX = 4 * 1024;
 /** Maximum size of a standing, which only an authenticated peer may send. It fits over 100 members with long names. */
 export const STANDING_BYTES_MAX = 128 * 1024;
 
-/**
- * Handshake timeout. It allows for several intercontinental round trips. If a handshake takes longer, reconnecting is
- * better than waiting.
- */
+/** The default of `Network.handshakeMsMax`. It allows for several intercontinental round trips. */
 export const HANDSHAKE_MS_MAX = 1_000;
 
 /** Handshake frame types. Never reuse a number. Types below 64 are RPCs, and 65 was the welcome frame of protocol 1. */

@@ -18,8 +18,17 @@ import type { CloseReason, Network, PeerAddress, PeerStream, StreamHandlers } fr
  */
 export const PEER_PROTOCOL = 'rrmq-raft/1';
 
-/** Timeout for connecting and receiving the 101 response. A healthy peer responds within milliseconds. */
+/**
+ * Timeout for the TCP connection, which the peer's kernel accepts even if the peer is busy. It is
+ * short, so that a new attempt follows soon after a partition ends.
+ */
 const CONNECT_MS_MAX = 1_000;
+
+/**
+ * Timeout for TLS and the HTTP upgrade, and then again for the peer handshake. Each needs several
+ * turns of both processes. A retry starts over, so a slower peer would never connect.
+ */
+const EXCHANGE_MS_MAX = 5_000;
 
 /** Maximum time for a closing stream to deliver its last bytes, such as the reason for a rejection. */
 const LINGER_MS_MAX = 1_000;
@@ -58,6 +67,7 @@ export interface UpgradeSource {
  * peers with a trusted certificate. The dialer is authenticated by the cluster secret rather than by a client certificate.
  */
 export class NodeNetwork implements Network {
+  readonly handshakeMsMax: number = EXCHANGE_MS_MAX;
   #dialing: DialOptions;
   readonly #streams = new Set<SocketStream>();
   #accept: ((stream: PeerStream) => void) | undefined;
@@ -297,9 +307,16 @@ interface DialOptions {
  */
 function dial(address: PeerAddress, options: DialOptions, stream: SocketStream): () => void {
   const outgoing = startRequest(address, options);
-  const timer = setTimeout(
-    () => outgoing.destroy(new Error('The connection timed out.')),
-    CONNECT_MS_MAX,
+  const abandonIfConnecting = (): void => {
+    if (outgoing.socket?.connecting !== false) stream.fail('reset');
+  };
+  // After a pause of this process, timers run before the event loop notices the connection.
+  let timer = setTimeout(() => setImmediate(abandonIfConnecting), CONNECT_MS_MAX);
+  outgoing.on('socket', (socket) =>
+    socket.once('connect', () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => stream.fail('timeout'), EXCHANGE_MS_MAX);
+    }),
   );
   outgoing.on('upgrade', (incoming, socket, head) => {
     clearTimeout(timer);

@@ -204,9 +204,13 @@ describe('streams over sockets', () => {
     expect(await closeReason(new NodeNetwork(), address)).toBe(reason);
   });
 
-  it('close as reset if the server never responds', async () => {
+  it('report a timeout if the server never responds', async () => {
     const address = await tcpServer(() => undefined);
-    expect(await closeReason(new NodeNetwork(), address)).toBe('reset');
+    const node = (await new Host().start()).transport({ id: 1 });
+    node.meet(new Map([[2, address]]));
+    expect(await closeReason(new NodeNetwork(), address)).toBe('timeout');
+    await until(node, () => node.events.length > 0);
+    expect(node.events).toEqual([{ kind: 'handshake-timeout', peer: 2 }]);
   });
 
   it('close as reset if the response is cut short', async () => {

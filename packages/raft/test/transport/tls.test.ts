@@ -1,10 +1,11 @@
 import { once } from 'node:events';
 import { request as requestTls } from 'node:https';
+import { connect } from 'node:net';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
 import { NodeNetwork, type PeerTls } from '../../src/transport/node-network.ts';
 import { Authority } from './support/certificates.ts';
-import { Host, connectedAs, endAll, endsWith, until } from './support/network-host.ts';
+import { Host, connectedAs, endAll, endsWith, tcpServer, until } from './support/network-host.ts';
 import { append, batch, heartbeat } from './support/rpcs.ts';
 import type { TransportNode } from './support/transport-node.ts';
 
@@ -50,6 +51,22 @@ describe('transport over TLS', () => {
     await until(two, () => two.inbox.length === 2);
     await until(one, () => one.inbox.length === 1);
     expect(one.transport.stats.get(nodeId(2))?.queuedBytes).toBe(0);
+  });
+
+  it('connects although TLS and the peer handshake each take more than a second', async () => {
+    const host = await new Host(tls).start();
+    const slow = await tcpServer((near) => {
+      const far = connect(host.address.port, host.address.ip).on('error', () => near.destroy());
+      near.on('data', (bytes) => setTimeout(() => far.write(bytes), 550));
+      near.on('close', () => far.destroy());
+      far.pipe(near);
+    });
+    const own = await new Host(tls).start();
+    const node = own.transport({ id: 1 });
+    host.transport({ id: 2 }).meet(new Map([[1, own.address]]));
+    node.meet(new Map([[2, slow]]));
+    await connectedAs('connected 2 boot 1')(node);
+    expect(node.events.map(({ kind }) => kind)).not.toContain('handshake-timeout');
   });
 
   it('rejects a certificate from another authority', async () => {
