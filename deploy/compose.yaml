@@ -13,7 +13,7 @@ x-node: &node
   pull_policy: never
   depends_on:
     secrets: { condition: service_completed_successfully }
-  # A node with an empty volume exits once and must be restarted to rejoin.
+  # A node that the cluster has rejected exits once and must be restarted to rejoin.
   restart: unless-stopped
   ulimits:
     nofile: 20000

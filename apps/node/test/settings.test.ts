@@ -87,7 +87,6 @@ describe('settings', () => {
     [{ forceBootstrap: true }, '--force-bootstrap requires --peers'],
     [{ peers: 'a', joinOnly: 'maybe' }, 'expected true or false'],
     [{ peers: 'a', forceBootstrap: true, joinOnly: true }, 'cannot be combined with --join-only'],
-    [{ peers: 'a', forceBootstrap: true, expect: '3' }, 'cannot be combined with --expect'],
     [{ pathPrefix: 'queue' }, 'expected a path'],
     [{ pathPrefix: '/v1/mq' }, 'conflicts with a built-in path'],
     [{ hostNames: 'a:80' }, 'without a port'],

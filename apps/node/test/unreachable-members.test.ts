@@ -7,7 +7,11 @@ afterEach(() => void jest.useRealTimers());
 describe('--drop-after-ms', () => {
   it.each([
     ['keeps a standby', [], []],
-    ['removes a learner that awaits promotion', [{ id: 2 }], [{ kind: 'remove', ids: [2] }]],
+    [
+      'removes a learner that awaits promotion',
+      [{ id: 2 }],
+      [{ kind: 'remove', ids: [2], mayRejoin: true }],
+    ],
   ])('%s', (_, promoting, expected) => {
     jest.useFakeTimers();
     const members = [1, 2].map((id) => ({

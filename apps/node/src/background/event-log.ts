@@ -36,6 +36,8 @@ function describe(event: NodeEvent): Line {
     case 'refused-by-peer':
     case 'welcome-refused':
       return describeRefusal(event);
+    case 'excluded':
+      return ['warn', `This node can only rejoin as a new member: ${event.text}`];
     case 'no-node-there':
       return ['warn', `The server at the address of node ${event.peer} is not an RRMQ node`];
     case 'no-trusted-tls':

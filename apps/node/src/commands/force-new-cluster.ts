@@ -2,7 +2,11 @@ import { randomBytes } from 'node:crypto';
 import { FEATURES } from '@rrmq/contract/features';
 import { SECRET_BYTES, encodeCommand } from '@rrmq/queue';
 import { planIdSkip } from '@rrmq/queue/internal';
-import { NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
+import { type NodeAddress, NodeDisk, NodeRandom, forceNewCluster, readLogEnd } from '@rrmq/raft';
+import { endpointSchema, endpointText, isAnyAddress } from '../network/endpoints.ts';
+import { advertised } from '../network/own-address.ts';
+import { storeAddress } from '../storage/address-change.ts';
+import { shellWord } from '../storage/default-directory.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { explainFailure } from '../storage/explain-failure.ts';
 import { exitWith } from './run-node.ts';
@@ -13,19 +17,22 @@ const CONFIRMATION = 'I accept that acknowledged messages may be lost';
 const WHEN_LOCKED = 'Stop the node that is using this directory, then run the command again.';
 
 /**
- * Makes a stopped node the only member of a new cluster after a majority of nodes are permanently lost. Resolves to the
- * exit code.
+ * Makes a stopped node the only member of a new cluster after a majority of nodes are permanently lost. With `advertise`,
+ * the node also gets a new address. Resolves to the exit code.
  */
 export async function forceNewClusterCommand(
   directory: string,
-  { confirm }: { confirm: string | undefined },
+  { confirm, advertise }: { confirm?: string; advertise?: string },
 ): Promise<ExitCode> {
   try {
+    const address =
+      advertise === undefined ? undefined : await resolveAddress(directory, advertise);
     const forced = await forceNewCluster({
       disk: new NodeDisk(),
       random: new NodeRandom(),
       directory,
-      confirm: confirm === CONFIRMATION ? undefined : askForConfirmation,
+      address,
+      confirm: confirm === CONFIRMATION ? undefined : (end) => askForConfirmation(end, address),
       // Clients may still hold the IDs and lease tokens of lost entries, which must not refer to new jobs.
       commands: [
         encodeCommand({ kind: 'raise-version', version: FEATURES.skippedIds }),
@@ -33,6 +40,7 @@ export async function forceNewClusterCommand(
         encodeCommand({ kind: 'skip-ids', skip: planIdSkip(Date.now(), Math.random()) }),
       ],
     });
+    if (address !== undefined) await storeAddress(directory, address);
     process.stdout.write(
       `${[
         `node        ${forced.nodeId} is now the only member`,
@@ -40,13 +48,38 @@ export async function forceNewClusterCommand(
         `entries     ${forced.last} kept, including any that may not have been acknowledged`,
         `last entry  ${timeText(forced.lastAt)}`,
         `removed     ${forced.removed.length === 0 ? 'none' : `nodes ${forced.removed.join(', ')} (never restart them with their old data)`}`,
-        'next step   Start this node as usual, then add empty nodes with: rrmq-node --join <url>',
+        ...describeNextStep(directory, address),
       ].join('\n')}\n`,
     );
     return ExitCode.done;
   } catch (error) {
     return exitWith(explainFailure(error, { directory, whenLocked: WHEN_LOCKED }));
   }
+}
+
+/** Completes the new address with the stored ports. Returns `undefined` for a removed node. */
+async function resolveAddress(directory: string, text: string): Promise<NodeAddress | undefined> {
+  const endpoint = endpointSchema.safeParse(text).data;
+  if (endpoint === undefined || isAnyAddress(endpoint.ip)) {
+    const message = `Invalid value ${JSON.stringify(text)} for --advertise.`;
+    const hint =
+      'Pass an address at which clients can reach this node, as host[:port[:peer-port]].';
+    throw new NodeFailure(message, ExitCode.usage, hint);
+  }
+  const { nodeId, configuration } = await readLogEnd({ disk: new NodeDisk(), directory });
+  const own = configuration.members.find(({ id }) => id === nodeId);
+  return own && advertised(endpoint, own.address);
+}
+
+function describeNextStep(directory: string, address: NodeAddress | undefined): string[] {
+  if (address === undefined)
+    return [
+      'next step   Start this node as usual, then add empty nodes with: rrmq-node --join <url>',
+    ];
+  return [
+    `address     ${endpointText(address)}`,
+    `next step   Replace the old address in --peers, --advertise or the config file, and start this node with --data-dir ${shellWord(directory)}`,
+  ];
 }
 
 /** Formats an entry's log time and its age. The first entry of a cluster has no time. */
@@ -56,16 +89,31 @@ function timeText(atMs: number): string {
   return `${new Date(atMs).toISOString()} (${seconds} s ago)`;
 }
 
-function askForConfirmation({ last, lastAt }: { last: number; lastAt: number }): never {
+function askForConfirmation(
+  { last, lastAt, nodeId, configuration }: Awaited<ReturnType<typeof readLogEnd>>,
+  address: NodeAddress | undefined,
+): never {
   const end =
     lastAt === 0
       ? 'This node has not received any data. The new cluster would be empty.'
       : `This node's last entry is ${last}, written at ${timeText(lastAt)}.\nAnything that the cluster accepted after that entry will be lost.`;
-  const message = [
-    end,
+  const { members, voters, outgoing } = configuration;
+  const isOnlyVoter = [...voters, ...outgoing].every((id) => id === nodeId);
+  const move = address && [
+    `This command moves the server to ${endpointText(address)}, and keeps every job in this directory.`,
+    ...(members.length > 1
+      ? ['Its standbys and other learners are removed, and must join again with empty directories.']
+      : []),
+    'Continue only if the server has not run from another copy since then. All current lease tokens',
+  ];
+  const recovery = [
     'This command makes this node the only member of the cluster. Continue only if a majority of nodes',
     'are permanently lost. Acknowledged messages that exist only on the lost nodes will be lost, and',
     'the other nodes of the old cluster will be rejected if they come back. All current lease tokens',
+  ];
+  const message = [
+    end,
+    ...(isOnlyVoter && move ? move : recovery),
     `become invalid. A cluster version below ${FEATURES.skippedIds} is raised even if it is held, which prevents a rollback.`,
   ].join('\n');
   throw new NodeFailure(

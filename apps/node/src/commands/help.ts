@@ -64,7 +64,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     [
       'forceBootstrap',
       '',
-      'Start a new cluster without waiting for every member in --peers. Use it for the first start only, on a majority of the members',
+      'Start a new cluster without waiting for every member in --peers. Use it for the first start only, on a majority of the members. With --expect, it ignores addresses that do not respond',
       'false',
     ],
     [

@@ -56,16 +56,20 @@ function addOffline(program: Command): void {
   program
     .command('force-new-cluster')
     .description(
-      'Make a stopped node the only member of its cluster after a majority of nodes are permanently lost',
+      'Make a stopped node the only member of its cluster after a majority of nodes are permanently lost, or move a single server',
     )
     .argument('<dir>', 'Data directory of the stopped node')
+    .option(
+      '--advertise <address>',
+      'New address of the node, as host[:port[:peer-port]]. Without a port, the ports stay the same',
+    )
     .option(
       '--confirm <words>',
       'Confirmation phrase. Run the command without this option to see the phrase',
     )
-    .action(async (directory: string, options: { confirm?: string }) => {
+    .action(async (directory: string, options: { confirm?: string; advertise?: string }) => {
       const { forceNewClusterCommand } = await import('./force-new-cluster.ts');
-      process.exitCode = await forceNewClusterCommand(directory, { confirm: options.confirm });
+      process.exitCode = await forceNewClusterCommand(directory, options);
     });
 }
 

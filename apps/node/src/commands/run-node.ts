@@ -3,6 +3,7 @@ import { type Member, type NodeAddress, clusterIdOf, membersOf, nodeId } from '@
 import type { Logger } from 'pino';
 import { type NodePlan, type RunningNode, startNode } from '../compose.ts';
 import { parseIndex, readConfigFile } from '../settings/config-file.ts';
+import { suggestMove } from '../storage/address-change.ts';
 import { warnOfRemoteDisk } from '../storage/data-directory.ts';
 import {
   type DirectoryChoice,
@@ -91,7 +92,8 @@ export async function runNode(command: NodeCommand): Promise<void> {
   // With an explicit `--data-dir`, the stored membership overrides the config file's address list. Without that flag,
   // the membership and the list cannot conflict, because each address list has its own default directory.
   const first = firstMember(addresses, index, settings.dataDir !== undefined);
-  await run(command, setup, async (options) => {
+  const wanted = addresses.length === 1 ? first.address : undefined;
+  await run(command, setup, wanted, async (options) => {
     const overrides = command.flags['disposable'] === true ? { log: { ballastBytes: 0 } } : {};
     const plan: NodePlan = { ...first, origin: 'config-file', ...options, overrides };
     const running = await startNode(plan, () => {
@@ -158,7 +160,9 @@ export async function runJoinedNode(command: JoinCommand): Promise<void> {
       ? directoryForJoin(process.cwd())
       : directoryForPeers(process.cwd(), peers, findSetting('advertise', sources)));
   const setup = setUp(sources, choice, {});
-  await run(command, setup, async (options, lifetime) => {
+  const { advertise, expect } = setup.settings;
+  const onlyPeer = peers?.length === 1 && expect === undefined ? peers[0] : undefined;
+  await run(command, setup, advertise ?? onlyPeer, async (options, lifetime) => {
     const [one, ...more] = peers ?? [];
     if (one === undefined) return startJoined(command, options, lifetime);
     return startAmongPeers([one, ...more], command, options, lifetime);
@@ -269,10 +273,12 @@ interface StartOptions extends Setup, Pick<NodePlan, 'version'> {
 
 /**
  * Starts a node and keeps the process alive until the node stops. Any fatal error is logged and mapped to an exit code.
+ * `wanted` is the address that the command asks for, if it could be that of a single server.
  */
 async function run(
   { version, saveCodeCache }: StartCommand,
   setup: Setup,
+  wanted: Endpoint | undefined,
   start: (options: StartOptions, lifetime: Lifetime) => Promise<RunningNode>,
 ): Promise<void> {
   const { logger, directory, settings, secrets, remember } = setup;
@@ -312,7 +318,7 @@ async function run(
     };
     await lifetime.started({ reload: () => reloader.reload(), stop });
   } catch (error) {
-    crash(error);
+    crash(await suggestMove(error, directory, wanted));
   }
 }
 

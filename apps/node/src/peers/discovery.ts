@@ -35,7 +35,13 @@ const viewSchema = z.object({
   node: z.int(),
   ready: z.boolean(),
   members: z.array(
-    z.object({ id: z.int(), address: nodeAddressSchema, role: z.string(), url: z.string() }),
+    z.object({
+      id: z.int(),
+      address: nodeAddressSchema,
+      role: z.string(),
+      url: z.string(),
+      hasRun: z.boolean().optional(),
+    }),
   ),
   indexes: z.object({ last: z.int() }),
 });
@@ -218,21 +224,27 @@ async function probe(
   only: ReturnType<typeof readRejoin>,
 ): Promise<PeerProbe> {
   const url = urlOf(target, secrets);
+  // All addresses of a DNS name share one URL, so the reason names the address.
+  const silent = (why: string): PeerProbe => ({
+    kind: 'silent',
+    url,
+    why: target.at === undefined ? why : `${target.at}: ${why}`,
+  });
   const { status, body } = await queryPeer(target, '/v1/cluster', secrets);
   const view = viewSchema.safeParse(body).data;
   if (view !== undefined && only !== undefined && view.foundingId !== only.founding?.id)
-    return { kind: 'silent', url, why: `${url} does not belong to the older cluster` };
+    return silent(`${url} does not belong to the older cluster`);
   if (view !== undefined) {
     const own = view.members.find(({ id }) => id === view.node);
     return { kind: 'member', url: own?.url ?? url, view };
   }
   if (status === 401 || status === 403) {
     if (only === undefined) return { kind: 'locked', url };
-    return { kind: 'silent', url, why: `${url} requires the admin token` };
+    return silent(`${url} requires the admin token`);
   }
-  if (status === 0) return { kind: 'silent', url, why: String(body) };
+  if (status === 0) return silent(String(body));
   const response = await queryPeer(target, WAITING_PATH, { tls: secrets.tls });
   const waiting = waitingSchema.safeParse(response.body).data;
   if (waiting !== undefined) return { kind: 'waiting', url, ...waiting };
-  return { kind: 'silent', url, why: `${url} responded with status ${status}` };
+  return silent(`${url} responded with status ${status}`);
 }

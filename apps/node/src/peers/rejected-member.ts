@@ -29,19 +29,21 @@ export const markRejected = (
 
 /**
  * Returns an event listener that shuts down the node if the node is rejected by a peer during startup. A node that is
- * removed while running does not rejoin, because that removal was deliberate.
+ * removed while running does not rejoin, because that removal was deliberate, unless
+ * `--drop-after-ms` removed it.
  */
 export function exitWhenRejected(
   directory: string,
   end: (error: unknown) => void,
 ): (event: NodeEvent) => void {
-  let isDecided = false;
+  let hasHadLeader = false;
+  let isExiting = false;
   return (event) => {
-    if (event.kind === 'role-changed' && event.leader !== 0) isDecided = true;
-    if (event.kind !== 'refused-by-peer' || isDecided) return;
-    const { code, text } = event.refusal;
-    if (code !== 'removed' && code !== 'instance') return;
-    isDecided = true;
+    if (event.kind === 'role-changed' && event.leader !== 0) hasHadLeader = true;
+    if (event.kind !== 'excluded' || isExiting) return;
+    const { code, text } = event;
+    if (hasHadLeader && code !== 'dropped') return;
+    isExiting = true;
     const message = `The cluster rejected this member: ${text}.`;
     const hint =
       'Restart the node with the same options. The node will move its old data aside and join as a new member.';

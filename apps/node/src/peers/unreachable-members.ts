@@ -56,7 +56,7 @@ export class UnreachableMembers {
       );
     if (gone === undefined) return;
     // If the removal is rejected, the next check tries again.
-    node.admin.changeMembers({ kind: 'remove', ids: [gone.id] }, ({ kind }) => {
+    node.admin.changeMembers({ kind: 'remove', ids: [gone.id], mayRejoin: true }, ({ kind }) => {
       const text = `Removed node ${gone.id} (${gone.address.ip}) after it was unreachable for ${afterMs} ms`;
       if (kind === 'done') logger.warn({ event: 'member-dropped', id: gone.id }, text);
     });

@@ -337,15 +337,14 @@ function requirePeers({ peers, expect, dropAfterMs }: Settings): void {
 }
 
 /** Validates the settings that control whether a node without data may bootstrap a cluster. */
-function requireValidBootstrap({ peers, expect, forceBootstrap, joinOnly }: Settings): void {
+function requireValidBootstrap({ peers, forceBootstrap, joinOnly }: Settings): void {
   if (!forceBootstrap && !joinOnly) return;
   const flag = flagName(forceBootstrap ? 'forceBootstrap' : 'joinOnly');
   if (peers === undefined)
     throw new NodeFailure(`${flag} requires --peers.`, ExitCode.usage, `Remove ${flag}.`);
-  if (!forceBootstrap || (!joinOnly && expect === undefined)) return;
-  const message = `${flag} cannot be combined with ${joinOnly ? '--join-only' : '--expect'}.`;
-  const hint = joinOnly ? 'Remove one of them.' : 'To start with fewer nodes, lower --expect.';
-  throw new NodeFailure(message, ExitCode.usage, hint);
+  if (!forceBootstrap || !joinOnly) return;
+  const message = `${flag} cannot be combined with --join-only.`;
+  throw new NodeFailure(message, ExitCode.usage, 'Remove one of them.');
 }
 
 function findFile(

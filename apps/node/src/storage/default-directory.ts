@@ -148,4 +148,5 @@ function howToStart(node: StoredNode): string {
     : `To use that data, start the node with a config file that has the original address list, or run: ${command}\nEditing or reordering the list does not change the members. Add nodes with --join, and remove them with "rrmq cluster remove".`;
 }
 
-const shellWord = (text: string): string => (/^[\w/\\.,:@-]+$/.test(text) ? text : `"${text}"`);
+export const shellWord = (text: string): string =>
+  /^[\w/\\.,:@-]+$/.test(text) ? text : `"${text}"`;

@@ -121,7 +121,7 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
       });
     }
     await page.runBlock('compose down');
-    expect(engine.exitCodes.filter((code) => code !== 0)).toEqual([7]);
+    expect(engine.exitCodes.filter((code) => code !== 0)).toEqual([]);
 
     await engine.docker('compose', 'up', '--wait');
     expect((await engine.docker('exec', 'rrmq-3', 'rrmq', 'pop', 'orders')).stdout).toContain(

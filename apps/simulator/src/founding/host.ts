@@ -222,6 +222,7 @@ export class Host {
     if (target.running !== undefined) {
       const { node } = target.running;
       const { id, ready, last, members, configuration } = node.status();
+      const { startedMembers } = node.admin.gauges();
       const view = {
         clusterId: node.identity.clusterId,
         node: id,
@@ -229,6 +230,7 @@ export class Host {
         indexes: { last },
         members: members.map((each) => ({
           ...each,
+          hasRun: target.launch.isOlderRelease ? undefined : startedMembers?.includes(each.id),
           role: configuration.learners.includes(each.id) ? 'learner' : 'voter',
         })),
       };

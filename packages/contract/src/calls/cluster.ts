@@ -103,6 +103,10 @@ export const memberViewSchema = object({
     'Role of the member. A `leaving` member still votes until the current membership change completes.',
   ],
   isLeader: [anyBoolean, 'Whether the responding node considers this member the leader.'],
+  hasRun: [
+    anyBoolean.exactOptional(),
+    'Whether the responding node knows that the member has ever started. Older releases omit this field.',
+  ],
   promoting: [
     z.literal(true).exactOptional(),
     'Present on a learner that will be promoted to voter when it has caught up.',
@@ -236,6 +240,7 @@ const exampleMembers = [1, 2, 3].map((id) => ({
   address: { ip: '127.0.0.1', port: 7000 + id, internalPort: 8000 + id },
   role: 'voter',
   isLeader: id === 1,
+  hasRun: true,
   supportedVersion: NEWEST_VERSION,
   ...(id === 1
     ? {}
@@ -329,6 +334,7 @@ export const clusterEndpoints = {
               address: { ip: '10.0.0.4', port: 7001, internalPort: 8001 },
               role: 'learner',
               isLeader: false,
+              hasRun: true,
               state: 'probe',
               match: 30,
               lagEntries: 0,

@@ -40,6 +40,8 @@ export interface Founding {
    * commit index, but it can tell from this field that the identity is final.
    */
   readonly isConfirmed: boolean;
+  /** Set once an operator has started to restore a backup, so the cluster is no accident. */
+  readonly isRestored?: true;
 }
 
 /**
@@ -57,6 +59,8 @@ export interface Configuration {
   readonly nextId: NodeId;
   /** Missing before the first election, and in clusters founded by older releases. Those releases ignore this field. */
   readonly founding?: Founding | undefined;
+  /** The latest members that were removed with `mayRejoin`. Older releases discard this field. */
+  readonly dropped?: readonly NodeId[];
 }
 
 /** Returns the initial configuration of a cluster, in which every member is a voter. */
@@ -181,9 +185,18 @@ function encode(configuration: Configuration): Buffer {
     .map(({ id, address: { ip, port, internalPort }, instanceId }) => {
       return { id, ip, port, internalPort, instanceId };
     });
-  const { voters, outgoing, learners, nextId, founding } = configuration;
+  const { voters, outgoing, learners, nextId, founding, dropped } = configuration;
   const promoting = configuration.promoting.map(({ id, replaces }) => ({ id, replaces }));
-  const json = JSON.stringify({ members, voters, outgoing, learners, promoting, nextId, founding });
+  const json = JSON.stringify({
+    members,
+    voters,
+    outgoing,
+    learners,
+    promoting,
+    nextId,
+    founding,
+    dropped,
+  });
   return Buffer.concat([Buffer.of(VERSION), Buffer.from(json)]);
 }
 
@@ -206,6 +219,7 @@ export function decodeConfiguration(payload: Buffer): Configuration {
     })),
     nextId: nodeId(stored.nextId),
     ...(stored.founding && { founding: stored.founding }),
+    ...(stored.dropped && { dropped: idsOf(stored.dropped) }),
   };
 }
 
@@ -217,6 +231,7 @@ interface StoredConfiguration {
   promoting: { id: number; replaces?: number }[];
   nextId: number;
   founding?: Founding;
+  dropped?: number[];
 }
 
 const idsOf = (ids: readonly number[]): NodeId[] => ids.map((id) => nodeId(id));

@@ -147,7 +147,7 @@ export function withPromotion(configuration: Configuration, promotion: Promotion
   return { ...configuration, promoting: [...configuration.promoting, promotion] };
 }
 
-export interface MemberChanges {
+interface MemberChanges {
   /** Learners to promote to voters. */
   readonly promote: readonly NodeId[];
   /** Voters and learners to remove. */

@@ -2,7 +2,6 @@
 // a change are in `joint-consensus.ts`.
 import type { Configuration, Member, NodeAddress } from './configuration.ts';
 import {
-  type MemberChanges,
   appendConfiguration,
   enterJoint,
   quorumAtRisk,
@@ -30,8 +29,16 @@ export type MembershipChange =
     }
   /** Promotes learners that have caught up. */
   | { readonly kind: 'promote'; readonly ids: readonly NodeId[] }
-  /** Removes voters or learners, which may include the leader. */
-  | { readonly kind: 'remove'; readonly ids: readonly NodeId[] };
+  /**
+   * Removes voters or learners, which may include the leader. `mayRejoin` records that they were
+   * only unreachable, and that no operator has retired them.
+   */
+  | { readonly kind: 'remove'; readonly ids: readonly NodeId[]; readonly mayRejoin?: boolean }
+  /** Records in the cluster's identity that a backup is being restored. No member changes. */
+  | { readonly kind: 'record-restore' };
+
+/** Number of dropped members to remember. A member that was dropped earlier needs a restart. */
+const DROPPED_MAX = 32;
 
 /** Why a membership change was rejected. Nothing was appended to the log. */
 export type MembershipRefusal =
@@ -86,7 +93,9 @@ export function changeMembers(core: CoreState, change: MembershipChange): Member
     case 'promote':
       return promote(core, role, [...new Set(change.ids)]);
     case 'remove':
-      return remove(core, role, [...new Set(change.ids)]);
+      return remove(core, role, [...new Set(change.ids)], change.mayRejoin === true);
+    case 'record-restore':
+      return recordRestore(core, role);
     default:
       change satisfies never;
       return refused(
@@ -107,10 +116,27 @@ function add(core: CoreState, leader: Leader, change: Add): MembershipResult {
   const known = configuration.members.find(
     (member) => member.id !== replaces && haveSameAddress(member.address, address),
   );
-  if (known !== undefined) return addAgain(core, leader, change, known);
+  if (known !== undefined && !isLostReplacement(core, leader, change, known))
+    return addAgain(core, leader, change, known);
+  const rest =
+    known === undefined
+      ? configuration
+      : enterJoint(configuration, { promote: [], remove: [known.id] });
   const promotion = change.as === 'voter' ? { replaces } : undefined;
-  const next = withLearner(configuration, { address, instanceId }, promotion);
-  return refusalToAdd(core, change) ?? append(core, leader, next, configuration.nextId);
+  const next = withLearner(rest, { address, instanceId }, promotion);
+  return refusalToAdd(rest, change) ?? append(core, leader, next, configuration.nextId);
+}
+
+/**
+ * Checks whether `known` is a learner that began the same replacement and then lost its disk too.
+ * That learner would otherwise block the address for good.
+ */
+function isLostReplacement(core: CoreState, leader: Leader, change: Add, known: Member): boolean {
+  const { instanceId, replaces } = change;
+  if (instanceId === undefined || known.instanceId === undefined) return false;
+  if (instanceId === known.instanceId || replaces === undefined) return false;
+  const promotion = core.configuration.promoting.find(({ id }) => id === known.id);
+  return promotion?.replaces === replaces && whyUnavailable(core, leader, known.id) !== undefined;
 }
 
 /** Handles an `add` for an address that a member already has. This is either a retry or a conflict. */
@@ -123,7 +149,7 @@ function addAgain(core: CoreState, leader: Leader, change: Add, known: Member): 
   const binds = isLearner && known.instanceId === undefined && change.instanceId !== undefined;
   if (binds) {
     const next = withInstance(configuration, { id, instanceId: change.instanceId });
-    return refusalToAdd(core, change) ?? append(core, leader, next, id);
+    return refusalToAdd(configuration, change) ?? append(core, leader, next, id);
   }
   if (known.instanceId !== change.instanceId) {
     const name = nameOf(configuration, id);
@@ -134,11 +160,10 @@ function addAgain(core: CoreState, leader: Leader, change: Add, known: Member): 
   const promoting = configuration.promoting.some((promotion) => promotion.id === id);
   if (change.as === 'learner' || !isLearner || promoting) return nothingToDo(core, id);
   const next = withPromotion(configuration, { id, replaces: change.replaces });
-  return refusalToAdd(core, change) ?? append(core, leader, next, id);
+  return refusalToAdd(configuration, change) ?? append(core, leader, next, id);
 }
 
-function refusalToAdd(core: CoreState, change: Add): MembershipResult | undefined {
-  const { configuration } = core;
+function refusalToAdd(configuration: Configuration, change: Add): MembershipResult | undefined {
   const { address, instanceId, replaces } = change;
   const sameInstance = configuration.members.find(
     (member) => instanceId !== undefined && member.instanceId === instanceId,
@@ -182,10 +207,15 @@ function promote(core: CoreState, leader: Leader, ids: readonly NodeId[]): Membe
     .filter(({ id }) => chosen.includes(id))
     .map(({ replaces }) => replaces)
     .filter((id) => id !== undefined);
-  return move(core, leader, { promote: chosen, remove: replaced });
+  return move(core, leader, enterJoint(core.configuration, { promote: chosen, remove: replaced }));
 }
 
-function remove(core: CoreState, leader: Leader, ids: readonly NodeId[]): MembershipResult {
+function remove(
+  core: CoreState,
+  leader: Leader,
+  ids: readonly NodeId[],
+  mayRejoin: boolean,
+): MembershipResult {
   const { voters, learners, nextId } = core.configuration;
   if (ids.length === 0) return refused('invalid-change', 'Specify at least one member ID.');
   const unknownId = ids.find((id) => id < 1 || id >= nextId);
@@ -193,11 +223,22 @@ function remove(core: CoreState, leader: Leader, ids: readonly NodeId[]): Member
   const chosen = ids.filter((id) => voters.includes(id) || learners.includes(id));
   if (chosen.length === 0) return nothingToDo(core, undefined);
   if (!isSettled(core)) return inProgress(core);
-  return move(core, leader, { promote: [], remove: chosen });
+  const next = enterJoint(core.configuration, { promote: [], remove: chosen });
+  const dropped = [...(next.dropped ?? []), ...chosen].slice(-DROPPED_MAX);
+  return move(core, leader, mayRejoin ? { ...next, dropped } : next);
 }
 
-function move(core: CoreState, leader: Leader, moves: MemberChanges): MembershipResult {
-  const next = enterJoint(core.configuration, moves);
+/** Marks the cluster as restored. The voters stay the same, so another change may be in progress. */
+function recordRestore(core: CoreState, leader: Leader): MembershipResult {
+  const { configuration } = core;
+  if (configuration.founding === undefined || configuration.founding.isRestored)
+    return nothingToDo(core, undefined);
+  const founding = { ...configuration.founding, isRestored: true } as const;
+  appendConfiguration(core, leader, { ...configuration, founding });
+  return { ok: true, index: core.configurationIndex, id: undefined };
+}
+
+function move(core: CoreState, leader: Leader, next: Configuration): MembershipResult {
   if (next.voters.length === 0)
     return refused('invalid-change', 'The last voter cannot be removed.');
   const risk = next.outgoing.length > 0 ? quorumAtRisk(core, leader, next.voters) : undefined;

@@ -112,6 +112,12 @@ export class Admin implements GroupAdmin {
         protocol: streams.get(peer.id)?.offer?.supported,
       })),
       versions: core.versions(machine.version),
+      startedMembers: core.configuration.members
+        .filter(
+          ({ id, instanceId }) =>
+            id === core.id || (instanceId ?? transport.instanceOf(id)) !== undefined,
+        )
+        .map(({ id }) => id),
       differingClocks: this.#differingClocks,
     };
   }

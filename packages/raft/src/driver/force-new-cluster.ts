@@ -49,7 +49,9 @@ export interface ForcedCluster {
   readonly removed: readonly NodeId[];
 }
 
-type LogEnd = Pick<ForcedCluster, 'last' | 'lastAt'>;
+interface LogEnd extends Pick<ForcedCluster, 'nodeId' | 'last' | 'lastAt'> {
+  readonly configuration: Configuration;
+}
 
 /**
  * Makes a stopped node the only member of a new cluster, after a majority of the old cluster is permanently lost. All
@@ -63,6 +65,8 @@ export async function forceNewCluster(
   options: ForceOptions & {
     /** Commands that the new cluster applies after the old entries and before any new proposal. */
     readonly commands?: readonly Buffer[];
+    /** The node's new address. By default, the address stays the same. */
+    readonly address?: NodeAddress | undefined;
     /** Called with the end of the log before anything is changed. Throw to abort. */
     readonly confirm?: ((end: LogEnd) => void) | undefined;
   },
@@ -83,7 +87,7 @@ export async function forceNewCluster(
     await appendConfiguration(
       log,
       {
-        ...allVoters([self]),
+        ...allVoters([{ ...self, address: options.address ?? self.address }]),
         nextId: old.nextId,
         founding: old.founding,
       },
@@ -99,8 +103,11 @@ export async function forceNewCluster(
   });
 }
 
-/** Reads the index and time of the last entry without modifying the log. */
-async function readLogEnd({ disk, directory }: ForceOptions): Promise<LogEnd> {
+/** Reads a stopped node's last entry and latest configuration without modifying the log. */
+export async function readLogEnd({
+  disk,
+  directory,
+}: Omit<ForceOptions, 'random'>): Promise<LogEnd> {
   const files = new LogDirectory(disk, directory);
   // Check for a log before locking, so that no lock file is created in an unrelated directory.
   const { segments } = await files.contents().catch((error: unknown) => {
@@ -113,9 +120,12 @@ async function readLogEnd({ disk, directory }: ForceOptions): Promise<LogEnd> {
     const found = await new Recovery(files, 0).run();
     if (found === undefined) throw new NoLog(directory);
     const { index, last, compacted } = found.image;
-    if (last === compacted.index) return { last, lastAt: compacted.at };
+    const { identity } = found.header;
+    const configuration = newestConfiguration({ ...found.image.summary(), identity });
+    const end = { nodeId: identity.nodeId, configuration, last };
+    if (last === compacted.index) return { ...end, lastAt: compacted.at };
     const [batch] = await readRuns(files, index.runs(last, last, 1), 1);
-    return { last, lastAt: batch?.atOf(last) ?? compacted.at };
+    return { ...end, lastAt: batch?.atOf(last) ?? compacted.at };
   } finally {
     await lock.release();
   }

@@ -8,6 +8,7 @@ import type { DifferingClock } from '../core/ready.ts';
 import type { RoleName } from '../core/role.ts';
 import type { TransferRefusal } from '../core/transfer.ts';
 import type { GroupVersions } from '../core/versions.ts';
+import type { Exclusion } from '../founding/exclusion.ts';
 import type { MachineSnapshot } from '../ports.ts';
 import type { TransportEvent } from '../transport/context.ts';
 
@@ -202,6 +203,8 @@ export interface GroupGauges {
   /** The status of each other member. Empty unless this node is the leader. */
   readonly peers: readonly PeerGauges[];
   readonly versions: GroupVersions;
+  /** The members whose data directory this node knows, from the log or from a connection. */
+  readonly startedMembers?: readonly NodeId[];
   /** On the leader, the members whose wall clocks differ from the group's wall time by several seconds. */
   readonly differingClocks: readonly DifferingClock[];
 }
@@ -267,6 +270,8 @@ export type NodeEvent =
   /** The leader found that the wall clocks of a majority have jumped. `jumpMs` is negative if they were set back. */
   | { readonly kind: 'clock-jumped'; readonly jumpMs: number }
   | { readonly kind: 'peer-gone'; readonly peer: NodeId }
+  /** The cluster no longer accepts this data directory. Reported only with `guardsFounding`. */
+  | ({ readonly kind: 'excluded' } & Exclusion)
   | SnapshotEvent
   | DiskEvent
   | TransportEvent;

@@ -134,7 +134,7 @@ export class Peers {
   }
 
   #newGuard(): FoundingGuard | undefined {
-    const { core, log, clock, settings, options, halt } = this.#node;
+    const { core, log, clock, settings, options, halt, emit } = this.#node;
     const { address, directory, ports, onFailure } = options;
     const { foundingId } = settings;
     if (foundingId === undefined) return undefined;
@@ -150,6 +150,7 @@ export class Peers {
       inform: (peer) => this.transport.inform(peer),
       halt,
       onFailure,
+      onExcluded: (exclusion) => emit({ kind: 'excluded', ...exclusion }),
     });
   }
 
@@ -191,7 +192,10 @@ export class Peers {
             core.recordInstanceId(peer, instanceId);
             done();
           }),
-        event: emit,
+        event: (event) => {
+          emit(event);
+          if (event.kind === 'refused-by-peer') this.#guard?.refused(event.peer, event.refusal);
+        },
       },
     });
   }

@@ -1,5 +1,6 @@
 // Stops a node, and the rest of its cluster, when an older cluster turns up at the same addresses.
-import type { Founding } from '../core/configuration.ts';
+// Also reports when the node's own cluster has excluded it.
+import { type Founding, isVoter } from '../core/configuration.ts';
 import { isBlank } from '../core/founding.ts';
 import type { NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -7,6 +8,8 @@ import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { Clock, Disk, PeerAddress } from '../ports.ts';
 import type { StandingHandlers } from '../transport/context.ts';
 import type { Greeting } from '../transport/greeting.ts';
+import type { Refusal } from '../transport/handshake.ts';
+import { type Exclusion, findExclusion, findExclusionInRefusal } from './exclusion.ts';
 import { findOlderCluster, findOlderRelease } from './rivals.ts';
 import type { OlderCluster, Standing } from '../transport/standing.ts';
 
@@ -60,6 +63,8 @@ interface GuardOptions {
   /** Stops all replication and acknowledgments at once. */
   readonly halt: () => void;
   readonly onFailure: (error: Error) => void;
+  /** Called once for each kind of exclusion. */
+  readonly onExcluded: (exclusion: Exclusion) => void;
 }
 
 type Verdict = (self: Standing) => OlderCluster | undefined;
@@ -68,6 +73,8 @@ export class FoundingGuard implements StandingHandlers {
   readonly #options: GuardOptions;
   /** Recent evidence by peer address. It lets a node that is about to found a cluster stop before the first write. */
   readonly #evidence = new Map<string, { readonly atMs: number; readonly verdict: Verdict }>();
+  readonly #refusals = new Map<NodeId, Refusal>();
+  readonly #reported = new Set<Exclusion['code']>();
   #supersededBy: OlderCluster | undefined;
 
   constructor(options: GuardOptions) {
@@ -95,14 +102,24 @@ export class FoundingGuard implements StandingHandlers {
       members,
       isBlank: isBlank(core),
       founding: this.#founding,
+      nextId: core.isSettled ? core.configuration.nextId : undefined,
+      dropped: core.configuration.dropped,
       isFounder: this.#founding?.id === foundingId,
-      isServing: core.serving,
+      // Only a voter has an election timeout, which makes it forget a lost leader.
+      isServing: core.serving && isVoter(core.configuration, core.id),
       supersededBy: this.#supersededBy,
     };
   }
 
   met(peer: Standing): void {
     this.#witness(peer.address, (self) => findOlderCluster(self, peer));
+    this.#report(findExclusion(this.standing(), peer, this.#refusals.get(peer.nodeId)));
+  }
+
+  refused(peer: NodeId, refusal: Refusal): void {
+    if (this.#refusals.size >= WITNESSES_MAX) this.#refusals.clear();
+    this.#refusals.set(peer, refusal);
+    this.#report(findExclusionInRefusal(this.standing(), refusal));
   }
 
   rejectedByOlderRelease(peer: Greeting): void {
@@ -116,6 +133,13 @@ export class FoundingGuard implements StandingHandlers {
       if (nowMs - atMs > EVIDENCE_MS_MAX) this.#evidence.delete(key);
       else this.#judge(verdict);
     }
+  }
+
+  #report(exclusion: Exclusion | undefined): void {
+    if (exclusion === undefined || this.#supersededBy !== undefined) return;
+    if (this.#reported.has(exclusion.code)) return;
+    this.#reported.add(exclusion.code);
+    this.#options.onExcluded(exclusion);
   }
 
   #witness({ ip, port }: PeerAddress, verdict: Verdict): void {

@@ -15,6 +15,8 @@ interface ProbedCluster {
     readonly id: number;
     readonly address: NodeAddress;
     readonly role: string;
+    /** Whether the responding node knows a data directory of the member. Older releases omit it. */
+    readonly hasRun?: boolean | undefined;
   }[];
   readonly indexes: { readonly last: number };
 }
@@ -32,6 +34,8 @@ export type PeerProbe = { readonly url: string } & (
   | { readonly kind: 'silent'; readonly why: string }
 );
 
+type MemberProbe = Extract<PeerProbe, { kind: 'member' }>;
+
 export interface Newcomer {
   readonly address: NodeAddress;
   /** The initial members, or the number of initial members if `--peers` is a single DNS name. */
@@ -46,7 +50,7 @@ export interface Newcomer {
   readonly hasMetCluster: boolean;
   /**
    * When the node may bootstrap a cluster: once every initial member has confirmed that it is empty, without waiting
-   * for those confirmations, or never.
+   * for silent peers, or never.
    */
   readonly bootstrap: 'unanimous' | 'forced' | 'never';
 }
@@ -86,7 +90,7 @@ export function nextStep(node: Newcomer, probes: readonly PeerProbe[]): StartupS
   const { first } = node;
   const members = probes.filter((each) => each.kind === 'member');
   const ready = members.find(({ view }) => view.ready);
-  if (ready !== undefined) return enter(node, ready);
+  if (ready !== undefined) return enter(node, ready, members);
   // A node without data must not vote, because the node may have lost the record of its earlier votes.
   if (node.hasMetCluster || members.some(hasHadLeader)) return wait(NO_LEADER);
   const list = typeof first === 'number' ? undefined : first;
@@ -107,7 +111,11 @@ export function nextStep(node: Newcomer, probes: readonly PeerProbe[]): StartupS
     : agree(node, node.proposal, probes);
 }
 
-function enter(node: Newcomer, { url, view }: Extract<PeerProbe, { kind: 'member' }>): StartupStep {
+function enter(
+  node: Newcomer,
+  { url, view }: MemberProbe,
+  probes: readonly MemberProbe[],
+): StartupStep {
   // This node replaces any member that has the same address. However, if this node has already asked to join, a learner
   // at that address is this node itself and must not be replaced.
   const predecessor = view.members.find(
@@ -115,9 +123,23 @@ function enter(node: Newcomer, { url, view }: Extract<PeerProbe, { kind: 'member
       isSameAddress(address, node.address) && !(node.hasRequestedJoin && role === 'learner'),
   );
   const first = ownFirstMembers(node, view);
-  if (first !== undefined && !hasOutgrown(first, view)) return { kind: 'found', first };
-  return { kind: 'join', url, replaces: predecessor?.id };
+  const join = { kind: 'join', url, replaces: predecessor?.id } as const;
+  if (first === undefined) return join;
+  const id = listedId(node, first);
+  const ofCluster = probes.filter((each) => each.view.clusterId === view.clusterId);
+  // One witness is enough, because a member may have run without meeting all of its peers.
+  if (ofCluster.some((each) => hasRun(each.view, id) === true)) return join;
+  // An older release cannot tell. The node then relies on being rejected if it has run before.
+  const isLate = hasRun(view, id) === false && view.indexes.last > FIRST_ENTRY;
+  return isLate || !hasOutgrown(first, view) ? { kind: 'found', first } : join;
 }
+
+const hasRun = ({ members }: ProbedCluster, id: number): boolean | undefined =>
+  members.find((member) => member.id === id)?.hasRun;
+
+/** Returns the node's ID as an initial member, or 0 if the node is not listed. */
+const listedId = ({ address }: Newcomer, first: readonly NodeAddress[]): number =>
+  first.findIndex((each) => isSameAddress(each, address)) + 1;
 
 /**
  * Returns whether a cluster can keep its leader without a majority of its initial members. If that majority lost its disks
@@ -129,14 +151,11 @@ function hasOutgrown(first: readonly NodeAddress[], { members }: ProbedCluster):
   return toleratedFailures > first.length / 2;
 }
 
-/**
- * Returns the initial members if this node is one of them and is starting after the others. At this point, a member
- * that lost its disk looks like a late starter. The loss is detected only when the peers reject that member.
- */
+/** Returns the initial members if this node is one of them and the cluster still lists its ID. */
 function ownFirstMembers(node: Newcomer, view: ProbedCluster): readonly NodeAddress[] | undefined {
   const first =
     typeof node.first === 'number' ? view.members.map((each) => each.address) : node.first;
-  const id = first.findIndex((each) => isSameAddress(each, node.address)) + 1;
+  const id = listedId(node, first);
   const isExpected =
     view.members.some((member) => member.id === id) &&
     view.clusterId === clusterIdOf(membersOf(first));
@@ -144,17 +163,26 @@ function ownFirstMembers(node: Newcomer, view: ProbedCluster): readonly NodeAddr
 }
 
 /** Chooses the initial members from the nodes behind a DNS name, once exactly `count` of them respond. */
-function propose({ address }: Newcomer, count: number, probes: readonly PeerProbe[]): StartupStep {
+function propose(node: Newcomer, count: number, probes: readonly PeerProbe[]): StartupStep {
   const waiting = probes.filter((each) => each.kind === 'waiting');
   const distinct = new Map(waiting.map((each) => [addressText(each.address), each.address]));
   if (distinct.size !== count) {
     const why = `expected ${count} initial members, but ${distinct.size} responded${unreachableReasons(probes)}`;
     return { kind: 'wait', why, isShortOfFounders: distinct.size < count };
   }
-  if (!distinct.has(addressText(address)))
+  if (!distinct.has(addressText(node.address)))
     return wait('the name in --peers does not resolve to this node');
   const sorted = [...distinct].toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return { kind: 'propose', first: sorted.map(([, each]) => each) };
+  return waitForSilent(node, probes) ?? { kind: 'propose', first: sorted.map(([, each]) => each) };
+}
+
+/** Waits if an address behind the DNS name is silent, because a cluster may exist there. */
+function waitForSilent(node: Newcomer, probes: readonly PeerProbe[]): StartupStep | undefined {
+  if (typeof node.first !== 'number' || node.bootstrap === 'forced') return undefined;
+  if (!probes.some(({ kind }) => kind === 'silent')) return undefined;
+  return wait(
+    `an address of the name in --peers is not responding, and may belong to an existing cluster${unreachableReasons(probes)}. Start the node at that address. If this cluster has never run, you can instead remove the address from DNS, or restart the new nodes once with --force-bootstrap`,
+  );
 }
 
 /**
@@ -169,7 +197,7 @@ function agree(
   if (listText(node.proposal) !== listText(first)) return { kind: 'propose', first };
   const confirmed = [node.address, ...probes.flatMap((each) => confirmerOf(first, each) ?? [])];
   const missing = first.filter((each) => !includes(confirmed, each));
-  if (missing.length === 0) return { kind: 'found', first };
+  if (missing.length === 0) return waitForSilent(node, probes) ?? { kind: 'found', first };
   const why = `a new cluster starts only when every initial member is empty and has the same member list (${listText(first)}). No confirmation has come from ${listText(missing)}${unreachableReasons(probes)}`;
   return { kind: 'wait', why, isShortOfFounders: true };
 }

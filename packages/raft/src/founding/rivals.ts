@@ -9,9 +9,13 @@ import type { OlderCluster, Standing } from '../transport/standing.ts';
 export function findOlderCluster(self: Standing, peer: Standing): OlderCluster | undefined {
   const { founding } = self;
   if (founding === undefined) return undefined;
+  // A moved copy shares its founding and instance IDs with its original, but not its epoch.
+  if (peer.founding?.id === founding.id && peer.clusterEpoch !== self.clusterEpoch)
+    return undefined;
   // Within one cluster, only a current member can pass on the news.
   if (peer.founding?.id === founding.id) return lists(self, peer) ? peer.supersededBy : undefined;
   if (!isRival(self, peer) || !isYounger(self, founding, peer)) return undefined;
+  if (isExplainedByRestore(self, founding, peer)) return undefined;
   const members = peer.members.map(({ address }) => address);
   return { founding: peer.founding, seenAt: peer.address, members };
 }
@@ -24,7 +28,8 @@ export function findOlderRelease(
   self: Standing,
   peer: Pick<Standing, 'instanceId' | 'address'>,
 ): OlderCluster | undefined {
-  if (self.founding === undefined || lists(self, peer)) return undefined;
+  if (self.founding === undefined || self.founding.isRestored || lists(self, peer))
+    return undefined;
   return { seenAt: peer.address, members: [] };
 }
 
@@ -44,6 +49,15 @@ function isRival(self: Standing, peer: Standing): boolean {
     peer.clusterEpoch > self.clusterEpoch ||
     self.members.some((member) => knowsPredecessor(peer, member))
   );
+}
+
+/** Checks whether a restore, and not an accident, has brought the two clusters together. */
+function isExplainedByRestore(self: Standing, founding: Founding, peer: Standing): boolean {
+  // The operator has declared the older cluster lost. Only a working majority disproves that.
+  if (founding.isRestored && !peer.isServing) return true;
+  if (peer.founding?.isRestored !== true) return false;
+  // The peer may be a copy of this cluster, unless both the disks and the clocks say otherwise.
+  return displaces(peer, self) || peer.founding.atMs >= founding.atMs;
 }
 
 /** Orders two rival clusters. Evidence from data directories comes first, because clocks can be wrong. */

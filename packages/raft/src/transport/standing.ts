@@ -1,5 +1,6 @@
 // What a node tells an authenticated peer that it cannot work with, so that both can find out whose cluster is older.
 import type { Founding, Member, NodeAddress } from '../core/configuration.ts';
+import type { NodeId } from '../core/numbers.ts';
 import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { PeerAddress } from '../ports.ts';
 
@@ -19,11 +20,15 @@ export interface Standing extends DirectoryIdentity {
   /** The latest configuration's members, with every instance ID that the node knows. */
   readonly members: readonly Member[];
   readonly founding?: Founding | undefined;
+  /** The next member ID. Missing during a membership change, and from older releases. */
+  readonly nextId?: NodeId | undefined;
+  /** The members that were removed only because they were unreachable. */
+  readonly dropped?: readonly NodeId[] | undefined;
   /** Whether this very process created `founding`. */
   readonly isFounder: boolean;
   /** Whether the node's log has no history. */
   readonly isBlank: boolean;
-  /** Whether the node's cluster has a leader. */
+  /** Whether the node is a voter and has a leader. Older releases also set it on a learner. */
   readonly isServing: boolean;
   /** Set if the node has stopped because of an older cluster. */
   readonly supersededBy?: OlderCluster | undefined;
@@ -55,7 +60,12 @@ const shape =
 
 const isPeerAddress = shape<PeerAddress>({ ip: isText, port: isCount });
 const isAddress = shape<NodeAddress>({ ip: isText, port: isCount, internalPort: isCount });
-const isFounding = shape<Founding>({ id: isText, atMs: Number.isFinite, isConfirmed: isSwitch });
+const isFounding = shape<Founding>({
+  id: isText,
+  atMs: Number.isFinite,
+  isConfirmed: isSwitch,
+  isRestored: optional(isSwitch),
+});
 
 const isOlderCluster = shape<OlderCluster>({
   founding: optional(isFounding),
@@ -71,6 +81,8 @@ const isStanding = shape<Standing>({
   address: isPeerAddress,
   members: listOf(shape<Member>({ id: isCount, address: isAddress, instanceId: optional(isText) })),
   founding: optional(isFounding),
+  nextId: optional(isCount),
+  dropped: optional(listOf(isCount)),
   isFounder: isSwitch,
   isBlank: isSwitch,
   isServing: isSwitch,

@@ -104,6 +104,21 @@ describe('a node without data', () => {
     expect(step({}, member({ members: [...voters, ...added] }))).toMatchObject(next);
   });
 
+  it.each<[(boolean | undefined)[], number, string]>([
+    [[true], 0, 'join'],
+    [[false, true], 0, 'join'],
+    [[undefined, true], 0, 'join'],
+    [[false, false], 0, 'found'],
+    [[false, false], 2, 'found'],
+    [[undefined, undefined], 2, 'join'],
+  ])('with the reports hasRun=%j and %i added voters, decides to %s', (reports, count, kind) => {
+    const added = [4, 5].slice(0, count).map((id) => ({ id, address: at(`${id}`), role: 'voter' }));
+    const probes = reports.map((hasRun) =>
+      member({ members: [...voters.slice(0, 2), { ...voters[2], hasRun }, ...added] }),
+    );
+    expect(step({}, ...probes).kind).toBe(kind);
+  });
+
   it('does not vote in a cluster that has lost its leader', () => {
     expect(step({}, member({ ready: false })).kind).toBe('wait');
   });
@@ -154,6 +169,16 @@ describe('nodes behind one DNS name', () => {
     expect(step(node, ...two, waiting(b)).kind).toBe('wait');
     expect(step(node, ...two, waiting(b, [b, c, d]), waiting(d, [b, c, d])).kind).toBe('wait');
     expect(step(node, ...two, waiting(b, list))).toEqual({ kind: 'found', first: list });
+  });
+
+  it('found nothing beside a silent address unless forced, but still join', () => {
+    const agreed = list.map((each) => waiting(each, list));
+    const node = { first: 3, proposal: list };
+    expect(step({ first: 3 }, ...agreed, silent).kind).toBe('wait');
+    expect(step(node, ...agreed, silent).kind).toBe('wait');
+    expect(step({ ...node, bootstrap: 'forced' }, ...agreed, silent).kind).toBe('found');
+    expect(step({ first: 3, bootstrap: 'forced' }, waiting(c), silent).kind).toBe('wait');
+    expect(step({ first: 3, address: d }, member(), silent).kind).toBe('join');
   });
 
   it('follow a node that has already bootstrapped', () => {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Member } from '../../src/core/configuration.ts';
 import { nodeId } from '../../src/core/numbers.ts';
+import { findExclusion, findExclusionInRefusal } from '../../src/founding/exclusion.ts';
 import { findOlderCluster, findOlderRelease } from '../../src/founding/rivals.ts';
 import { type Standing, parseStanding } from '../../src/transport/standing.ts';
 
@@ -120,6 +121,72 @@ describe('a healthy cluster', () => {
     expect(findOlderRelease(healthy, restored)).toBeUndefined();
     expect(findOlderRelease(wiped(), survivor())).toBeDefined();
     expect(findOlderRelease(wiped(unrecorded), survivor())).toBeUndefined();
+  });
+});
+
+const fromBackup = (id: string, atMs: number) => ({
+  founding: { ...founded(id, atMs), isRestored: true } as const,
+});
+
+describe('a cluster that was restored from a backup', () => {
+  it('gives way only to a working majority', () => {
+    const self = wiped({ ...fromBackup('second', 200), isFounder: true });
+    expect(findOlderCluster(self, survivor())).toBeUndefined();
+    expect(findOlderRelease(self, survivor())).toBeUndefined();
+    expect(findOlderCluster(self, survivor({ isServing: true }))).toBeDefined();
+  });
+
+  it.each([50, 200])(
+    'never stops an original with the same host names, if its clock said %i',
+    (atMs) => {
+      const copy = wiped({ ...fromBackup('second', atMs), isServing: true }, [
+        b2,
+        member(3, 'c', 'c2'),
+      ]);
+      expect(findOlderCluster(survivor({ isFounder: true }), copy)).toBeUndefined();
+    },
+  );
+
+  it('still stops an accidental successor', () => {
+    expect(findOlderCluster(wiped(), survivor(fromBackup('first', 100)))).toBeDefined();
+  });
+});
+
+describe('a member with data', () => {
+  const removed = { code: 'removed', text: '' } as const;
+  const rest = standing(a1, [b1], {
+    founding: founded('first', 100),
+    isServing: true,
+    nextId: nodeId(4),
+  });
+
+  it.each<[string | undefined, Partial<Standing>]>([
+    ['removed', {}],
+    ['dropped', { dropped: [c1.id] }],
+    ['instance', { members: [a1, member(3, 'c', 'c0')] }],
+    [undefined, { members: [a1, unmetC] }],
+    [undefined, { nextId: c1.id }],
+    [undefined, { nextId: undefined, dropped: [c1.id] }],
+    [undefined, { isServing: false }],
+    [undefined, { clusterEpoch: 2 }],
+    [undefined, { founding: founded('second', 200) }],
+  ])('is excluded as %s by a peer with %j', (code, peer) => {
+    expect(findExclusion(survivor(), { ...rest, ...peer })?.code).toBe(code);
+  });
+
+  it('believes a refusal only if it comes from its own cluster', () => {
+    const older = { ...rest, nextId: undefined };
+    expect(findExclusionInRefusal(survivor(), removed)).toBeUndefined();
+    expect(findExclusion(survivor(), { ...older, ...early }, removed)).toBeUndefined();
+    expect(findExclusion(survivor(), older, removed)?.code).toBe('removed');
+    expect(findExclusionInRefusal(survivor(unrecorded), removed)).toEqual(removed);
+  });
+
+  it('is not stopped by a moved copy of itself', () => {
+    const supersededBy = { seenAt: { ip: 'z', port: 2 }, members: [] };
+    expect(
+      findOlderCluster(survivor(), survivor({ clusterEpoch: 2, supersededBy })),
+    ).toBeUndefined();
   });
 });
 

@@ -278,6 +278,17 @@ class Restore {
     return role === 'leader' && term === this.#term;
   }
 
+  /**
+   * Records the restore in the cluster's identity, so that leftovers of the lost cluster cannot
+   * stop this one. The entry commits before the next command. A refusal is retried with each command.
+   */
+  #recordRestore(): void {
+    const { group, admin } = this.#node;
+    const { founding } = group.status().configuration;
+    if (founding === undefined || founding.isRestored) return;
+    admin.changeMembers({ kind: 'record-restore' }, () => undefined);
+  }
+
   /** Proposes a command and retries transient errors, as long as the term does not change. */
   async #proposeInTerm(
     command: RestoreCommand,
@@ -289,6 +300,7 @@ class Restore {
     const giveUpAtMs = performance.now() + limits.streamIdleMs / 2;
     for (;;) {
       if (group.status().term !== this.#term) return LEADERSHIP_LOST;
+      if (this.#chunksRestored > 0) this.#recordRestore();
       const outcome = await new Promise<Outcome<QueueResult>>((resolve) => {
         group.propose(encoded, resolve, effect);
       });
