@@ -77,6 +77,11 @@ const TESTS = {
     readsSources: true,
     start: () => jest('packages/client/test/e2e/problems.test.ts', { RRMQ_WORKLOADS: '1000' }),
   },
+  repairs: {
+    description: 'Every sequence of four faults and repairs, in a model of the membership',
+    readsSources: true,
+    start: () => jest('packages/raft/test/founding/repairs.test.ts', { RRMQ_REPAIR_DEPTH: '4' }),
+  },
   requests: {
     description: '1,000 generated requests per endpoint, from a new seed',
     start: () =>
