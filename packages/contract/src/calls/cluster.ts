@@ -334,7 +334,7 @@ export const clusterEndpoints = {
               address: { ip: '10.0.0.4', port: 7001, internalPort: 8001 },
               role: 'learner',
               isLeader: false,
-              hasRun: true,
+              hasRun: false,
               state: 'probe',
               match: 30,
               lagEntries: 0,

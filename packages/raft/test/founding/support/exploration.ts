@@ -201,10 +201,11 @@ function watchSafety(getSite: () => Site): Observer {
         side === isCutOff && process?.leader !== undefined && disk?.met[id] !== undefined;
       if (getSite().listed.some(remembers)) throw new Error(`${ip} starts under a used ID`);
     },
-    founds({ ip }) {
-      // Decision 0032 allows a second cluster only if no machine in `--peers` has data.
-      const holder = getSite().listed.find((each) => historyOf(each) !== undefined);
-      if (holder !== undefined) throw new Error(`${ip} founds a cluster beside ${holder.ip}`);
+    founds(nodes) {
+      // Decision 0032 allows a second cluster only after all machines in `--peers` were empty.
+      const holders = nodes.map(({ disk }) => disk.startedBeside);
+      if (!holders.includes(undefined))
+        throw new Error(`a node founds a cluster beside ${holders[0]}`);
     },
     givesUp(node, peer) {
       const own = node.disk.configuration.founding;

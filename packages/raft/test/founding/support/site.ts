@@ -37,6 +37,8 @@ interface Disk {
   readonly last: number;
   /** The founding ID of the cluster that the node has joined. Only the checks may read it. */
   readonly joined?: string | undefined;
+  /** A listed machine that had data when this founder started. Only the checks may read it. */
+  readonly startedBeside?: string | undefined;
   /** The instance IDs that the node has learned from handshakes. */
   readonly met: Readonly<Record<number, string>>;
 }
@@ -76,7 +78,8 @@ export interface Setup {
 export interface Observer {
   /** Called when an empty node starts as an initial member. */
   startsAsFounder(machine: Machine, id: NodeId): void;
-  founds(node: Node): void;
+  /** Called with the nodes that have elected a cluster's first leader. */
+  founds(nodes: readonly Node[]): void;
   /** Called when a node stops using its data because of `peer`. */
   givesUp(node: Node, peer: Node): void;
 }
@@ -171,7 +174,8 @@ export class Site {
       nodeId: id,
       instanceId: newInstance(machine),
     };
-    machine.disk = { identity, configuration: allVoters(members), last: 1, met: {} };
+    const startedBeside = this.listed.find(({ disk }) => disk?.configuration.founding)?.ip;
+    machine.disk = { identity, configuration: allVoters(members), last: 1, met: {}, startedBeside };
     machine.process = {};
     this.#hasChanged = true;
   }
@@ -223,7 +227,7 @@ export class Site {
   }
 
   #found(leader: Node): void {
-    this.#observer.founds(leader);
+    this.#observer.founds(this.#followersOf(leader));
     const times = this.machines.map(({ disk }) => disk?.configuration.founding?.atMs ?? 0);
     const founding = {
       id: leader.disk.identity.instanceId,
