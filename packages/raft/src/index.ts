@@ -92,7 +92,6 @@ export {
   /** @internal */ type VersionOffer,
   /** @internal */ acceptedVersion,
 } from './core/versions.ts';
-export { /** @internal */ readLogEnd } from './driver/force-new-cluster.ts';
 export { /** @internal */ SUPERSEDED_FILE } from './founding/guard.ts';
 export {
   /** @internal */ type Newcomer,

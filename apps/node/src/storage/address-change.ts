@@ -1,5 +1,6 @@
 // Supports moving a single server to another address with `force-new-cluster --advertise`.
-import { type NodeAddress, NodeDisk, WrongDirectory, readLogEnd } from '@rrmq/raft';
+import { type NodeAddress, NodeDisk, WrongDirectory } from '@rrmq/raft';
+import { readLogEnd } from '@rrmq/raft/internal';
 import { type Endpoint, endpointText, matchesAddress } from '../network/endpoints.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { shellWord } from './default-directory.ts';

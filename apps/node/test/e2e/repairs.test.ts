@@ -120,7 +120,7 @@ describe('a single server', () => {
     expect(await refused.exited).toMatchObject({ code: ExitCode.usage });
     const command = /run: rrmq-node (.*)/.exec(refused.stderr)?.[1]?.split(' ') ?? [];
     const [wildcard, preview] = await Promise.all([
-      runToEnd([...command.with(-1, '0.0.0.0'), ...CONFIRM]),
+      runToEnd([...command.slice(0, -1), '0.0.0.0', ...CONFIRM]),
       runToEnd(command),
     ]);
     expect(wildcard.stderr).toContain('Invalid value "0.0.0.0" for --advertise');
