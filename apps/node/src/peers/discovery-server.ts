@@ -15,12 +15,15 @@ export const waitingSchema = z.object({
   address: nodeAddressSchema,
   /** The list of initial members that this node has proposed. Only a node that may bootstrap a cluster proposes one. */
   proposal: z.array(nodeAddressSchema).optional(),
+  /** The addresses of the name in `--peers` that belong to this node's machine. */
+  ownIps: z.array(z.string()).optional(),
 });
 
 /** Serves health probes and peer discovery on the client port until the node belongs to a cluster. */
 export class DiscoveryServer {
   why = 'looking for peers';
   proposal: readonly NodeAddress[] | undefined;
+  ownIps: readonly string[] = [];
   /** Whether a member was ready at the last check, or `undefined` before the first check. */
   isAnyMemberReady: boolean | undefined;
   readonly #closing = new AbortController();
@@ -70,7 +73,8 @@ export class DiscoveryServer {
 
   #respond(url: string, address: NodeAddress): [status: number, body: object] {
     const [path, query] = url.split('?');
-    if (path === WAITING_PATH) return [200, { address, proposal: this.proposal }];
+    if (path === WAITING_PATH)
+      return [200, { address, proposal: this.proposal, ownIps: this.ownIps }];
     if (path === '/livez' || path === '/health') return [200, { live: true }];
     // A supervisor that starts nodes in order must start the next one, because this node is waiting for it.
     const isOrdered = path === '/readyz' && new URLSearchParams(query).get('for') === 'ordered';

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { nodeAddressSchema } from '@rrmq/contract';
 import {
@@ -172,8 +173,10 @@ async function waitForStep(
   let hasMetCluster = false;
   try {
     for (;;) {
-      const targets = [...(await probeTargets(options)), ...(rejoin?.members ?? [])];
-      const probes = await Promise.all(targets.map((one) => probe(one, secrets, rejoin)));
+      const targets: PeerTarget[] = [...(await probeTargets(options)), ...(rejoin?.members ?? [])];
+      server.ownIps = targets.flatMap(({ at }) => at ?? []).filter(isOfThisMachine);
+      const responses = await Promise.all(targets.map((one) => probe(one, secrets, rejoin)));
+      const probes = withoutSilentAliases(targets, responses);
       hasMetCluster ||= probes.some(hasHadLeader);
       server.isAnyMemberReady = probes.some((each) => each.kind === 'member' && each.view.ready);
       const step = nextStep({ ...node, proposal: server.proposal, hasMetCluster }, probes);
@@ -217,12 +220,28 @@ async function probeTargets({ peers, settings }: DiscoveryOptions): Promise<Peer
   return addresses.length === 0 ? [name] : addresses.map((at) => ({ ...name, at }));
 }
 
+type Probe = PeerProbe & { readonly ownIps?: readonly string[] | undefined };
+
+/**
+ * Leaves out the silent addresses of machines that have responded over the other IP version. A name
+ * can have both an IPv4 and an IPv6 address for a node that listens on only one of them.
+ */
+function withoutSilentAliases(targets: readonly PeerTarget[], probes: readonly Probe[]): Probe[] {
+  const ipAt = (index: number): string => targets[index]?.at ?? '';
+  const aliases = new Set(
+    probes.flatMap(({ ownIps = [] }, index) =>
+      ownIps.filter((ip) => isIP(ip) !== isIP(ipAt(index))),
+    ),
+  );
+  return probes.filter(({ kind }, index) => kind !== 'silent' || !aliases.has(ipAt(index)));
+}
+
 /** Queries one peer. With `only`, the members of any other cluster count as silent. */
 async function probe(
   target: PeerTarget,
   secrets: Secrets,
   only: ReturnType<typeof readRejoin>,
-): Promise<PeerProbe> {
+): Promise<Probe> {
   const url = urlOf(target, secrets);
   // All addresses of a DNS name share one URL, so the reason names the address.
   const silent = (why: string): PeerProbe => ({

@@ -4,6 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { Program } from '@rrmq/test-support/program';
 import { until } from '@rrmq/test-support/until';
+import { isOfThisMachine } from '../../src/network/own-address.ts';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { planSite } from '../support/peer-site.ts';
 import { rrmq } from '../support/rrmq.ts';
@@ -42,7 +43,9 @@ describe('a founder with an empty disk', () => {
   it('names a silent address, and founds a cluster only with --force-bootstrap', async () => {
     await using site = await planSite(1);
     using names = new TestNames();
-    names.set('all.test', '127.0.0.1\n127.0.0.2');
+    // The node's own IPv6 address is silent too, but must not count.
+    const ips = [...['::1'].filter(isOfThisMachine), '127.0.0.1', '127.0.0.2'];
+    names.set('all.test', ips.join('\n'));
     const args = [
       '--peers',
       `all.test:${site.cluster.ports.join(':')}`,
@@ -52,7 +55,7 @@ describe('a founder with an empty disk', () => {
     ];
     const options = { cwd: site.cluster.folder.path, env: { ...names.env } };
     await using waiting = new Program(args, options);
-    const reason = /existing cluster \(127\.0\.0\.2: .*--force-bootstrap/;
+    const reason = /existing cluster \(127\.0\.0\.2: [^;]*\).*--force-bootstrap/;
     await until('the reason to wait', () => reason.test(waiting.stdout) || undefined);
     await waiting.kill();
     await using forced = new Program([...args, '--force-bootstrap'], options);
