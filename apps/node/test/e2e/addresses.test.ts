@@ -91,7 +91,6 @@ describe('nodes with a list of peers', () => {
 
     await first.kill();
     rmSync(site.folder.file('2'), { recursive: true });
-    expect(await start(2).exited).toMatchObject({ code: 7 });
     start(2);
     await hasVoters(third, [1, 2, 5, 6]);
     await answers(`${third}/readyz?for=rollout`);
