@@ -237,22 +237,10 @@ const callsOf = (
   });
 };
 
-describeRelease('72be65ad', 'RRMQ_TEST_UPGRADE', (earlier) => {
-  callsOf(earlier, [INSTANCE_CORRECTION, ...OWN_METHODS_CORRECTION]);
-  heldUpgradeFrom(19)(earlier);
+describeRelease('419c688c', 'RRMQ_TEST_UPGRADE', (earlier) => {
+  callsOf(earlier, [...DATA_CORRECTION, CALLBACK_CORRECTION]);
+  heldUpgradeFrom(21)(earlier);
   workersOf(earlier, 16, []);
-});
-describeRelease('94a51927', 'RRMQ_TEST_UPGRADE', (earlier) => {
-  callsOf(earlier);
-  heldUpgradeFrom(16)(earlier);
-  workersOf(earlier, 16, RETURNED_VALUES_CORRECTION);
-});
-describeRelease('6a8e3122', 'RRMQ_TEST_LONG', (earlier) => {
-  callsOf(earlier);
-  heldUpgradeFrom(12)(earlier);
-  workersOf(earlier, 12, []);
-});
-describeRelease('419c688c', 'RRMQ_TEST_LONG', (earlier) => {
   it('wiped and removed nodes rejoin during a rolling upgrade', async () => {
     await using site = await planSite(3);
     const { cluster } = site;
@@ -287,6 +275,21 @@ describeRelease('419c688c', 'RRMQ_TEST_LONG', (earlier) => {
     await rejoins(2, THIS_RELEASE, [5, 6, 7]);
     expect(await client.topics.get('kept')).toMatchObject({ name: 'kept' });
   });
+});
+describeRelease('72be65ad', 'RRMQ_TEST_UPGRADE', (earlier) => {
+  callsOf(earlier, [INSTANCE_CORRECTION, ...OWN_METHODS_CORRECTION]);
+  heldUpgradeFrom(19)(earlier);
+  workersOf(earlier, 16, []);
+});
+describeRelease('94a51927', 'RRMQ_TEST_LONG', (earlier) => {
+  callsOf(earlier);
+  heldUpgradeFrom(16)(earlier);
+  workersOf(earlier, 16, RETURNED_VALUES_CORRECTION);
+});
+describeRelease('6a8e3122', 'RRMQ_TEST_LONG', (earlier) => {
+  callsOf(earlier);
+  heldUpgradeFrom(12)(earlier);
+  workersOf(earlier, 12, []);
 });
 describeRelease('1c222295', 'RRMQ_TEST_LONG', (earlier) => {
   callsOf(earlier);
