@@ -44,6 +44,12 @@ describe('The prefetch size', () => {
     expect(size.estimate(0)).toBe(0);
   });
 
+  it('still hides a long round trip after a surplus', () => {
+    const size = run(80, 50, 10);
+    size.noteSurplus(5000);
+    expect(size.estimate(5000)).toBe(48);
+  });
+
   it('barely follows one slow response', () => {
     const size = run(10, 4);
     size.noteRoundTrip(5000);

@@ -77,10 +77,11 @@ export class PrefetchSize {
     this.#busyMs *= weight;
   }
 
-  /** Records that messages waited too long. */
-  noteSurplus(): void {
-    this.#finished = 0;
-    this.#ceiling = this.concurrency;
+  /** Records that messages waited too long. The estimate stays, but the next jobs outweigh it. */
+  noteSurplus(nowMs: number): void {
+    this.#finished = this.estimate(nowMs);
+    this.#busyMs = this.#workMs;
+    this.#ceiling = Math.max(this.#finished, this.concurrency);
   }
 
   /** Returns whether all handlers have been busy for so long that earlier jobs predict nothing. */

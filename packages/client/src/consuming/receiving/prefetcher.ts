@@ -220,14 +220,15 @@ export class Prefetcher<Body> {
     this.#buffer.releaseLast(this.#buffer.size);
   }
 
-  /** Releases the messages without a free slot if one has waited too long, so that others get them. */
+  /** Shrinks the buffer to its useful size if a message has waited too long. */
   #releaseSurplus(): void {
     this.#surplusTimer = undefined;
     const { size, oldestMs = Infinity } = this.#buffer;
-    const surplus = size - Math.max(0, this.#options.freeSlots());
-    if (!this.#isLimited && surplus > 0 && performance.now() - oldestMs >= WAITING_MS_MAX) {
+    const nowMs = performance.now();
+    const surplus = size - Math.max(0, this.#options.freeSlots()) - this.#prefetch.estimate(nowMs);
+    if (!this.#isLimited && surplus > 0 && nowMs - oldestMs >= WAITING_MS_MAX) {
       this.#buffer.releaseLast(surplus);
-      this.#prefetch.noteSurplus();
+      this.#prefetch.noteSurplus(nowMs);
     }
     this.#scheduleSurplusCheck();
   }

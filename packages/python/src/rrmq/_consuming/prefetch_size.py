@@ -68,10 +68,11 @@ class PrefetchSize:
         self._finished *= weight
         self._busy_seconds *= weight
 
-    def note_surplus(self, concurrency: int) -> None:
-        """Records that jobs waited too long."""
-        self._finished = 0
-        self._ceiling = concurrency
+    def note_surplus(self, concurrency: int, now: float) -> None:
+        """Records that jobs waited too long. The estimate stays, but the next jobs outweigh it."""
+        self._finished = self.estimate(now)
+        self._busy_seconds = self._work_seconds
+        self._ceiling = max(self._finished, concurrency)
 
     def _is_stuck(self, now: float) -> bool:
         """Returns whether all handlers have been busy for so long that earlier jobs predict nothing."""

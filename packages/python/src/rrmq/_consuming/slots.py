@@ -116,7 +116,7 @@ class Slots:
         while len(self.buffer) > idle and (is_stale or controls.is_stopping or controls.is_paused):
             shed.append(self.buffer.pop())
         if shed and is_stale:
-            self.prefetch_size.note_surplus(controls.concurrency)
+            self.prefetch_size.note_surplus(controls.concurrency, now)
         if controls.is_stopping:
             self._available.notify_all()
         return shed
