@@ -374,7 +374,7 @@ describe('status and probes', () => {
     expect(health.status).toBe(200);
     expect(await node.call('GET', '/')).toMatchObject({ status: 200 });
     expect(await node.call('GET', '/readyz')).toMatchObject({ status: 200 });
-    node.group.overrides = { ready: false, role: 'follower' };
+    node.group.overrides = { ready: false, role: 'follower', leader: undefined };
     expect(await node.call('GET', '/readyz')).toMatchObject({
       status: 503,
       text: '{"ready":false,"reason":"No leader is known."}',
