@@ -50,6 +50,13 @@ describe('The prefetch size', () => {
     expect(size.estimate(5000)).toBe(48);
   });
 
+  it('is 0 after a surplus if the handlers have stopped taking jobs', () => {
+    const size = run(80, 50, 10);
+    size.noteRunning(0, 5050);
+    size.noteSurplus(5600);
+    expect(size.estimate(5600)).toBe(0);
+  });
+
   it('barely follows one slow response', () => {
     const size = run(10, 4);
     size.noteRoundTrip(5000);

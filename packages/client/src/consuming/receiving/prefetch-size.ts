@@ -55,6 +55,12 @@ export class PrefetchSize {
     return this.roundTripMs < DISTANT_MS ? Math.floor(size) : Math.round(size);
   }
 
+  /** Works like `estimate`, but returns 0 if the handlers have stopped taking buffered messages. */
+  estimateWhileBuffered(nowMs: number): number {
+    const isTaking = this.#running > 0 && nowMs - this.#countedMs <= 2 * this.#workMs;
+    return isTaking ? this.estimate(nowMs) : 0;
+  }
+
   /** Records the number of running handlers. A decrease means that jobs have finished. */
   noteRunning(running: number, nowMs: number): void {
     if (this.#isStuck(nowMs)) this.#finished = 0;
@@ -79,7 +85,7 @@ export class PrefetchSize {
 
   /** Records that messages waited too long. The estimate stays, but the next jobs outweigh it. */
   noteSurplus(nowMs: number): void {
-    this.#finished = this.estimate(nowMs);
+    this.#finished = this.estimateWhileBuffered(nowMs);
     this.#busyMs = this.#workMs;
     this.#ceiling = Math.max(this.#finished, this.concurrency);
   }

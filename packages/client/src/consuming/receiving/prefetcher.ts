@@ -225,7 +225,8 @@ export class Prefetcher<Body> {
     this.#surplusTimer = undefined;
     const { size, oldestMs = Infinity } = this.#buffer;
     const nowMs = performance.now();
-    const surplus = size - Math.max(0, this.#options.freeSlots()) - this.#prefetch.estimate(nowMs);
+    const free = Math.max(0, this.#options.freeSlots());
+    const surplus = size - free - this.#prefetch.estimateWhileBuffered(nowMs);
     if (!this.#isLimited && surplus > 0 && nowMs - oldestMs >= WAITING_MS_MAX) {
       this.#buffer.releaseLast(surplus);
       this.#prefetch.noteSurplus(nowMs);

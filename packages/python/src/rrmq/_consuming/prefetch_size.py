@@ -70,7 +70,8 @@ class PrefetchSize:
 
     def note_surplus(self, concurrency: int, now: float) -> None:
         """Records that jobs waited too long. The estimate stays, but the next jobs outweigh it."""
-        self._finished = self.estimate(now)
+        is_taking = self._running > 0 and now - self._counted_at <= 2 * self._work_seconds
+        self._finished = self.estimate(now) if is_taking else 0
         self._busy_seconds = self._work_seconds
         self._ceiling = max(self._finished, concurrency)
 
