@@ -33,6 +33,7 @@ const featuresEntry = '@rrmq/contract/features';
 
 /** Entry points for the names that only other RRMQ packages use. */
 const internalEntries: readonly string[] = [
+  '@rrmq/client/internal',
   '@rrmq/contract/internal',
   '@rrmq/queue/internal',
   '@rrmq/raft/internal',

@@ -45,15 +45,15 @@ const realTimers: Plugin = {
 };
 
 /** Writes the types for `require`. They refer to the ES module's types, and redeclare each exported value. */
-async function writeCommonJsTypes(): Promise<void> {
-  const names = Object.keys(createRequire(import.meta.url)(resolve('dist/index.cjs')) as object);
+async function writeCommonJsTypes(entry: string): Promise<void> {
+  const names = Object.keys(createRequire(import.meta.url)(resolve(`dist/${entry}.cjs`)) as object);
   const from = "from './index.js' with { 'resolution-mode': 'import' };";
   const lines = names.flatMap((name) => [
     `export declare const ${name}: typeof sdk.${name};`,
     ...(/^[A-Z]/.test(name) ? [`export type ${name} = sdk.${name};`] : []),
   ]);
   const text = [`import type * as sdk ${from}`, `export type * ${from}`, ...lines, ''].join('\n');
-  await writeFile('dist/index.d.cts', text);
+  await writeFile(`dist/${entry}.d.cts`, text);
 }
 
 const common = {
@@ -68,7 +68,7 @@ const common = {
 
 const node = {
   ...common,
-  entry: { index: 'src/index.ts' },
+  entry: { index: 'src/index.ts', 'internal/index': 'src/internal/index.ts' },
   platform: 'node',
   target: 'node20',
   noExternal: [/^(?!node:)/],
@@ -82,7 +82,13 @@ const node = {
 export default defineConfig([
   { ...node, format: ['esm'], sourcemap: true },
   // Jest cannot `require` an ES module.
-  { ...node, format: ['cjs'], onSuccess: writeCommonJsTypes },
+  {
+    ...node,
+    format: ['cjs'],
+    async onSuccess() {
+      for (const entry of Object.keys(node.entry)) await writeCommonJsTypes(entry);
+    },
+  },
   {
     ...common,
     entry: { web: 'src/index.ts' },

@@ -182,7 +182,6 @@ export {
 // Internal: only other RRMQ packages use these names, and they may change.
 
 export { /** @internal */ createEnvProxyRequest } from './transport/env-proxy.ts';
-export { /** @internal */ adaptHandler } from './handlers/callback-handlers.ts';
 export { /** @internal */ serializeMessage } from './publishing/serialize-message.ts';
 
 // Deprecated: these names remain only for compatibility with earlier releases.

@@ -1,7 +1,8 @@
 import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, MetadataScanner, ModuleRef } from '@nestjs/core';
 import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
-import { type Delivery, adaptHandler } from '@rrmq/client';
+import type { Delivery } from '@rrmq/client';
+import { adaptHandler } from '@rrmq/client/internal';
 import { isObservable } from 'rxjs';
 import { type Role, decoratedClasses, readRoles } from './decorators.ts';
 import { subscribing } from './observables.ts';

@@ -1,0 +1,3 @@
+// Only other RRMQ packages use these names. They can change or disappear in any release.
+
+export { adaptHandler } from '../handlers/callback-handlers.ts';
