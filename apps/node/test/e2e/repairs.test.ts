@@ -137,7 +137,7 @@ describe('a single server', () => {
     expect((await original.topic('orders').publish('old')).id).not.toBe(id);
     expect((await moved.topics.get('orders')).stats.ready).toBe(2);
 
-    // The command would cut a member off from its peers, so the error no longer suggests it.
+    // The command would cut a member off from its peers, so the error must not suggest it.
     await site.cluster.node(1).kill();
     const member = await runToEnd([
       '--peers',
