@@ -177,6 +177,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return dirtyBytesOf(this.#state()) + (this.#flushing?.bytes ?? 0);
   }
 
+  get isFlushComputing(): boolean {
+    return this.#opened?.store.isComputing === true;
+  }
+
   get reusableBytes(): number {
     return this.#opened?.store.reusableBytes ?? 0;
   }

@@ -109,6 +109,18 @@ describe('a large fan-out', () => {
     expect(listMessages(machine)).toEqual(listMessages(uninterrupted));
   });
 
+  it('is flushed in several turns, during which the machine reports that it computes', async () => {
+    const { machine } = await start();
+    const flushed = machine.flush();
+    const seen = [machine.isFlushComputing];
+    while (machine.flushedIndex < machine.appliedIndex && !seen.includes(true)) {
+      await Promise.resolve();
+      seen.push(machine.isFlushComputing);
+    }
+    await flushed;
+    expect([seen[0], seen.at(-1), machine.isFlushComputing]).toEqual([false, true, false]);
+  });
+
   it('allows no flush and no other entry until it ends or a snapshot replaces it', async () => {
     const { machine } = await start();
     const { machine: leader } = await start();

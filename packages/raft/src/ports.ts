@@ -221,6 +221,8 @@ export interface StateMachine<Result> {
   ): Iterator<void, Result, void>;
   /** Whether the state has some, but not all, of the effects of an entry. */
   readonly isPartlyApplied?: boolean;
+  /** Whether a flush is using the CPU between turns of the event loop, and not waiting for I/O. */
+  readonly isFlushComputing?: boolean | undefined;
   /**
    * Applies the first entry of a new leader's term. `at` is the entry's log time, and `gapMs` is how long the group had
    * no leader.

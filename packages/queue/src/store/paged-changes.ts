@@ -31,7 +31,7 @@ interface PageChanges {
 }
 
 /** Number of pages to encode between yields to the event loop. This is a few milliseconds of work. */
-const PAGES_PER_YIELD = 32;
+const PAGES_PER_YIELD = 8;
 
 /** Translates message changes into page changes. */
 export class PagedChanges {

@@ -43,6 +43,7 @@ export class PagedStore implements Store {
   readonly #mover: BodyMover;
   readonly #onClosed: PagedOptions['onClosed'];
   #moves = 0;
+  #isComputing = false;
   /** Resolves when all queued writes have finished, or is `undefined` if none is pending. */
   #writing: Promise<void> | undefined;
   #pendingWrites = 0;
@@ -51,11 +52,15 @@ export class PagedStore implements Store {
 
   constructor(map: StoreMap, options: PagedOptions) {
     const { log, rest, turn, logCacheBytesMax = LOG_CACHE_BYTES_MAX, changesMax } = options;
-    this.#journal = new RowJournal(map, turn, changesMax);
+    this.#yield = async () => {
+      this.#isComputing = true;
+      await turn();
+      this.#isComputing = false;
+    };
+    this.#journal = new RowJournal(map, this.#yield, changesMax);
     const inner = this.#journal.overlay;
     this.#map = map;
     this.#inner = inner;
-    this.#yield = turn;
     this.#onClosed = options.onClosed;
     this.#log = log && new LogReadCache(log, logCacheBytesMax);
     this.#reader = new PagedReader(inner, this.#log);
@@ -75,6 +80,10 @@ export class PagedStore implements Store {
 
   get moves(): number {
     return this.#moves;
+  }
+
+  get isComputing(): boolean {
+    return this.#isComputing;
   }
 
   release(through: number): void {

@@ -57,8 +57,8 @@ const CHANGES_MAX = 65_536;
 /** Number of rows to move in one transaction. Each row can change a page, and LMDB keeps changed pages in memory. */
 const MOVED_MAX = 4096;
 
-/** Number of changes between yields to the event loop, about 2 ms of work. */
-const CHANGES_PER_YIELD = 1024;
+/** Number of changes between yields to the event loop, which include encoding their keys. */
+const CHANGES_PER_YIELD = 256;
 
 /**
  * Buffers changes to small, scattered rows. Writing a row directly would dirty one or two LMDB pages, which is about 30

@@ -30,6 +30,8 @@ export interface Store extends StoreMap, RowReader {
    * increase may still point into the log.
    */
   readonly moves: number;
+  /** Whether a write has yielded to the event loop, and continues without waiting for the disk. */
+  readonly isComputing?: boolean;
 }
 
 /** A topic's messages with sequences from `from` to `through`, inclusive. */

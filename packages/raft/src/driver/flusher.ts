@@ -18,13 +18,22 @@ const RETRY_MS = 1_000;
  */
 const HOLD_MS_MAX = 500;
 
+/** Time that a healthy but busy disk may need to write the largest flush. */
+const WRITE_MS_MAX = 1_000;
+
 interface FlusherOptions extends Pick<
   NodeContext,
   'timers' | 'isStopped' | 'schedule' | 'emit' | 'fail'
 > {
   readonly machine: Pick<
     StateMachine<unknown>,
-    'flush' | 'flushedIndex' | 'dirtyBytes' | 'neededFrom' | 'release' | 'isPartlyApplied'
+    | 'flush'
+    | 'flushedIndex'
+    | 'dirtyBytes'
+    | 'neededFrom'
+    | 'release'
+    | 'isPartlyApplied'
+    | 'isFlushComputing'
   >;
   readonly core: Pick<Raft, 'durable' | 'installing' | 'markAt'>;
   readonly log: Pick<DurableLog, 'leavingThrough' | 'mark' | 'needsLess' | 'releaseBallast'>;
@@ -50,6 +59,7 @@ export class Flusher {
   #dirtySinceMs: number | undefined;
   #notBeforeMs = 0;
   #nowMs = 0;
+  #computedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the state machine has no store, so that its state exists only in the log. */
   #storeless = false;
   #hitDiskFull = false;
@@ -79,6 +89,20 @@ export class Flusher {
     return this.#hitDiskFull;
   }
 
+  /**
+   * Whether the applier is paused because of this node's disk. Computing does not count, because
+   * any other leader would have to do the same work.
+   */
+  get isBlocked(): boolean {
+    return this.isFull && (this.#hitDiskFull || !this.#isComputing);
+  }
+
+  /** Whether the applier's pause may last long, so that proposals should not wait for its end. */
+  get isStalled(): boolean {
+    const isOverdue = this.#nowMs - this.#computedAtMs >= WRITE_MS_MAX;
+    return this.isBlocked && (this.#hitDiskFull || isOverdue);
+  }
+
   /** Records that `bytes` were appended to the log. */
   wrote(bytes: number): void {
     this.#logBytesSince += bytes;
@@ -91,6 +115,7 @@ export class Flusher {
   poke(nowMs: number): void {
     const { machine, core, lastApplied } = this.#options;
     this.#nowMs = nowMs;
+    if (this.#isComputing) this.#computedAtMs = nowMs;
     if (this.#awaited !== undefined && core.durable >= this.#awaited.index) {
       this.#awaited.resolve();
       this.#awaited = undefined;
@@ -138,6 +163,11 @@ export class Flusher {
     const isWanted = !this.#storeless && machine.flushedIndex < index;
     if (isWanted && core.durable >= index && this.#isFlushable) await this.#begin(0);
     this.#stopped = true;
+  }
+
+  get #isComputing(): boolean {
+    const { machine } = this.#options;
+    return machine.isPartlyApplied === true || machine.isFlushComputing === true;
   }
 
   /** Whether the state consists of whole entries, and no snapshot is about to replace it. */

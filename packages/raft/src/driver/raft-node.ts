@@ -277,17 +277,21 @@ export class RaftNode<Result> implements Group<Result> {
       expectsReplies:
         core.role !== 'follower' && !core.awaitsSlowElection && gapMs < electionTimeoutMinMs,
     });
-    // Reject proposals while the applier is waiting for a flush, because the proposals would only pile up.
     const flusher = this.#flusher;
     const { reached, aheadMs = 0, version } = this.#options.machine;
-    core.setMachine({ blocked: flusher.isFull, reached, aheadMs, version });
-    if (flusher.isFull) this.#proposals.refuseAll(flusher.hitDiskFull ? 'disk-full' : 'overloaded');
-    this.#offer(nowMs);
+    core.setMachine({ blocked: flusher.isBlocked, reached, aheadMs, version });
+    if (flusher.isStalled) {
+      this.#proposals.refuseAll(flusher.hitDiskFull ? 'disk-full' : 'overloaded');
+    }
+    // Proposals wait outside the log, so that they can still be rejected if the flush stalls.
+    const awaitsFlush = flusher.isFull && core.role === 'leader';
+    if (!awaitsFlush) this.#offer(nowMs);
     if (this.#pacer.takeRead(nowMs)) this.#reads.request(() => undefined);
     this.#reads.offer(nowMs, (id) => core.read(id));
     this.#commitTimer.poke(core, nowMs);
     this.#handle(core.ready());
-    this.#timer.set(nowMs, Math.min(core.dueInMs, this.#proposals.dueInMs(nowMs)));
+    const offerInMs = awaitsFlush ? Infinity : this.#proposals.dueInMs(nowMs);
+    this.#timer.set(nowMs, Math.min(core.dueInMs, offerInMs));
   }
 
   #offer(nowMs: number): void {

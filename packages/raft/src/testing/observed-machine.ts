@@ -72,6 +72,10 @@ export class ObservedMachine<Result> implements StateMachine<Result> {
     return this.#machine.dirtyBytes;
   }
 
+  get isFlushComputing(): boolean | undefined {
+    return this.#machine.isFlushComputing;
+  }
+
   get reusableBytes(): number {
     return this.#machine.reusableBytes;
   }

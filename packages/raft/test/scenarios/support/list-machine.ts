@@ -34,6 +34,10 @@ export class ListMachine implements StateMachine<number> {
   reusableBytes = 0;
   /** Set by tests to stop the store from copying items out of the log. */
   copiesNothing = false;
+  /** Set by tests. */
+  isFlushComputing = false;
+  /** Set by tests to delay flushes. */
+  beforeFlush: Promise<void> | undefined;
   readonly #store: ListStore;
   readonly #chunkBytes: number;
   #image: ListImage = { ...EMPTY_LIST, items: [] };
@@ -113,6 +117,7 @@ export class ListMachine implements StateMachine<number> {
     const before = this.#writing;
     const flushing = logged.then(async () => {
       await before;
+      if (this.beforeFlush !== undefined) await this.beforeFlush;
       return this.#write({ ...image, rows });
     });
     this.#writing = flushing.catch(() => undefined);
