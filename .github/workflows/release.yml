@@ -17,6 +17,9 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  platforms:
+    uses: ./.github/workflows/platforms.yml
+
   # This job runs the build tools, and has no credentials. The jobs that publish start only after it has succeeded.
   build:
     runs-on: ubuntu-24.04
@@ -55,7 +58,7 @@ jobs:
 
   # This job uses trusted publishing, which cannot create a package. A maintainer first publishes placeholders.
   npm:
-    needs: [ci, build]
+    needs: [ci, platforms, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release
