@@ -382,6 +382,9 @@ export function pagedValueIn(entry: StoreEntry): Buffer {
   return value.subarray(0, -CHECKSUM_BYTES);
 }
 
+/** Returns whether a message is in the format used on a page, which has no checksum of its own. */
+export const isUnsealed = (value: Buffer): boolean => value[0] === PAGED_VERSION;
+
 /** Converts a message from the format used on a page to an individual store entry. */
 export function sealAlone(slot: number, sequence: number, paged: Buffer): StoreEntry {
   const writer = begin(messageKey(slot, sequence), paged.length - VERSION_BYTES, VERSION);
