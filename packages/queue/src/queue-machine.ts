@@ -50,6 +50,7 @@ import {
 } from './state/topics/topic.ts';
 import type { QueueResult } from './results/result.ts';
 import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
+import { type SnapshotChecks, openCheckedView } from './snapshot/checked-snapshot.ts';
 import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
 import { dirtyBytesOf, flushState } from './state/persistence/flush.ts';
 import { type QueueState, topicByNumber, noteJump, setClocks } from './state/queue-state.ts';
@@ -71,6 +72,8 @@ export interface QueueMachineOptions {
   readonly supportedVersion?: number;
   /** Called when the store turns out to be corrupt or unwritable outside of `apply`. The node must then exit. */
   readonly onFailure?: (error: Error) => void;
+  /** Makes each snapshot check the store first. Damage then fails the snapshot, but not the node. */
+  readonly checks?: SnapshotChecks;
 }
 
 /**
@@ -200,8 +203,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   openSnapshot(): MachineSnapshot {
-    const read = this.#read.bind(this);
-    return openView(this.#get().store, read, this.#options.chunkPayloadBytes);
+    const { checks, chunkPayloadBytes: payloadBytes } = this.#options;
+    const { store } = this.#get();
+    if (checks === undefined) return openView(store, this.#read.bind(this), payloadBytes);
+    return openCheckedView(store, { checks, payloadBytes, flushedIndex: this.#flushedIndex });
   }
 
   async receive(generation: number): Promise<SnapshotSink> {

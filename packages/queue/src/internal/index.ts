@@ -11,6 +11,8 @@ export { toLogTime, toWallTime } from '../views/clock-offsets.ts';
 export { isInState, isRetrying } from '../state/topics/peeking.ts';
 export { findPriorityConflict } from '../settings/topic-settings.ts';
 export { isCancellation } from '../lifecycle/job-outcomes.ts';
+export { type SnapshotChecks, SnapshotDamaged } from '../snapshot/checked-snapshot.ts';
+export { checkStoreFile } from '../store/node-file-check.ts';
 export { planIdSkip } from '../commands/skip-ids.ts';
 export { findPathProblem } from '../message/pattern-paths.ts';
 export {

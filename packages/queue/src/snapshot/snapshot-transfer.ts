@@ -30,6 +30,8 @@ import {
   parseKey,
   slotKey,
 } from '../store/keys.ts';
+import { isUnsealed, sealAlone } from '../store/message-run.ts';
+import { PAGED_BYTES_MAX } from '../store/message-page.ts';
 import { Arena, openRow, sealRow } from '../store/sealing.ts';
 import {
   StoreCorrupt,
@@ -83,11 +85,13 @@ export function openView(
 
 /**
  * Lazily yields the snapshot chunks of a store view, each with at most `payloadBytes` of payload. Data left over from
- * deleted topics is omitted.
+ * deleted topics is omitted. With `check`, each record is verified as it is copied, and the chunks
+ * after the meta record are empty until the check has passed. Every release accepts such chunks.
  */
-function* encodeSnapshot(
+export function* encodeSnapshot(
   view: StoreReader,
   payloadBytes = CHUNK_PAYLOAD_BYTES_MAX,
+  check?: { hasPassed(): boolean },
 ): Generator<Buffer> {
   const builder = new ChunkBuilder(payloadBytes);
   let checksum = 0;
@@ -97,11 +101,16 @@ function* encodeSnapshot(
       yield* builder.skip();
       continue;
     }
-    const record = encodeRecord(entry);
+    const copied = { key: entry.key, value: entry.value };
+    const record = encodeRecord(copied);
+    if (check !== undefined && count > 0) readRecord(copied);
     checksum = crc32(record, checksum);
     count += 1;
     yield* builder.add(record);
+    while (check?.hasPassed() === false) yield builder.cutEarly();
   }
+  // A store without records may have lost them.
+  while (check?.hasPassed() === false) yield builder.cutEarly();
   yield* builder.add(encodeEnd(count, checksum));
   yield builder.last();
 }
@@ -136,6 +145,10 @@ class ChunkBuilder {
   /** Counts work that produced no record, so that building one chunk never blocks the event loop for long. */
   skip(): Generator<Buffer> {
     return this.add(Buffer.alloc(0));
+  }
+
+  cutEarly(): Buffer {
+    return this.#cut(false);
   }
 
   last(): Buffer {
@@ -322,7 +335,7 @@ export class StoreSink implements SnapshotSink {
     this.#lastKey = Buffer.from(key);
     // Copy the bytes, because the caller owns the chunk and the store needs buffers that do not change.
     const entry = { key: this.#lastKey, value: Buffer.from(value) };
-    this.#batch.push(META_KEY.equals(key) ? storedMeta(entry.value) : entry);
+    this.#batch.push(META_KEY.equals(key) ? storedMeta(entry.value) : withChecksum(entry));
     this.#batchBytes += key.length + value.length;
   }
 
@@ -332,6 +345,15 @@ export class StoreSink implements SnapshotSink {
     this.#batchBytes = 0;
     if (batch.length > 0) await this.#receiving.store.write(batch).flushed;
   }
+}
+
+/** Seals a message that is too large for a page. It has no checksum if it came from the log. */
+function withChecksum(entry: StoreEntry): StoreEntry {
+  const { key, value } = entry;
+  const isLargeMessage = key[0] === KeyKind.message && value.length > PAGED_BYTES_MAX;
+  if (!isLargeMessage || !isUnsealed(value)) return entry;
+  const { slot, sequence } = parseKey(key);
+  return sealAlone(slot, sequence, value);
 }
 
 function ensure(holds: boolean, problem: string): asserts holds {

@@ -2,10 +2,11 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
+import { checkStoreFile } from './node-file-check.ts';
 import { LmdbStore, openLmdb } from './node-lmdb-store.ts';
 import { PagedStore } from './paged-store.ts';
 import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
-import { StoreCorrupt } from './store-map.ts';
+import { StoreCorrupt, codeOf } from './store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from './store.ts';
 
 /** Matches the file name of a complete store. */
@@ -67,6 +68,23 @@ export class NodeStoreHost implements StoreHost {
     this.#compactor = new StoreCompactor(new LmdbStore(file, lmdb), files);
     const onClosed = async (): Promise<void> => this.#handleClosed(file);
     return new PagedStore(this.#compactor, { log, rest, turn, onClosed });
+  }
+
+  /** Checks the open store's file, if it still has a name. See `checkStoreFile`. */
+  async checkFile(pause: () => Promise<void>, scope: 'all' | 'state'): Promise<void> {
+    try {
+      await checkStoreFile({ file: () => this.#newestFile ?? '', pause, scope });
+    } catch (error) {
+      // A deleted file stays readable while it is open, and a backup is the way to rescue it.
+      if (codeOf(error) !== 'ENOENT') throw error;
+    }
+  }
+
+  /** Rejects with `StoreCorrupt` if the open store's file has been deleted. */
+  async requireFile(): Promise<void> {
+    const file = this.#newestFile;
+    if (file === undefined || (await exists(file))) return;
+    if (file === this.#newestFile) throw new StoreCorrupt(`${file} is missing`);
   }
 
   /** Deletes a store that a snapshot has replaced. If that fails, the next call of `open` deletes it. */

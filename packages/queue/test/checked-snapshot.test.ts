@@ -1,0 +1,71 @@
+import { describe, expect, it } from '@jest/globals';
+import { MemoryStoreHost, protocolOfBackup } from '@rrmq/queue';
+import { type SnapshotChecks, SnapshotDamaged } from '@rrmq/queue/internal';
+import { messageKey } from '../src/store/keys.ts';
+import {
+  chunksOf,
+  create,
+  install,
+  machineAfter,
+  openMachine,
+  portrait,
+  publish,
+  restoreOf,
+  run,
+} from './support/commands.ts';
+import { machineWithEveryRow } from './support/every-row.ts';
+
+/** Returns checks that last for as long as the reader needs `chunks` chunks. */
+function checksLasting(
+  chunks: number,
+  onDamage: SnapshotChecks['onDamage'] = () => undefined,
+): SnapshotChecks {
+  let left = chunks;
+  let finish: (() => void) | undefined;
+  return {
+    checkFile: async () => new Promise((resolve) => void (finish = resolve)),
+    createPause: () => async () => undefined,
+    whenChunkIsDue: async () =>
+      new Promise((resolve) => void (left-- > 0 ? resolve() : finish?.())),
+    onDamage,
+  };
+}
+
+describe('a checked snapshot', () => {
+  it('sends chunks during a long check, which a follower and a restore both accept', async () => {
+    const plain = await machineWithEveryRow();
+    const checked = await machineWithEveryRow({ checks: checksLasting(3) });
+    await Promise.all([plain.flush(), checked.flush()]);
+    const chunks = await chunksOf(checked);
+    expect(chunks).toHaveLength((await chunksOf(plain)).length + 3);
+    expect(protocolOfBackup(chunks[0] ?? Buffer.of())).toBe(plain.version);
+
+    const follower = await openMachine();
+    await install(follower, chunks, 2);
+    expect(portrait(follower)).toEqual(portrait(plain));
+    const restored = await machineAfter([{ kind: 'raise-version', version: plain.version }]);
+    const results = restoreOf(chunks).map((command) => run(restored, command));
+    expect(results.at(-1)).toMatchObject({ kind: 'restored', topics: plain.topics().length });
+  });
+
+  it.each([0, 3])(
+    'fails without stopping the node if a record is lost, after %i chunks',
+    async (count) => {
+      const host = new MemoryStoreHost();
+      const earlier = await machineAfter([create('t'), publish('t', 'a'), publish('t', 'b')], {
+        host,
+      });
+      await earlier.flush();
+      await earlier.close();
+      const store = await host.open(1);
+      await store.write([{ key: messageKey(1, 2), value: undefined }]).flushed;
+      await store.close();
+
+      const reports: string[] = [];
+      const checks = checksLasting(count, () => reports.push('damage'));
+      const machine = await openMachine({ host, checks, onFailure: () => reports.push('failure') });
+      await expect(chunksOf(machine)).rejects.toThrow(SnapshotDamaged);
+      expect(reports).toEqual(['damage']);
+    },
+  );
+});
