@@ -138,6 +138,11 @@ export interface RaftNodeOptions<Result> {
   readonly onEvent: (event: NodeEvent) => void;
   /** Called after a fatal log or store error. The node has stopped acknowledging writes, and the process must exit. */
   readonly onFailure: (error: Error) => void;
+  /**
+   * Called instead of `onFailure` if the entries that a lagging peer needs are damaged. The node
+   * keeps running, but only another leader can bring that peer up to date.
+   */
+  readonly onDamage?: (error: Error) => void;
   /** Hooks that let the simulator observe the node's internals. */
   readonly inspect?: Inspector;
 }

@@ -4,12 +4,18 @@ import type { NodeId } from '../core/numbers.ts';
 import type { Load, Ready } from '../core/ready.ts';
 import type { Rpc } from '../core/rpc.ts';
 import { FoundingGuard } from '../founding/guard.ts';
-import { NotInLog } from '../log/errors.ts';
+import { LogCorrupt, NotInLog, codeOf } from '../log/errors.ts';
 import type { Peer } from '../transport/context.ts';
 import { PROTOCOL, type VersionRange } from '../transport/greeting.ts';
 import { Transport } from '../transport/transport.ts';
 import { GROUP_ID } from './startup.ts';
 import type { NodeContext, RaftNodeOptions } from './options.ts';
+
+/** Delay before damaged entries are read again, because the core asks for them at once. */
+const RELOAD_MS = 1_000;
+
+const isDamage = (error: unknown): error is Error =>
+  error instanceof LogCorrupt || codeOf(error) === 'ENOENT' || codeOf(error) === 'EIO';
 
 interface PeersContext extends NodeContext {
   readonly options: RaftNodeOptions<unknown>;
@@ -55,14 +61,17 @@ export class Peers {
 
   /** Reads entries from disk for a lagging peer. */
   async load({ peer, from, maxBytes }: Load): Promise<void> {
-    const { core, log, step, fail } = this.#node;
+    const { core, log, timers, options, step, fail } = this.#node;
     try {
       const batches = await log.read(from, maxBytes);
       step(() => core.loaded(peer, batches));
     } catch (error) {
       // The entries were compacted or truncated during the read. The core decides what to send instead.
       if (error instanceof NotInLog) core.loaded(peer, []);
-      else fail(error);
+      else if (options.onDamage !== undefined && isDamage(error)) {
+        options.onDamage(error);
+        timers.after(RELOAD_MS, () => step(() => core.loaded(peer, [])));
+      } else fail(error);
     }
   }
 

@@ -227,6 +227,19 @@ export class RaftNode<Result> implements Group<Result> {
   }
 
   /**
+   * Rereads the log, and rejects with `LogCorrupt` if it is damaged. The node keeps running. `pause`
+   * is called after each slice of work, and cancels the check by rejecting.
+   */
+  async checkLog(pause: () => Promise<void>): Promise<void> {
+    return this.#log.check(pause);
+  }
+
+  /** Rejects with `LogCorrupt` if one of the log's files is missing. It only lists the directory. */
+  async requireLogFiles(): Promise<void> {
+    return this.#log.requireFiles();
+  }
+
+  /**
    * Transfers leadership to the reachable voter with the longest log, if this node is the leader. Resolves to false if
    * this node is still the leader afterward, and to true otherwise.
    */

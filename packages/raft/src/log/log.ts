@@ -13,6 +13,7 @@ import {
 import { EMPTY_WRITE, type Install, type LogWrite, type SnapshotMark } from '../core/ready.ts';
 import type { CommandPart } from '../ports.ts';
 import { DirectoryLocked, NotInLog } from './errors.ts';
+import { checkSegments, requireSegments } from './log-check.ts';
 import type { LogOptions, LogStats, Recovered } from './log-options.ts';
 import { readRuns } from './log-reader.ts';
 import { type Parts, lockUsingBallast, openLocked } from './open-log.ts';
@@ -195,6 +196,16 @@ export class DurableLog {
       if (!isGone()) throw error;
     }
     throw new NotInLog(first);
+  }
+
+  /** Rereads all durable frames, calling `pause` in between. Rejects with `LogCorrupt`. */
+  async check(pause: () => Promise<void>): Promise<void> {
+    return checkSegments(this.#parts, pause);
+  }
+
+  /** Rejects with `LogCorrupt` if a segment's file is missing. */
+  async requireFiles(): Promise<void> {
+    return requireSegments(this.#parts);
   }
 
   /** See `LoggedCommands.read`. */
