@@ -84,6 +84,7 @@ export function hintFor(error: RrmqError, invocation = noInvocation): string {
   if (code === 'unreachable' && isConnectionReset(error)) return checkScheme;
   if (code === 'step-conflict' && invocation.command === 'rrmq signal')
     return `Send the signal ${invocation.flags.includes('--append') ? 'without' : 'with'} --append.`;
+  if (code === 'backup-unavailable' && !error.retryable) return 'Keep your earlier backups.';
   const certificateHint = certificateHints[systemCodeOf(error) ?? ''];
   return (
     certificateHint ??

@@ -13,7 +13,14 @@ import {
 import type { ByteSource, StreamResponse } from '../transport/transport.ts';
 import { handshakeFailure } from '../transport/tls-errors.ts';
 import { transferError } from './transfer-error.ts';
-import { asSentence, RrmqError, invalidCall, plainCause, reasonOf } from '../common/error.ts';
+import {
+  amended,
+  asSentence,
+  RrmqError,
+  invalidCall,
+  plainCause,
+  reasonOf,
+} from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -22,6 +29,9 @@ import { emitWarning } from '../platform/runtime.ts';
 import { type BackupParts, restoreBackup } from './restore.ts';
 
 const PATH = '/v1/backup';
+
+/** The node may be gone, so the search for a better error message must be brief. */
+const DAMAGE_QUERY_MS = 1_000;
 
 const NO_LEADER =
   'The node is not the leader and does not know of one. Check that a majority of nodes are running and can reach each other.';
@@ -77,7 +87,8 @@ export class BackupClient {
         yield bytes;
       }
     } catch (error) {
-      throw error instanceof RrmqError ? error : transferError(error, { ...options, url });
+      if (error instanceof RrmqError) throw error;
+      throw (await this.#findDamage(url, options)) ?? transferError(error, { ...options, url });
     }
     verifier.end();
   }
@@ -127,6 +138,27 @@ export class BackupClient {
     return requestWith(this.#parts.api, feature, { name: 'resumeRestored' }, options);
   }
 
+  /** Asks a node whose backup has failed whether its data is damaged. */
+  async #findDamage(url: string, options: BackupOptions): Promise<RrmqError | undefined> {
+    const signal = anyOf(AbortSignal.timeout(DAMAGE_QUERY_MS), options.signal);
+    try {
+      signal.throwIfAborted();
+      const sent = { method: 'GET', path: '/readyz?verbose', headers: {}, signal } as const;
+      const { body } = await this.#parts.transport.download(url, sent);
+      const { checks } = JSON.parse(await readText(body)) as Readiness;
+      const damage = checks.find(({ name }) => name === 'data');
+      const details = {
+        code: 'backup-unavailable',
+        outcome: 'none',
+        retryable: true,
+        url,
+      } as const;
+      return damage && new RrmqError(`The backup failed. ${damage.detail}`, details);
+    } catch {
+      return undefined;
+    }
+  }
+
   /** Requests a backup, retrying until a node starts to send the backup. */
   #startDownload(scope: CallScope, options: BackupOptions): Promise<Download> {
     const { caller, transport, api, leaders } = this.#parts;
@@ -170,12 +202,20 @@ export class BackupClient {
       return { ...failure, error: leaderless.get(url) ?? failure.error };
     }
     leaderless.delete(url);
-    if (result.value.body.leader !== null) return failure;
+    const { leader, members } = result.value.body;
+    // A damaged leader hands over, but a single server cannot, so a retry would fail too.
+    const damage = members.length === 1 ? await this.#findDamage(url, scope) : undefined;
+    if (damage !== undefined) return failed(amended(damage, damage.reason, { retryable: false }));
+    if (leader !== null) return failure;
     const details = { code: 'no-leader', outcome: 'none', retryable: true, url } as const;
     const error = new RrmqError(NO_LEADER, details);
     leaderless.set(url, error);
     return { ...failure, error };
   }
+}
+
+interface Readiness {
+  readonly checks: readonly { readonly name: string; readonly detail: string }[];
 }
 
 interface ExplainContext {

@@ -19,7 +19,7 @@ const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 
 /**
  * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
- * and add `problem-kinds=2` if they know `certificate-expiring`.
+ * and add `problem-kinds=2` if they know `certificate-expiring` and `data-damaged`.
  */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
@@ -71,7 +71,8 @@ export function readableProblem(
 ): ClusterProblem {
   if (headers['user-agent'] !== FOURTH_AGENT) return problem;
   // `disk-low` is the only advance warning about a node that these clients can parse.
-  if (problem.kind === 'certificate-expiring' && !headers['prefer']?.includes('problem-kinds=2'))
+  const isNewKind = problem.kind === 'certificate-expiring' || problem.kind === 'data-damaged';
+  if (isNewKind && !headers['prefer']?.includes('problem-kinds=2'))
     return { ...problem, kind: 'disk-low' };
   if (headers['prefer']?.includes('problems=all')) return problem;
   const { jobs, action: _action, ...rest } = problem;

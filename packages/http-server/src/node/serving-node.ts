@@ -17,6 +17,7 @@ import { LeaderChanges } from './leader-changes.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { CallCounts } from '../metrics/call-counts.ts';
 import type { CertificateReport } from '../observations/certificates.ts';
+import type { DataReport } from '../observations/data-reports.ts';
 import { NodeReports } from '../observations/node-reports.ts';
 import { History } from '../observations/history.ts';
 import { RunTimes } from '../observations/run-times.ts';
@@ -44,6 +45,10 @@ export interface NodeInfo {
   readonly refusal?: () => string | undefined;
   /** Returns the validity periods of this node's TLS certificate and then of its issuers. */
   readonly certificates?: () => readonly CertificateReport[];
+  /** Returns the result of checking this node's log and store. */
+  readonly data?: () => DataReport;
+  /** Resolves to the JSON response for another node's request during the repair of damaged data. */
+  readonly repair?: (step: 'permit' | 'check', query: URLSearchParams) => Promise<object>;
   /** Resolves to whether any other member reports that it is ready. */
   readonly doOthersServe?: () => Promise<boolean>;
   /** Resolves to the JSON of another member's `/readyz?verbose`, or to `undefined` if there is none. Never rejects. */

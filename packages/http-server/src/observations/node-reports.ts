@@ -6,6 +6,7 @@ import {
   findExpiry,
   toCertificateReports,
 } from './certificates.ts';
+import { type DataReport, toDataReport } from './data-reports.ts';
 import { DiskLog, type DiskReport, toDiskReport } from './disks.ts';
 
 const POLL_MS = 5000;
@@ -13,6 +14,7 @@ const POLL_MS = 5000;
 /** What a node says about itself in `/readyz?verbose`. */
 interface NodeReport extends DiskReport {
   readonly certificates: readonly CertificateReport[];
+  readonly data: DataReport;
 }
 
 interface NodeReportsOptions {
@@ -21,11 +23,12 @@ interface NodeReportsOptions {
   readonly info: {
     readonly askReadiness?: (address: NodeAddress) => Promise<unknown>;
     readonly certificates?: () => readonly CertificateReport[];
+    readonly data?: () => DataReport;
   };
   readonly log: Logger;
 }
 
-/** Watches this node's disk and certificates. The leader also asks its peers about theirs. */
+/** Watches this node's disk, data and certificates. The leader also asks its peers about theirs. */
 export class NodeReports {
   readonly #node: NodeReportsOptions;
   readonly #timer = setInterval(() => this.#poll(), POLL_MS).unref();
@@ -45,7 +48,11 @@ export class NodeReports {
 
   ofSelf(): NodeReport {
     const { admin, info } = this.#node;
-    return { ...toDiskReport(admin.gauges()), certificates: info.certificates?.() ?? [] };
+    return {
+      ...toDiskReport(admin.gauges()),
+      certificates: info.certificates?.() ?? [],
+      data: info.data?.() ?? {},
+    };
   }
 
   ofPeer(id: NodeId): NodeReport {
@@ -76,4 +83,5 @@ export class NodeReports {
 const parseReport = (body: object): NodeReport => ({
   ...toDiskReport(('disk' in body && body.disk) || {}),
   certificates: toCertificateReports('certificates' in body && body.certificates),
+  data: toDataReport('data' in body && body.data),
 });

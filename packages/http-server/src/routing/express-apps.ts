@@ -8,7 +8,7 @@ import { DASHBOARD_PATHS, Dashboard, TO_DASHBOARD } from './dashboard.ts';
 import type { Metrics } from './metrics-page.ts';
 import { PROBE_PATHS, serveProbe } from './probes.ts';
 import { MALFORMED_PATH, INTERNAL_ERROR } from '../replies/errors.ts';
-import { ErrorReply, headOf } from '../replies/reply.ts';
+import { ErrorReply, jsonReply, headOf } from '../replies/reply.ts';
 import { rootApi } from './root-api.ts';
 import { send } from '../wire/send.ts';
 import type { ServingNode } from '../node/serving-node.ts';
@@ -23,6 +23,7 @@ export interface RouterParts {
 }
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+const NOT_ADMIN = new ErrorReply('forbidden', 'This request requires admin access.');
 const UNKNOWN_PATH = new ErrorReply(
   'unknown-path',
   'No endpoint has this path. See GET /v1/openapi.json for the list of endpoints.',
@@ -36,6 +37,7 @@ export function externalApp(parts: RouterParts): Express {
   for (const [path, api] of apis) mountPath(app, path, api, parts);
   if (parts.dashboardFolder !== undefined)
     mountDashboard(app, new Dashboard(node, parts.dashboardFolder));
+  mountRepair(app, parts);
   mountFallbacks(app, '/v1', v1Api, node.log);
   mountFallbacks(app, '/', rootApi, node.log);
   return app;
@@ -87,6 +89,19 @@ function mountPath(app: Express, path: string, api: ApiStyle, parts: RouterParts
     if (route === undefined) api.send(request, response, wrongMethod);
     else parts.pipeline.serve(route, response, request.params);
   });
+}
+
+/** Mounts the requests with which nodes agree on a repair. They are not part of the public API. */
+function mountRepair(app: Express, { node: { guard, info } }: RouterParts): void {
+  const { repair } = info;
+  if (repair === undefined) return;
+  for (const step of ['permit', 'check'] as const) {
+    app.post(`/repair/${step}`, async (request, response) => {
+      if (!(await guard.isOperator(request))) return v1Api.send(request, response, NOT_ADMIN);
+      const query = new URLSearchParams(request.url.split('?')[1]);
+      send(response, jsonReply(200, await repair(step, query)));
+    });
+  }
 }
 
 function mountDashboard(app: Express, dashboard: Dashboard): void {

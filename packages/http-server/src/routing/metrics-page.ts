@@ -5,6 +5,7 @@ import type { Problem, Problems } from '../calls/diagnosis/problems.ts';
 import { versionView } from '../node/cluster-version.ts';
 import type { ServingNode } from '../node/serving-node.ts';
 import type { CertificateReport } from '../observations/certificates.ts';
+import type { DataReport } from '../observations/data-reports.ts';
 import { EventLoopWatch } from '../metrics/event-loop-watch.ts';
 import { type Sample, counter, gauge } from '../metrics/exposition.ts';
 import {
@@ -85,6 +86,7 @@ export class Metrics {
       ...raftMetrics(status, gauges, this.#leaderChanges),
       ...peerMetrics(status, gauges),
       ...diskMetrics(gauges, queue.reusableBytes),
+      ...dataMetrics(info.data?.() ?? {}),
       ...certificateMetrics(info.certificates?.() ?? []),
       gauge(
         'rrmq_receives_waiting',
@@ -134,6 +136,21 @@ function problemMetric(problems: readonly Problem[]): string {
   return gauge('rrmq_problems', 'Current problems, by kind. Reported by the leader only.', [
     ...samples.values(),
   ]);
+}
+
+function dataMetrics({ damaged, checkedAtMs }: DataReport): string[] {
+  return [
+    gauge(
+      'rrmq_data_damaged',
+      '1 if this node has found damage in its log or its store, otherwise 0.',
+      damaged === undefined ? 0 : 1,
+    ),
+    gauge(
+      'rrmq_data_check_timestamp_seconds',
+      'Unix time at which the log and the store last passed a complete check, or 0 if they have not since the node started.',
+      (checkedAtMs ?? 0) / 1000,
+    ),
+  ];
 }
 
 function certificateMetrics(chain: readonly CertificateReport[]): string[] {

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from '../calls/root.ts';
 import { findExpiry } from '../observations/certificates.ts';
+import { describeDamage } from '../observations/data-reports.ts';
 import { DISK_HUNG_MS, toDiskReport } from '../observations/disks.ts';
 import { type Reply, jsonReply } from '../replies/reply.ts';
 import { send } from '../wire/send.ts';
@@ -113,6 +114,7 @@ function readiness(
   const details = query.has('verbose') && {
     checks,
     disk: toDiskReport(admin.gauges()),
+    data: info.data?.(),
     ...(certificates.length > 0 && { certificates }),
   };
   return jsonReply(body.ready ? 200 : 503, { ...body, ...details });
@@ -145,6 +147,7 @@ const LAG_ENTRIES_MAX = 1_000;
  */
 function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInfo): Check[] {
   const expiry = findExpiry(status.id, info.certificates?.() ?? [], Date.now());
+  const damage = describeDamage(status.id, info.data?.());
   return [
     checkPeers(status, info),
     check('leader', true, leaderProblem(status)),
@@ -155,6 +158,7 @@ function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInf
     // Most nodes cannot evaluate the clock check, so that check is listed only when it fails.
     ...(gauges.differingClocks.length === 0 ? [] : [check('clocks', false, clockProblem(gauges))]),
     ...(expiry === undefined ? [] : [check('certificate', false, expiry.summary)]),
+    ...(damage === undefined ? [] : [check('data', false, `${damage.summary} ${damage.advice}`)]),
   ];
 }
 

@@ -9,7 +9,9 @@ import {
   encodeBackupStart,
   encodeBackupTrailer,
 } from '@rrmq/contract';
+import { SnapshotDamaged } from '@rrmq/queue/internal';
 import type { MachineSnapshot } from '@rrmq/raft';
+import { describeDamage } from '../../observations/data-reports.ts';
 import type { Call } from '../../request/call.ts';
 import { withPeriod } from '../../replies/error-text.ts';
 import { ErrorReply } from '../../replies/reply.ts';
@@ -57,25 +59,44 @@ export function backupSaver(): Handlers['saveBackup'] {
 }
 
 /** Streams a backup. Closes the connection if reading the state fails, or if the client stalls or disconnects. */
-async function streamBackup({ node, response }: Call, view: MachineSnapshot): Promise<undefined> {
+async function streamBackup(
+  { node, response }: Call,
+  view: MachineSnapshot,
+): Promise<ErrorReply | undefined> {
   const { index, at } = view;
   const { clusterId, version } = node.info;
   const createdAt = new Date().toISOString();
   const header: BackupHeader = { format: BACKUP_FORMAT, clusterId, index, at, createdAt, version };
   try {
+    // The check of a small store ends before the first chunk, in time for an error response.
+    const chunks = paced(view.chunks());
+    const first = await chunks.next();
     endWhenIdle(response, node.limits.streamIdleMs);
     response.writeHead(200, {
       'Content-Type': BACKUP_MEDIA_TYPE,
       'Content-Disposition': `attachment; filename="rrmq-${index}.backup"`,
       'Cache-Control': 'no-store',
     });
-    await pipeline(encodeBackup(header, paced(view.chunks())), response);
+    await pipeline(encodeBackup(header, prepend(first, chunks)), response);
   } catch (error) {
+    const damage = describeDamage(node.group.status().id, node.info.data?.());
+    if (error instanceof SnapshotDamaged && damage !== undefined && !response.headersSent)
+      return new ErrorReply('backup-unavailable', `${damage.summary} ${damage.advice}`);
     // The client detects the failure from the missing trailer.
+    response.destroy();
     node.log.warn({ err: error, index }, 'backup download was interrupted');
   } finally {
     view.close();
   }
+  return undefined;
+}
+
+async function* prepend(
+  first: IteratorResult<Buffer, void>,
+  rest: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer, void, undefined> {
+  if (first.done !== true) yield first.value;
+  yield* rest;
 }
 
 /** Returns whether the error is the Raft library's `BackupRefused`, which is transient. */
