@@ -165,8 +165,33 @@ export async function runJoinedNode(command: JoinCommand): Promise<void> {
   await run(command, setup, advertise ?? onlyPeer, async (options, lifetime) => {
     const [one, ...more] = peers ?? [];
     if (one === undefined) return startJoined(command, options, lifetime);
-    return startAmongPeers([one, ...more], command, options, lifetime);
+    const start = (given: StartOptions): Promise<RunningNode> =>
+      startAmongPeers([one, ...more], command, given, lifetime);
+    // A node that lists only itself has no cluster to rejoin.
+    if (onlyPeer && (await isOwnAddress(onlyPeer, advertise))) return start(options);
+    return startReplaceable({ ...options, peers: [one, ...more] }, lifetime, start);
   });
+}
+
+const isOwnAddress = async (peer: Endpoint, advertise: Endpoint | undefined): Promise<boolean> =>
+  advertise === undefined || (await ownEntry([withDefaultPorts(peer)], advertise)) !== undefined;
+
+/** Starts a node that replaces its data if the data is damaged and the leader allows that. */
+async function startReplaceable(
+  options: StartOptions & { readonly peers: readonly [Endpoint, ...Endpoint[]] },
+  lifetime: Lifetime,
+  start: (options: StartOptions) => Promise<RunningNode>,
+): Promise<RunningNode> {
+  const { SelfReplacement } = await import('../repair/self-replacement.ts');
+  const replacement = new SelfReplacement(options);
+  await lifetime.whileWaiting(() => replacement.prepare());
+  options.translateFailures((error) => replacement.explain(error));
+  try {
+    return await start({ ...options, replacement });
+  } catch (error) {
+    await lifetime.whileWaiting(() => replacement.handleFailedStart(error));
+    throw error;
+  }
 }
 
 async function startJoined(
@@ -266,7 +291,9 @@ function setUp(
   return { logger, directory, settings, secrets, heldVersion, remember };
 }
 
-interface StartOptions extends Setup, Pick<NodePlan, 'version'> {
+interface StartOptions extends Setup, Pick<NodePlan, 'version' | 'replacement'> {
+  /** Passes every fatal error through `translate`, including uncaught ones. */
+  readonly translateFailures: (translate: (error: unknown) => unknown) => void;
   readonly onFailure: (error: unknown) => void;
   readonly onWaiting: (status: string) => void;
 }
@@ -282,8 +309,10 @@ async function run(
   start: (options: StartOptions, lifetime: Lifetime) => Promise<RunningNode>,
 ): Promise<void> {
   const { logger, directory, settings, secrets, remember } = setup;
+  let translate = (error: unknown): unknown => error;
+  const translateFailures = (next: typeof translate): void => void (translate = next);
   const crash = (error: unknown): void => {
-    const failure = explainFailure(error, { directory });
+    const failure = explainFailure(translate(error), { directory });
     const stack = failure.isUserError ? {} : { err: failure.cause ?? failure };
     logger.fatal({ event: 'failed', ...stack, code: failure.exitCode }, failure.message);
     exitWith(failure);
@@ -292,7 +321,8 @@ async function run(
   const systemd = new Systemd(logger);
   const onWaiting = (status: string): void => systemd.waiting(status);
   try {
-    const running = await start({ ...setup, version, onFailure: crash, onWaiting }, lifetime);
+    const options = { ...setup, version, onFailure: crash, onWaiting, translateFailures };
+    const running = await start(options, lifetime);
     await remember();
     const { address } = running;
     await logSettingsChanges({ ...setup, version, address });

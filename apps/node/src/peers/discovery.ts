@@ -47,7 +47,7 @@ const viewSchema = z.object({
   indexes: z.object({ last: z.int() }),
 });
 
-interface DiscoveryOptions {
+export interface DiscoveryOptions {
   readonly peers: readonly [Endpoint, ...Endpoint[]];
   readonly directory: string;
   readonly settings: Settings;
@@ -82,7 +82,7 @@ export async function discoverCluster(options: DiscoveryOptions): Promise<Discov
   const hasJoined = joined !== undefined && joined.membership !== null;
   if (hasJoined && !wasRejected) return { kind: 'joined' };
   if (founded !== undefined && hasLog && !wasRejected) return { kind: 'first', ...founded };
-  const list = settings.expect === undefined ? options.peers.map(withDefaultPorts) : undefined;
+  const list = listPeers(options);
   const address = await ownAddress(options, list);
   if (hasLog && !wasRejected) return ofConfigFile(directory, list, address);
   const first = list ?? settings.expect ?? 0;
@@ -150,14 +150,24 @@ async function ownAddress(
   throw new NodeFailure(message, ExitCode.usage, hint);
 }
 
-async function waitForStep(
+const listPeers = ({ peers, settings }: DiscoveryOptions): NodeAddress[] | undefined =>
+  settings.expect === undefined ? peers.map(withDefaultPorts) : undefined;
+
+/** Serves health probes at this node's address until the caller closes the server. */
+export async function serveProbes(
   options: DiscoveryOptions,
-  node: Omit<Newcomer, 'proposal' | 'hasMetCluster'>,
-): Promise<Extract<StartupStep, { kind: 'found' | 'join' }>> {
-  const { directory, settings, secrets } = options;
-  const rejoin = readRejoin(directory);
-  const server = new DiscoveryServer(node.address, secrets);
-  const [where = node.address] = listenAddresses(node.address, settings.listen);
+): Promise<{ server: DiscoveryServer; address: NodeAddress }> {
+  const address = await ownAddress(options, listPeers(options));
+  return { server: await openServer(options, address), address };
+}
+
+async function openServer(
+  options: DiscoveryOptions,
+  address: NodeAddress,
+): Promise<DiscoveryServer> {
+  const { settings, secrets } = options;
+  const server = new DiscoveryServer(address, secrets);
+  const [where = address] = listenAddresses(address, settings.listen);
   await server.open(where, settings.listen === undefined ? 'peers' : 'listen');
   if (settings.listen === undefined) {
     void listenForRemotePeers({
@@ -168,6 +178,16 @@ async function waitForStep(
       signal: server.signal,
     });
   }
+  return server;
+}
+
+async function waitForStep(
+  options: DiscoveryOptions,
+  node: Omit<Newcomer, 'proposal' | 'hasMetCluster'>,
+): Promise<Extract<StartupStep, { kind: 'found' | 'join' }>> {
+  const { directory, secrets } = options;
+  const rejoin = readRejoin(directory);
+  const server = await openServer(options, node.address);
   // A node that has seen an existing cluster must never bootstrap a new cluster, even if the existing cluster
   // disappears. The last member may only be down for repair.
   let hasMetCluster = false;
@@ -212,7 +232,7 @@ function reportWaiting(
   onWaiting(status);
 }
 
-async function probeTargets({ peers, settings }: DiscoveryOptions): Promise<PeerTarget[]> {
+export async function probeTargets({ peers, settings }: DiscoveryOptions): Promise<PeerTarget[]> {
   if (settings.expect === undefined) return peers.map(withDefaultPorts);
   const name = withDefaultPorts(peers[0]);
   const addresses = await addressesOf(name.ip);

@@ -21,30 +21,37 @@ export interface PeerTarget extends Pick<NodeAddress, 'ip' | 'port'> {
   readonly at?: string;
 }
 
+interface QueryOptions {
+  readonly method?: 'GET' | 'POST';
+  readonly timeoutMs?: number;
+}
+
 export function urlOf({ ip, port }: PeerTarget, { tls }: Pick<Secrets, 'tls'>): string {
   return `${tls === undefined ? 'http' : 'https'}://${endpointText({ ip, port })}`;
 }
 
 /**
- * Sends a GET request to another node's client port. If the request fails, returns status 0 with the error message as
+ * Sends a request to another node's client port. If the request fails, returns status 0 with the error message as
  * the body.
  */
 export async function queryPeer(
   target: PeerTarget,
   path: string,
   secrets: Pick<Secrets, 'tls'> & { readonly adminToken?: string | undefined },
+  { method = 'GET', timeoutMs = RESPONSE_MS_MAX }: QueryOptions = {},
 ): Promise<{ readonly status: number; readonly body: unknown }> {
   const { got } = await import('got');
   const { tls, adminToken } = secrets;
   try {
     const { statusCode, body } = await got(urlOf(target, secrets) + path, {
+      method,
       headers: adminToken === undefined ? {} : { authorization: `Bearer ${adminToken}` },
       ...(tls === undefined ? {} : { https: { certificateAuthority: tls.ca } }),
       // Disable keep-alive, because a pooled connection could go to a different IP address of the same name.
       agent: { http: false, https: false },
       dnsLookup: target.at === undefined ? resolver.lookup : fixedLookup(target.at),
       retry: { limit: 0 },
-      timeout: { request: RESPONSE_MS_MAX },
+      timeout: { request: timeoutMs },
       throwHttpErrors: false,
       followRedirect: false,
       responseType: 'json',

@@ -1,10 +1,10 @@
 // Handles the rejection of this node by the cluster. A node is rejected if it was removed while offline or has lost its
 // disk.
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DirectoryLocked, NodeDisk, type NodeEvent, SUPERSEDED_FILE } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { writeJsonAtomically } from '../storage/data-directory.ts';
+import { namesIn, writeJsonAtomically } from '../storage/data-directory.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 
 /** Marker file in the data directory that makes the next run join as a new member. */
@@ -73,11 +73,19 @@ export async function setAside(directory: string, logger: Logger): Promise<void>
     if (existsSync(moving)) renameSync(moving, former);
     await disk.syncParents(former);
     rmSync(join(directory, REJECTED_MARKER_FILE));
-    const text = `Joining as a new member. The old data was moved to ${former}. ${isSuperseded ? HOLDS_WRITES : 'Delete it when you no longer need it.'}`;
+    const text = `Joining as a new member. The old data was moved to ${former}. ${isSuperseded ? HOLDS_WRITES : 'Keep it until this node is a voter again. Delete it when you no longer need it.'}`;
     logger.warn({ event: 'set-aside', directory: former }, text);
   } finally {
     await lock.release();
   }
+}
+
+/** Returns the disk space of the files that `setAside` would keep. */
+export function measureMemberFiles(directory: string): number {
+  return namesIn(directory)
+    .filter((name) => MEMBER_FILES.test(name))
+    .map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0)
+    .reduce((bytes, blocks) => bytes + blocks * 512, 0);
 }
 
 function unusedFolder(names: readonly string[]): string {

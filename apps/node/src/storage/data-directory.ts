@@ -14,6 +14,7 @@ const RECORDS = [
   'joined',
   'refused',
   'rejoin',
+  'repairs',
   'secret-files',
   'superseded',
   'told',
@@ -25,6 +26,8 @@ const NODE_FILES: readonly string[] = [
   'former/',
   'former-[0-9]*/',
   'former.tmp/',
+  'damaged-[0-9]*/',
+  'salvage.tmp/',
   ...RECORDS.flatMap((name) => [`${name}.json`, `${name}.json.tmp`]),
 ];
 

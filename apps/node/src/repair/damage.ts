@@ -1,0 +1,22 @@
+import { StoreCorrupt, VersionUnsupported } from '@rrmq/queue';
+import { ApplyFailed, LogCorrupt, LogRolledBack, StoreMismatch } from '@rrmq/raft';
+import { systemErrorCode } from '../process/node-failure.ts';
+
+/** The errors for a newer file format have no class of their own, but all of them say this. */
+const NEWER_FORMAT = /\bthis release\b/;
+
+/**
+ * Returns the part of the data that an error shows to be damaged. A diverged state, an unsupported
+ * version and a failed write are not damage, because a new copy of the data would not help.
+ */
+export function findDamagedPart(error: unknown): 'log' | 'store' | undefined {
+  if (error instanceof ApplyFailed) return findDamagedPart(error.cause);
+  if (error instanceof VersionUnsupported || NEWER_FORMAT.test(String(error))) return undefined;
+  if (error instanceof LogCorrupt || error instanceof LogRolledBack) return 'log';
+  if (error instanceof StoreCorrupt || error instanceof StoreMismatch) return 'store';
+  const code = systemErrorCode(error);
+  if (code === undefined) return undefined;
+  const { path = '', syscall } = error as NodeJS.ErrnoException;
+  const isMissing = code === 'ENOENT' && /\d{12}\.log$/.test(path);
+  return isMissing || (code === 'EIO' && syscall === 'read') ? 'log' : undefined;
+}

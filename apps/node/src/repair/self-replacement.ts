@@ -1,0 +1,223 @@
+// Carries a repair across restarts. The run that finds damage records it and exits. The next run
+// asks the leader again, and then rejoins like a member that the cluster has rejected.
+import { renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { VERSION_MAX } from '@rrmq/queue';
+import { checkStoreFile } from '@rrmq/queue/internal';
+import { type NodeAddress, NodeDisk } from '@rrmq/raft';
+import * as z from 'zod';
+import { type DiscoveryOptions, probeTargets, serveProbes } from '../peers/discovery.ts';
+import type { PeerTarget } from '../peers/peer-query.ts';
+import { markRejected, measureMemberFiles } from '../peers/rejected-member.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import type { Secrets } from '../settings/secrets.ts';
+import { namesIn, readJsonFile } from '../storage/data-directory.ts';
+import { explainFailure } from '../storage/explain-failure.ts';
+import type { Replacement } from './damage-handler.ts';
+import { findDamagedPart } from './damage.ts';
+import type { Permit } from './repair-permits.ts';
+import { askLeader } from './repair-requests.ts';
+
+const RECORD_FILE = 'repairs.json';
+
+const recordSchema = z.object({
+  /** Whether the previous run ended because of damage. */
+  isDamaged: z.boolean(),
+  /** Number of runs since the last graceful stop or the last complete check. */
+  uncheckedRuns: z.int(),
+  /** When the node gave up its data, in Unix milliseconds. */
+  replacedAtMs: z.array(z.number()),
+});
+
+type RepairRecord = z.infer<typeof recordSchema>;
+
+const NEW_RECORD: RepairRecord = { isDamaged: false, uncheckedRuns: 0, replacedAtMs: [] };
+
+/** Damage that keeps returning means failing hardware, which another copy does not fix. */
+const REPEATS = { max: 3, withinDays: 30 } as const;
+
+/**
+ * Time for checking the store after one crash. A node cannot tell a crash in LMDB from `kill -9`,
+ * so the time doubles with each crash until the check reaches the damage.
+ */
+const CRASH_CHECK_MS = 100;
+
+/** How long a node that cannot start outwaits refusals. Its peers may still be starting. */
+const STARTUP_PATIENCE_MS = 20_000;
+
+/** A node that may still be able to serve waits only this much longer than an election. */
+const RESTART_PATIENCE_MS = 3_000;
+
+const POLL_MS = 250;
+
+const RESTART_HINT =
+  'Restart the node with the same options. If the other voters are intact, the node will move its old data aside and copy theirs.';
+
+interface SelfReplacementOptions extends DiscoveryOptions {
+  /** Reports a fatal error and ends the process. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+export class SelfReplacement implements Replacement {
+  suspectsDamage = false;
+  readonly #options: SelfReplacementOptions;
+  readonly #file: string;
+  #record: RepairRecord;
+
+  constructor(options: SelfReplacementOptions) {
+    this.#options = options;
+    this.#file = join(options.directory, RECORD_FILE);
+    this.#record = readJsonFile(this.#file, recordSchema) ?? NEW_RECORD;
+  }
+
+  /** Marks the data for replacement if it is damaged and the leader agrees. Call it before opening. */
+  async prepare(): Promise<void> {
+    const { directory, settings } = this.#options;
+    if (!this.#record.isDamaged && this.#record.uncheckedRuns === 0) return;
+    // Opening the log reports a directory that is in use, and copes with a full disk.
+    const lock = await new NodeDisk().lock(directory).catch(() => undefined);
+    if (lock === undefined) return;
+    try {
+      if (!this.#record.isDamaged && !(await this.#findsDamageAfterCrash())) return;
+      if (await this.#awaitPermit(RESTART_PATIENCE_MS + 2 * settings.electionTimeoutMs)) {
+        this.#save({ ...NEW_RECORD, replacedAtMs: [...this.#recentReplacements(), Date.now()] });
+        await markRejected(directory, { code: 'damaged', text: 'the data is damaged' });
+      } else this.#save({ isDamaged: false });
+    } finally {
+      await lock.release();
+    }
+  }
+
+  recordStart(): void {
+    this.#save({ uncheckedRuns: this.#record.uncheckedRuns + 1 });
+  }
+
+  recordPass(): void {
+    this.suspectsDamage = false;
+    if (this.#record.uncheckedRuns > 1) this.#save({ uncheckedRuns: 1 });
+  }
+
+  recordStop(): void {
+    this.#save({ uncheckedRuns: 0 });
+  }
+
+  /** Asks the leader about damage that has kept the node from starting. Call `explain` next. */
+  async handleFailedStart(error: unknown): Promise<void> {
+    if (findDamagedPart(error) === undefined) return;
+    this.#logDamage(error);
+    await this.#awaitPermit(STARTUP_PATIENCE_MS);
+  }
+
+  /** Records fatal damage, and returns the error to exit with. */
+  explain(error: unknown): unknown {
+    if (findDamagedPart(error) === undefined) return error;
+    const { message, exitCode } = explainFailure(error, this.#options);
+    const isSaved = this.#save({ isDamaged: true });
+    // Supervisors do not restart a node after `corruptLog`, which is right once it was refused.
+    if (!isSaved || this.suspectsDamage || exitCode !== ExitCode.corruptLog) return error;
+    return new NodeFailure(message, ExitCode.notJoined, RESTART_HINT, error);
+  }
+
+  async ask(leader: NodeAddress, own: NodeAddress, secrets: Secrets): Promise<Permit> {
+    return this.#ask([leader], own, secrets);
+  }
+
+  restart(): void {
+    const { directory, onFailure } = this.#options;
+    if (!this.#save({ isDamaged: true })) return;
+    const message = `The data in ${directory} is damaged, and the leader has allowed this node to replace it.`;
+    onFailure(new NodeFailure(message, ExitCode.notJoined, RESTART_HINT));
+  }
+
+  async #ask(peers: PeerTarget[], address: NodeAddress, secrets: Secrets): Promise<Permit> {
+    const why = await this.#findObstacle();
+    if (why !== undefined) return { kind: 'refused', why };
+    return askLeader(peers, { address, version: VERSION_MAX }, secrets);
+  }
+
+  async #findObstacle(): Promise<string | undefined> {
+    const { directory, settings } = this.#options;
+    if (this.#recentReplacements().length >= REPEATS.max)
+      return `it has already done so ${REPEATS.max} times in ${REPEATS.withinDays} days, which points to failing hardware`;
+    const freeBytes = await new NodeDisk().freeBytes(directory).catch(() => 0);
+    const hasRoom = freeBytes >= measureMemberFiles(directory) + settings.reserveBytes;
+    return hasRoom ? undefined : 'its disk has no room for a new copy beside the old files';
+  }
+
+  #recentReplacements(): number[] {
+    const sinceMs = Date.now() - REPEATS.withinDays * 86_400_000;
+    return this.#record.replacedAtMs.filter((atMs) => atMs > sinceMs);
+  }
+
+  /** Resolves to whether the leader allows the replacement. */
+  async #awaitPermit(patienceMs: number): Promise<boolean> {
+    const why = (await this.#findObstacle()) ?? (await this.#pollLeader(patienceMs));
+    this.suspectsDamage = why !== undefined;
+    if (why === undefined) return true;
+    const text = `The node cannot replace its damaged data by itself, because ${why}.`;
+    this.#options.logger.warn({ event: 'repair-status' }, text);
+    return false;
+  }
+
+  /** Asks until the leader agrees, or resolves to its reason after `patienceMs` of refusals. */
+  async #pollLeader(patienceMs: number): Promise<string | undefined> {
+    const { secrets, logger, onWaiting } = this.#options;
+    const { server, address } = await serveProbes(this.#options);
+    try {
+      for (let refusedMs = 0; ;) {
+        const askedAtMs = performance.now();
+        const permit = await this.#ask(await probeTargets(this.#options), address, secrets);
+        if (permit.kind === 'allowed') return undefined;
+        if (permit.kind === 'refused' && refusedMs >= patienceMs) return permit.why;
+        if (server.why !== permit.why) {
+          const status = `Waiting to replace the damaged data: ${permit.why}`;
+          logger.info({ event: 'waiting' }, status);
+          onWaiting(status);
+        }
+        server.why = permit.why;
+        await setTimeout(POLL_MS);
+        if (permit.kind === 'refused') refusedMs += performance.now() - askedAtMs;
+      }
+    } finally {
+      await server.close();
+    }
+  }
+
+  async #findsDamageAfterCrash(): Promise<boolean> {
+    const { directory } = this.#options;
+    const stopAtMs = performance.now() + CRASH_CHECK_MS * 2 ** (this.#record.uncheckedRuns - 1);
+    const pause = async (): Promise<void> => {
+      if (performance.now() > stopAtMs) throw new Error('The check is out of time.');
+      await setImmediate();
+    };
+    try {
+      for (const name of namesIn(directory).filter((each) => /^state-\d+\.mdb$/.test(each)))
+        await checkStoreFile({ file: () => join(directory, name), pause });
+      this.#save({ uncheckedRuns: 0 });
+      return false;
+    } catch (error) {
+      if (findDamagedPart(error) === undefined) return false;
+      this.#logDamage(error);
+      return true;
+    }
+  }
+
+  #logDamage(error: unknown): void {
+    const { directory, logger } = this.#options;
+    const fields = { event: 'data-damaged', part: findDamagedPart(error), directory };
+    logger.error(fields, explainFailure(error, { directory }).message);
+  }
+
+  /** Updates the record, and returns whether it was written. A full disk must not stop the node. */
+  #save(change: Partial<RepairRecord>): boolean {
+    this.#record = { ...this.#record, ...change };
+    try {
+      writeFileSync(`${this.#file}.tmp`, `${JSON.stringify(this.#record)}\n`, { flush: true });
+      renameSync(`${this.#file}.tmp`, this.#file);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+}

@@ -1,0 +1,111 @@
+import { describe, expect, it } from '@jest/globals';
+import { StoreDamaged, VersionUnsupported } from '@rrmq/queue';
+import { type Configuration, LogCorrupt, membersOf, nodeId, term } from '@rrmq/raft';
+import { findDamagedPart } from '../src/repair/damage.ts';
+import { type CheckState, RepairPermits } from '../src/repair/repair-permits.ts';
+
+const addressOf = (id: number) => ({ ip: '127.0.0.1', port: id, internalPort: id });
+
+/** Returns the leader, node 1, of a healthy cluster whose facts a test can change. */
+function leaderOf(size: number) {
+  const ids = Array.from({ length: size }, (_, at) => nodeId(at + 1));
+  const facts = {
+    term: 1,
+    nowMs: 0,
+    version: 22,
+    started: ids,
+    down: 0,
+    lagging: 0,
+    damaged: [] as number[],
+    checks: {} as Record<number, CheckState>,
+    change: {} as Partial<Configuration>,
+  };
+  const rounds = new Set<string>();
+  const base = {
+    members: membersOf(ids.map(addressOf)),
+    voters: ids,
+    outgoing: [],
+    learners: [],
+    promoting: [],
+    nextId: nodeId(9),
+  };
+  const permits = new RepairPermits({
+    status: () => ({
+      id: nodeId(1),
+      role: 'leader',
+      term: term(facts.term),
+      ready: true,
+      configuration: { ...base, ...facts.change },
+    }),
+    gauges: () => ({
+      startedMembers: facts.started,
+      versions: { current: facts.version },
+      peers: ids
+        .slice(1)
+        .map((id) => ({ id, live: id !== facts.down, lagMs: id === facts.lagging ? 60_000 : 0 })),
+    }),
+    async askVoter({ id }, round) {
+      if (facts.damaged.includes(id)) return 'failed';
+      if (round === undefined) return 'idle';
+      rounds.add(round);
+      return facts.checks[id] ?? 'passed';
+    },
+    nowMs: () => facts.nowMs,
+  });
+  const ask = async (id: number) =>
+    (await permits.decide({ address: addressOf(id), version: 22 })).kind;
+  return { facts, rounds, ask };
+}
+
+describe('the request of the last voter to give up its data', () => {
+  it.each<[string, string, number, Partial<ReturnType<typeof leaderOf>['facts']>]>([
+    ['allowed', 'both others have passed', 3, {}],
+    ['allowed', 'three of five have passed', 5, { down: 2 }],
+    ['pending', 'a check is running', 3, { checks: { 2: 'running' } }],
+    ['pending', 'the members are changing', 3, { change: { outgoing: [nodeId(1), nodeId(2)] } }],
+    ['refused', 'it is alone', 1, {}],
+    ['refused', 'there are two voters', 2, {}],
+    ['refused', 'a voter is down', 3, { down: 2 }],
+    ['refused', 'a voter lags', 3, { lagging: 2 }],
+    ['refused', 'a voter knows of damage', 3, { damaged: [2] }],
+    ['refused', 'a voter finds damage only now', 3, { checks: { 2: 'failed' } }],
+    ['refused', 'only two of four have passed', 4, { checks: { 2: 'failed' } }],
+    ['refused', 'the leader is damaged', 5, { damaged: [1] }],
+    ['refused', 'the cluster has never met it', 3, { started: [nodeId(1), nodeId(2)] }],
+    ['refused', 'its release is too old', 3, { version: 23 }],
+    [
+      'refused',
+      'another replacement is stuck',
+      5,
+      { change: { promoting: [{ id: nodeId(6), replaces: nodeId(4) }] } },
+    ],
+  ])('is %s if %s', async (kind, _, size, facts) => {
+    const leader = leaderOf(size);
+    Object.assign(leader.facts, facts);
+    expect(await leader.ask(size)).toBe(kind);
+  });
+
+  it('is allowed for one node at a time, each after new checks', async () => {
+    const { facts, rounds, ask } = leaderOf(5);
+    facts.damaged = [4, 5];
+    expect(await Promise.all([ask(5), ask(4), ask(5)])).toEqual(['allowed', 'pending', 'allowed']);
+    facts.nowMs += 31_000;
+    expect([await ask(4), await ask(5), rounds.size]).toEqual(['allowed', 'pending', 2]);
+    facts.term += 1;
+    expect([await ask(4), rounds.size]).toEqual(['allowed', 3]);
+  });
+});
+
+const logError = (why: string) => new LogCorrupt({ file: '1.log', offset: 0, index: 1, why });
+
+describe('findDamagedPart', () => {
+  it.each([
+    [logError('the file is missing'), 'log'],
+    [new StoreDamaged('page 2 is malformed'), 'store'],
+    [logError('log format version 9 is not supported by this release'), undefined],
+    [new VersionUnsupported('the cluster is at version 99'), undefined],
+    [Object.assign(new Error('EIO'), { errno: -5, code: 'EIO', syscall: 'write' }), undefined],
+  ])('classifies "%s" as %s', (error, part) => {
+    expect(findDamagedPart(error)).toBe(part);
+  });
+});
