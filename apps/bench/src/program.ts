@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
+import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
 import { IMPORT_FLAGS, runImports } from './import-start.ts';
@@ -54,6 +55,12 @@ export function createProgram(): Command {
     'Measure real jobs beside millions of retained and waiting jobs',
     SCALE_FLAGS,
     runScale,
+  );
+  add(
+    'data-check',
+    'Measure real jobs while every node checks its data',
+    DATA_CHECK_FLAGS,
+    runDataCheck,
   );
   add(
     'torture',

@@ -142,6 +142,18 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(code).toBe(0);
   });
 
+  it('data-check compares real jobs with and without a check', async () => {
+    const { code, output } = await run([
+      'data-check',
+      ...short,
+      '--retained=300',
+      `--directory=${data}`,
+    ]);
+    expect(output).toMatch(/^not checking +1 .*\nchecking +\d/m);
+    expect(output).toMatch(/^the check is complete +\d/m);
+    expect(code).toBe(0);
+  });
+
   it('report stops its section and cleans up after Ctrl-C', async () => {
     const args = ['report', '--sections=real-one-node', `--directory=${data}`];
     const { code, output } = await run(args, 'its single server has synced');

@@ -17,6 +17,8 @@ interface ClusterOptions {
   readonly adminToken?: string;
   /** Path to a CommonJS script that every node runs first. */
   readonly preload?: string;
+  /** Returns further flags whenever a node starts. */
+  readonly flags?: () => readonly string[];
 }
 
 const require = createRequire(import.meta.url);
@@ -232,7 +234,7 @@ export class Cluster {
   }
 
   async #add(port: number, peerPort: number, args: readonly string[]): Promise<ServerProcess> {
-    const { from, links, adminToken, preload } = this.#options;
+    const { from, links, adminToken, preload, flags } = this.#options;
     const name = `node-${this.#created++}`;
     const proxyArgs = (await links?.add(name, [port, peerPort])) ?? [];
     const runtime = [process.execPath, ...v8Flags, ...proxyArgs];
@@ -241,7 +243,7 @@ export class Cluster {
       const isOld = from !== undefined && !this.#upgraded.has(name);
       const program = isOld ? join(from, 'apps/node/bin/rrmq-node.js') : NODE_PROGRAM;
       const dataArgs = ['--data-dir', this.dataDirectory({ name })];
-      return [...runtime, program, ...args, ...dataArgs];
+      return [...runtime, program, ...args, ...dataArgs, ...(flags?.() ?? [])];
     };
     const env = { ...NODE_ENV, RRMQ_ADMIN_TOKEN: adminToken };
     const settings = { name, command, directory: this.#directory, env, port };
