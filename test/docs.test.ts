@@ -79,6 +79,7 @@ describe('file names in backticks', () => {
     'refused.json',
     'superseded.json',
     'rejoin.json',
+    'repairs.json',
     'told.json',
     'secret-files.json',
     'apps/bench/rrmq-data',

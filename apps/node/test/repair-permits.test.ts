@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { StoreDamaged, VersionUnsupported } from '@rrmq/queue';
+import { RecordUnsupported } from '@rrmq/queue/internal';
 import { type Configuration, LogCorrupt, membersOf, nodeId, term } from '@rrmq/raft';
 import { findDamagedPart } from '../src/repair/damage.ts';
 import { type CheckState, RepairPermits } from '../src/repair/repair-permits.ts';
@@ -96,16 +97,18 @@ describe('the request of the last voter to give up its data', () => {
   });
 });
 
-const logError = (why: string) => new LogCorrupt({ file: '1.log', offset: 0, index: 1, why });
+const logError = (why: string, isUnsupported = false) =>
+  new LogCorrupt({ file: '1.log', offset: 0, index: 1, why }, { isUnsupported });
 
 describe('findDamagedPart', () => {
   it.each([
     [logError('the file is missing'), 'log'],
     [new StoreDamaged('page 2 is malformed'), 'store'],
-    [logError('log format version 9 is not supported by this release'), undefined],
+    [logError('log format version 9 is not supported by this release', true), undefined],
+    [new RecordUnsupported('the record has version 9'), undefined],
     [new VersionUnsupported('the cluster is at version 99'), undefined],
     [Object.assign(new Error('EIO'), { errno: -5, code: 'EIO', syscall: 'write' }), undefined],
-  ])('classifies "%s" as %s', (error, part) => {
+  ])('classifies %p as %s', (error, part) => {
     expect(findDamagedPart(error)).toBe(part);
   });
 });

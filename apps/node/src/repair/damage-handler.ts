@@ -44,6 +44,7 @@ export class DamageHandler {
   /** This node's check for the leader's latest round. */
   #check: { readonly round: string; state: CheckState } | undefined;
   #refusal: string | undefined;
+  #loggedAdvice: string | undefined;
   #refusals = 0;
   #askAtMs = 0;
 
@@ -104,17 +105,26 @@ export class DamageHandler {
   }
 
   async #run(): Promise<void> {
-    const { node, checker, replacement, logger } = this.#options;
-    let logged: string | undefined;
+    const { checker, replacement, logger } = this.#options;
     while (await checker.sleep(POLL_MS)) {
-      if (checker.checkedAtMs !== undefined) replacement?.recordPass();
-      if (checker.damaged === undefined) continue;
-      if (node.status().role === 'leader') await this.#handOver();
-      if (replacement !== undefined) await this.#tryReplacing(replacement);
-      const advice = this.#advise();
-      if (advice !== logged) logger.warn({ event: 'repair-status' }, advice);
-      logged = advice;
+      try {
+        if (checker.damaged !== undefined) await this.#handleDamage();
+        else if (checker.checkedAtMs !== undefined) replacement?.recordPass();
+      } catch (error) {
+        // The majority may need this node, so a failed repair must not stop it.
+        logger.warn({ event: 'repair-failed', err: error }, 'A step of the repair failed');
+        await checker.sleep(RETRY_MS_MAX);
+      }
     }
+  }
+
+  async #handleDamage(): Promise<void> {
+    const { node, replacement, logger } = this.#options;
+    if (node.status().role === 'leader') await this.#handOver();
+    if (replacement !== undefined) await this.#tryReplacing(replacement);
+    const advice = this.#advise();
+    if (advice !== this.#loggedAdvice) logger.warn({ event: 'repair-status' }, advice);
+    this.#loggedAdvice = advice;
   }
 
   /** Transfers leadership to a voter that reports no damage, so that it cannot come back. */

@@ -1,9 +1,7 @@
 import { StoreCorrupt, VersionUnsupported } from '@rrmq/queue';
+import { RecordUnsupported } from '@rrmq/queue/internal';
 import { ApplyFailed, LogCorrupt, LogRolledBack, StoreMismatch } from '@rrmq/raft';
 import { systemErrorCode } from '../process/node-failure.ts';
-
-/** The errors for a newer file format have no class of their own, but all of them say this. */
-const NEWER_FORMAT = /\bthis release\b/;
 
 /**
  * Returns the part of the data that an error shows to be damaged. A diverged state, an unsupported
@@ -11,7 +9,8 @@ const NEWER_FORMAT = /\bthis release\b/;
  */
 export function findDamagedPart(error: unknown): 'log' | 'store' | undefined {
   if (error instanceof ApplyFailed) return findDamagedPart(error.cause);
-  if (error instanceof VersionUnsupported || NEWER_FORMAT.test(String(error))) return undefined;
+  if (error instanceof VersionUnsupported || error instanceof RecordUnsupported) return undefined;
+  if (error instanceof LogCorrupt && error.isUnsupported) return undefined;
   if (error instanceof LogCorrupt || error instanceof LogRolledBack) return 'log';
   if (error instanceof StoreCorrupt || error instanceof StoreMismatch) return 'store';
   const code = systemErrorCode(error);

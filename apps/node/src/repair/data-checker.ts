@@ -100,7 +100,7 @@ export class DataChecker implements SnapshotChecks {
 
   /**
    * Checks the files, and then reads a whole backup. That also proves that the node has caught up,
-   * and that it can send a snapshot. Resolves to whether the data has passed.
+   * and that it can send a snapshot. Resolves to whether the data has passed, and never rejects.
    */
   async checkFully(node: CheckedNode): Promise<boolean> {
     const findings = this.#findings;

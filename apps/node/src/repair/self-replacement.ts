@@ -106,7 +106,8 @@ export class SelfReplacement implements Replacement {
   async handleFailedStart(error: unknown): Promise<void> {
     if (findDamagedPart(error) === undefined) return;
     this.#logDamage(error);
-    await this.#awaitPermit(STARTUP_PATIENCE_MS);
+    // A join that has failed can still hold the node's port. The next run then asks instead.
+    await this.#awaitPermit(STARTUP_PATIENCE_MS).catch(() => undefined);
   }
 
   /** Records fatal damage, and returns the error to exit with. */

@@ -60,7 +60,7 @@ async function runTrial(site: SupervisedSite, seed: number): Promise<Buffer[]> {
   const index = seed % 3;
   const moment = MOMENTS[(seed + Math.floor(seed / 3)) % 3] ?? 'running';
   await until('a flush', async () => site.backUp(index));
-  const idBefore = await site.isSound(index);
+  const idBefore = await site.idOf(index);
   if (moment !== 'running') await site.stop(index, moment);
   const { kind, target } = damageDirectory(site.directory(index), seed);
   const during = moment === 'running' ? await site.backUp(index) : undefined;
@@ -76,6 +76,10 @@ async function runTrial(site: SupervisedSite, seed: number): Promise<Buffer[]> {
     expect({ seed, id: await site.isSound(index) }).toEqual({ seed, id });
   }
   count(`${kind} ${target}: ${id === idBefore ? 'no effect' : 'replaced'}`);
+  if (TRIALS >= TRIALS_PER_CLUSTER)
+    process.stderr.write(
+      `Seed ${seed}: ${kind} ${target}, ${moment}, exits [${site.exits.join()}]\n`,
+    );
   for (const exit of site.exits.splice(0)) count(`exit ${exit}`);
   const after = await until('a backup', async () => site.backUp(index));
   return during === undefined ? [after] : [during, after];
@@ -88,9 +92,15 @@ const batches = Array.from({ length: Math.ceil(TRIALS / TRIALS_PER_CLUSTER) }, (
 
 describe('a cluster with one damaged node', () => {
   it.each(batches)('heals itself with the seeds $first to $last', async ({ first, last }) => {
-    await using site = await startSupervised(3, '--check-interval-ms', '200');
+    await using site = await startSupervised(
+      3,
+      '--check-interval-ms',
+      '200',
+      '--election-timeout-ms',
+      '600',
+    );
     await using spare = await startConnected();
-    await using client = connect(site.cluster.urls);
+    await using client = connect(site.cluster.urls, { token: site.token });
     for (const index of site.cluster.indexes) await site.hasMembers(index, [1, 2, 3]);
     await client.topics.create(TOPIC);
     const ledger: Ledger = new Map();

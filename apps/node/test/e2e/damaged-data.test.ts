@@ -1,8 +1,10 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { request } from 'node:http';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { findText, flipBit, listDataFiles, zeroBlock } from '@rrmq/test-support/damage';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { rrmq } from '../support/rrmq.ts';
@@ -16,7 +18,7 @@ async function fill(site: SupervisedSite): Promise<void> {
       index,
       indexes.map((each) => each + 1),
     );
-  await using client = connect(urls);
+  await using client = connect(urls, { token: site.token });
   await client.topics.create('refunds');
   const topic = client.topic('refunds');
   await topic.publishMany(
@@ -49,7 +51,9 @@ describe('a damaged single server', () => {
     // LMDB would abort the process when a scan reaches this page.
     damage(site.directory(0), 'store', zeroBlock);
 
-    const saved = await rrmq([url], ['backup', 'save', file, '--force']);
+    const saved = await rrmq([url], ['backup', 'save', file, '--force'], {
+      RRMQ_TOKEN: site.token,
+    });
     expect(saved.stderr).toMatch(/store of node 1 is damaged.*rrmq-node\s+salvage/s);
     expect(saved.code).not.toBe(0);
     expect(readFileSync(file, 'utf8')).toBe('earlier');
@@ -62,10 +66,33 @@ describe('a damaged single server', () => {
     await client.topic('refunds').publish('more');
     expect(site.exits).toEqual([]);
 
-    const headers = { 'x-forwarded-for': '192.0.2.1' };
-    expect((await fetch(`${url}/repair/check?round=1`, { method: 'POST', headers })).status).toBe(
-      403,
-    );
+    expect((await fetch(`${url}/repair/check?round=1`, { method: 'POST' })).status).toBe(403);
+  });
+});
+
+describe('the requests of a repair', () => {
+  it('are refused for web pages, foreign host names, proxies and client tokens', async () => {
+    await using cluster = await TestCluster.start(1);
+    await using client = connect(cluster.urls);
+    const { token } = await client.tokens.create({ name: 'app', scopes: ['publish:*'] });
+    const post = (step: string, headers: Record<string, string>) =>
+      new Promise((resolve, reject) => {
+        request(`${cluster.url(0)}/repair/${step}`, { method: 'POST', headers, agent: false })
+          .on('response', (response) => resolve(response.resume().statusCode))
+          .on('error', reject)
+          .end();
+      });
+    const senders = [
+      {},
+      { origin: 'https://other.test' },
+      { host: 'other.test', origin: 'http://other.test' },
+      { 'x-forwarded-for': '192.0.2.1' },
+      { authorization: `Bearer ${token}` },
+    ];
+    for (const step of ['permit', 'check']) {
+      const statuses = await Promise.all(senders.map((headers) => post(step, headers)));
+      expect(statuses).toEqual([200, 403, 403, 403, 403]);
+    }
   });
 });
 
@@ -75,7 +102,7 @@ describe('a damaged cluster', () => {
     await fill(site);
     const undo = [0, 1, 2].map((index) => damage(site.directory(index), 'store'));
     for (const index of [0, 1, 2]) await site.advises(index, 'not a majority');
-    await using client = connect(site.cluster.urls);
+    await using client = connect(site.cluster.urls, { token: site.token });
     await client.topic('refunds').publish('more');
 
     undo[0]?.();
@@ -95,7 +122,7 @@ describe('a damaged cluster', () => {
     await fill(site);
     const { index: leader } = await site.cluster.leader();
     const lost = (leader + 1) % 3;
-    await using client = connect(site.cluster.urls);
+    await using client = connect(site.cluster.urls, { token: site.token });
     // After a restart, the node has its old entries only on disk.
     await site.stop(leader);
     const record = { isDamaged: false, uncheckedRuns: 0, replacedAtMs: [1, 2, 3].map(Date.now) };

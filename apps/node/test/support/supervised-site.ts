@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import type { ClusterView } from '@rrmq/contract';
 import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
@@ -9,6 +10,9 @@ const FINAL_CODES: readonly unknown[] = [
   ExitCode.dataDirectory,
   ExitCode.corruptLog,
 ];
+
+/** Half of the check interval in the tests. Faster polls would only slow the nodes down. */
+const POLL_MS = 100;
 
 interface DataReport {
   readonly checkedAtMs?: number;
@@ -22,12 +26,17 @@ export type SupervisedSite = Awaited<ReturnType<typeof startSupervised>>;
 export async function startSupervised(size: number, ...flags: string[]) {
   const site = await planSite(size);
   const { cluster } = site;
+  const access = [
+    ...site.secret('--cluster-secret-file', 'c'),
+    ...site.secret('--admin-token-file', 'a'),
+  ];
+  const token = 'a'.repeat(32);
   const supervised = new Set<number>();
   /** How the nodes have exited by themselves. */
   const exits: (string | number | null)[] = [];
   const supervise = async (index: number): Promise<void> => {
     supervised.add(index);
-    const { code, signal } = await site.start(index, cluster.indexes, ...flags).exited;
+    const { code, signal } = await site.start(index, cluster.indexes, ...access, ...flags).exited;
     if (!supervised.has(index)) return;
     exits.push(signal ?? code);
     if (!FINAL_CODES.includes(code)) void supervise(index);
@@ -45,8 +54,11 @@ export async function startSupervised(size: number, ...flags: string[]) {
   for (const index of cluster.indexes) void supervise(index);
   return {
     ...site,
+    token,
     exits,
     report,
+    idOf: (index: number) =>
+      until('an ID', async () => (await get<ClusterView>(index, '/v1/cluster')).node),
     start: (index: number) => void supervise(index),
     async stop(index: number, signal: NodeJS.Signals = 'SIGTERM') {
       supervised.delete(index);
@@ -60,6 +72,7 @@ export async function startSupervised(size: number, ...flags: string[]) {
       return until(
         () => `sound data at machine ${index} after the exits ${exits.join()}:\n${describeNodes()}`,
         async () => {
+          await setTimeout(POLL_MS);
           const { checkedAtMs = 0, damaged } = await report(index);
           if (checkedAtMs <= sinceMs || damaged !== undefined) return undefined;
           if (checks.add(checkedAtMs).size < 2) return undefined;
@@ -77,7 +90,7 @@ export async function startSupervised(size: number, ...flags: string[]) {
       ),
     /** Downloads a backup, for which the node first writes its state to the store. */
     backUp: async (index: number): Promise<Buffer | undefined> =>
-      fetch(`${cluster.url(index)}/v1/backup`)
+      fetch(`${cluster.url(index)}/v1/backup`, { headers: { authorization: `Bearer ${token}` } })
         .then(async (response) => {
           const bytes = Buffer.from(await response.arrayBuffer());
           return response.ok ? bytes : undefined;

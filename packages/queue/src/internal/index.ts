@@ -13,6 +13,7 @@ export { findPriorityConflict } from '../settings/topic-settings.ts';
 export { isCancellation } from '../lifecycle/job-outcomes.ts';
 export { type SnapshotChecks, SnapshotDamaged } from '../snapshot/checked-snapshot.ts';
 export { checkStoreFile } from '../store/node-file-check.ts';
+export { RecordUnsupported } from '../store/sealing.ts';
 export { planIdSkip } from '../commands/skip-ids.ts';
 export { findPathProblem } from '../message/pattern-paths.ts';
 export {

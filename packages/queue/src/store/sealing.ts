@@ -28,6 +28,9 @@ export function seal(writer: ByteWriter, keyBytes: number): StoreEntry {
   return { key: bytes.subarray(0, keyBytes), value: bytes.subarray(keyBytes) };
 }
 
+/** Thrown for an intact record that another release has written in a format of its own. */
+export class RecordUnsupported extends StoreCorrupt {}
+
 interface OpenValue {
   readonly version: number;
   /** Reads the fields of the value. */
@@ -44,7 +47,7 @@ export function openValue({ key, value }: StoreEntry, versions: readonly number[
   const version = value.readUInt8(0);
   if (!versions.includes(version)) {
     const known = versions.join(' and ');
-    throw new StoreCorrupt(
+    throw new RecordUnsupported(
       `${describeRecord(key)} has version ${version}, but this release supports only ${known}`,
     );
   }

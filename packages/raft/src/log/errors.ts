@@ -19,14 +19,17 @@ export class LogCorrupt extends Error {
   readonly offset: number;
   readonly index: number | undefined;
   readonly why: string;
+  /** Whether the file is intact, but has a format that this release cannot read. */
+  readonly isUnsupported: boolean;
 
-  constructor(damage: Damage) {
+  constructor(damage: Damage, { isUnsupported = false } = {}) {
     const entry = damage.index === undefined ? '' : ` (entry ${damage.index})`;
     super(`Log file ${damage.file} is corrupt at byte ${damage.offset}${entry}: ${damage.why}.`);
     this.file = damage.file;
     this.offset = damage.offset;
     this.index = damage.index;
     this.why = damage.why;
+    this.isUnsupported = isUnsupported;
   }
 }
 
