@@ -101,7 +101,7 @@ const logError = (why: string, isUnsupported = false) =>
   new LogCorrupt({ file: '1.log', offset: 0, index: 1, why }, { isUnsupported });
 
 describe('findDamagedPart', () => {
-  it.each([
+  it.each<[Error, string | undefined]>([
     [logError('the file is missing'), 'log'],
     [new StoreDamaged('page 2 is malformed'), 'store'],
     [logError('log format version 9 is not supported by this release', true), undefined],

@@ -26,7 +26,10 @@ function checksLasting(
     checkFile: async () => new Promise((resolve) => void (finish = resolve)),
     createPause: () => async () => undefined,
     whenChunkIsDue: async () =>
-      new Promise((resolve) => void (left-- > 0 ? resolve() : finish?.())),
+      new Promise((resolve) => {
+        if (left-- > 0) resolve();
+        else finish?.();
+      }),
     onDamage,
   };
 }

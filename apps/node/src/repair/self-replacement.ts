@@ -106,8 +106,11 @@ export class SelfReplacement implements Replacement {
   async handleFailedStart(error: unknown): Promise<void> {
     if (findDamagedPart(error) === undefined) return;
     this.#logDamage(error);
-    // A join that has failed can still hold the node's port. The next run then asks instead.
-    await this.#awaitPermit(STARTUP_PATIENCE_MS).catch(() => undefined);
+    try {
+      await this.#awaitPermit(STARTUP_PATIENCE_MS);
+    } catch {
+      // A join that has failed can still hold the node's port. The next run then asks instead.
+    }
   }
 
   /** Records fatal damage, and returns the error to exit with. */

@@ -1,4 +1,5 @@
 // Damages one node of three, and expects three sound voters with every job, without an operator.
+import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
@@ -73,7 +74,7 @@ async function runTrial(site: SupervisedSite, seed: number): Promise<Buffer[]> {
     // Damage that the check accepts must not matter to a restart either.
     await site.stop(index);
     site.start(index);
-    expect({ seed, id: await site.isSound(index) }).toEqual({ seed, id });
+    assert.equal(await site.isSound(index), id, `The check missed the damage of seed ${seed}.`);
   }
   count(`${kind} ${target}: ${id === idBefore ? 'no effect' : 'replaced'}`);
   if (TRIALS >= TRIALS_PER_CLUSTER)
