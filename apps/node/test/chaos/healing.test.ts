@@ -72,9 +72,17 @@ async function runTrial(site: SupervisedSite, seed: number): Promise<Buffer[]> {
   });
   if (id === idBefore && moment === 'running') {
     // Damage that the check accepts must not matter to a restart either.
+    const runs = [site.cluster.node(index)];
     await site.stop(index);
     site.start(index);
-    assert.equal(await site.isSound(index), id, `The check missed the damage of seed ${seed}.`);
+    runs.push(site.cluster.node(index));
+    const describeRuns = () =>
+      runs.map(({ stdout, stderr }) => stdout.slice(-1500) + stderr).join('\n');
+    assert.equal(
+      await site.isSound(index),
+      id,
+      `Seed ${seed} was replaced only after a restart:\n${describeRuns()}`,
+    );
   }
   count(`${kind} ${target}: ${id === idBefore ? 'no effect' : 'replaced'}`);
   if (TRIALS >= TRIALS_PER_CLUSTER)
