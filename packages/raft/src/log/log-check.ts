@@ -9,7 +9,7 @@ import { SegmentReader } from './segment-reader.ts';
 /** Amount of log to check between pauses. Small frames make this about a millisecond of work. */
 const SLICE_BYTES = 262_144;
 
-type OpenLog = Pick<Parts, 'directory' | 'compaction' | 'image'>;
+type OpenLog = Pick<Parts, 'directory' | 'compaction' | 'writer'>;
 
 const damaged = (segment: number, offset: number, why: string): LogCorrupt =>
   new LogCorrupt({ file: segmentName(segment), offset, index: undefined, why });
@@ -28,7 +28,7 @@ export async function requireSegments(log: OpenLog): Promise<void> {
 /** Checks every frame that was durable at the time of the call, and rejects with `LogCorrupt`. */
 export async function checkSegments(log: OpenLog, pause: () => Promise<void>): Promise<void> {
   const { held } = log.compaction;
-  const lastSequence = log.image.sequence;
+  const { lastSequence } = log.writer;
   for (const [position, each] of held.entries()) {
     try {
       await checkSegment(log.directory, each, held[position + 1]?.sequence ?? lastSequence, pause);

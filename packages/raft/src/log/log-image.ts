@@ -77,11 +77,6 @@ export class LogImage {
     this.#lastAt = tail.at;
   }
 
-  /** Sequence number of the last frame that was applied, or 0 if there was none. */
-  get sequence(): number {
-    return this.#sequence;
-  }
-
   get last(): LogIndex {
     return this.#last;
   }

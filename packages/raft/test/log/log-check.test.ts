@@ -36,6 +36,8 @@ describe('the check of an open log', () => {
       if (random.below(4) > 0) continue;
       await log.close({ clean: step % 2 === 0 });
       log = await openLog(disk, { keepBytes: 0 });
+      // Opening drops the clean-shutdown frame, and nothing has taken its place yet.
+      await log.check(pause);
     }
     expect(log.compacted).toBeGreaterThan(0);
   });
