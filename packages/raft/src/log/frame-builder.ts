@@ -7,6 +7,7 @@ import {
   type FrameLink,
   type MarkRecord,
   RecordType,
+  pageAligned,
   encodeMarkPayload,
   frameBytes,
   recordOffset,
@@ -23,9 +24,27 @@ export type Pending =
       readonly instanceId: string;
       readonly done: () => void;
     }
-  | { readonly kind: 'clean-shutdown' | 'idle'; readonly done: () => void }
+  | {
+      readonly kind: 'clean-shutdown' | 'idle';
+      /** Size of the payload, which ends with a copy of the frame. See `extendIntoNextBlock`. */
+      readonly payloadBytes?: number;
+      readonly done: () => void;
+    }
   /** Writes nothing, but triggers a compaction check because the state machine now needs fewer entries. */
   | { readonly kind: 'less-needed'; readonly done: () => void };
+
+/**
+ * Extends an idle or clean-shutdown frame that will be written at `offset`, so that the next 4 KiB
+ * block starts with an empty copy of that frame. If the block with the last data is lost, recovery
+ * finds the copy and reports corruption. The copy has the sequence number of its frame, so a torn
+ * write of that frame still looks like one. Returns any other items unchanged.
+ */
+export function extendIntoNextBlock(items: readonly Pending[], offset: number): readonly Pending[] {
+  const [item] = items;
+  if (item?.kind !== 'idle' && item?.kind !== 'clean-shutdown') return items;
+  // The frame's headers are as long as the copy, so this size puts the copy at the boundary.
+  return items.length === 1 ? [{ ...item, payloadBytes: pageAligned(offset) - offset }] : items;
+}
 
 interface Measure {
   readonly records: number;
@@ -43,7 +62,7 @@ export function measure(pending: Pending): Measure {
       return { records: 1, payloadBytes: Buffer.byteLength(pending.instanceId) };
     case 'clean-shutdown':
     case 'idle':
-      return { records: 1, payloadBytes: 0 };
+      return { records: 1, payloadBytes: pending.payloadBytes ?? 0 };
     case 'less-needed':
       return { records: 0, payloadBytes: 0 };
     default:
@@ -89,7 +108,7 @@ export class FrameBuilder {
     this.#reserve(length);
     this.#header = recordOffset(0);
     this.#payload = recordOffset(records);
-    for (const item of items) this.#put(item);
+    for (const item of items) this.#put(item, link);
     const padded = this.#arena.subarray(0, length);
     padded.fill(0, this.#payload);
     return { frame: sealFrame(padded.subarray(0, this.#payload), records, link), padded };
@@ -101,7 +120,7 @@ export class FrameBuilder {
     this.#arena = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(bytes)));
   }
 
-  #put(item: Pending): void {
+  #put(item: Pending, link: FrameLink): void {
     switch (item.kind) {
       case 'write':
         return this.#putWrite(item.write);
@@ -114,14 +133,25 @@ export class FrameBuilder {
           Buffer.from(item.instanceId),
         );
       case 'clean-shutdown':
-        return this.#putMetadata(RecordType.cleanShutdown, EMPTY_FIELDS);
+        return this.#putWithCopy(RecordType.cleanShutdown, link, item.payloadBytes);
       case 'idle':
-        return this.#putMetadata(RecordType.idle, EMPTY_FIELDS);
+        return this.#putWithCopy(RecordType.idle, link, item.payloadBytes);
       case 'less-needed':
         return undefined;
       default:
         return item satisfies never;
     }
+  }
+
+  #putWithCopy(type: number, link: FrameLink, payloadBytes = 0): void {
+    const payload = Buffer.alloc(payloadBytes);
+    if (payloadBytes > 0) {
+      const copy = payload.subarray(-recordOffset(1));
+      const header = { type, groupId: this.#groupId, ...EMPTY_FIELDS };
+      writeRecordHeader(copy, recordOffset(0), header, NO_PAYLOAD);
+      sealFrame(copy, 1, link);
+    }
+    this.#putMetadata(type, EMPTY_FIELDS, payload);
   }
 
   #putWrite({ hardState, install, truncateAfter, batches }: LogWrite): void {

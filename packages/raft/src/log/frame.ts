@@ -127,8 +127,8 @@ function checksumOf(bytes: Buffer, records: number): number {
  *      snapshot mark    snapshot index    its term      see `encodeMarkPayload`; `at` is the snapshot's time
  *      segment header   segment number    –             see `segment-header.ts`
  *      peer             peer ID           –             its instance ID, UTF-8
- *      clean shutdown   –                 –             –
- *      idle             –                 –             –
+ *      clean shutdown   –                 –             ignored; see `extendIntoNextBlock`
+ *      idle             –                 –             ignored; see `extendIntoNextBlock`
  *
  * The numbers are stored on disk, so never reuse one. Types below 16 are entries.
  */

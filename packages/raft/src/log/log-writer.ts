@@ -5,7 +5,13 @@ import { type Compaction, type CompactionPlan, heldSegment } from './compaction.
 import type { LogDirectory, SpareSegment } from './directory.ts';
 import { codeOf, isDiskFull } from './errors.ts';
 import { type Frame, pageAligned, recordOffset } from './frame.ts';
-import { FrameBuilder, type Pending, measure, measureAll } from './frame-builder.ts';
+import {
+  FrameBuilder,
+  type Pending,
+  extendIntoNextBlock,
+  measure,
+  measureAll,
+} from './frame-builder.ts';
 import type { SegmentHeader } from './segment-header.ts';
 import type { LogImage } from './log-image.ts';
 import type { LogOptions } from './log-options.ts';
@@ -58,6 +64,8 @@ export class LogWriter {
   readonly #builder: FrameBuilder;
   readonly #growth = new Growth();
   #segment: OpenSegment;
+  /** An idle frame that startup has copied no longer has its own block, so it does not count. */
+  #hasWritten = false;
   #queue: Pending[] = [];
   #writing: Promise<void> | undefined;
   #state: 'open' | 'closing' | 'failed' = 'open';
@@ -87,7 +95,8 @@ export class LogWriter {
    */
   markIdle(): void {
     if (this.#writing !== undefined) return;
-    if (!this.#image.endsIdle) this.submit({ kind: 'idle', done: () => undefined });
+    if (!this.#image.endsIdle || !this.#hasWritten)
+      this.submit({ kind: 'idle', done: () => undefined });
     else if (this.#options.compaction.wantsEarlyRotation)
       this.submit({ kind: 'less-needed', done: () => undefined });
   }
@@ -173,7 +182,10 @@ export class LogWriter {
   async #append(items: readonly Pending[], bytes: number): Promise<Written> {
     if (!frameFits(this.#segment, bytes)) await this.#rotateUsingBallast(bytes);
     try {
-      return await this.#write(items, bytes);
+      // The extension may exceed the segment's size limit, by one block at most.
+      const extended = extendIntoNextBlock(items, this.#segment.offset);
+      const extraBytes = extended === items ? 0 : measureAll(extended).payloadBytes;
+      return await this.#write(extended, bytes + extraBytes);
     } catch (error) {
       if (!(await this.#canRetryInNewSegment(error, bytes))) throw error;
       // Rewrite the frame in a new segment. The new segment's header invalidates the failed write, which was never
@@ -210,6 +222,7 @@ export class LogWriter {
     const location = { segment: header.segment, offset, bytes: frame.bytes.length };
     const why = this.#image.apply(frame, location);
     assert(why === undefined, `a written frame must be consistent with the log: ${why}`);
+    this.#hasWritten = true;
     this.#segment = advanced(this.#segment, frame, size);
     if (size > bytes) this.#options.compaction.grew(size);
   }

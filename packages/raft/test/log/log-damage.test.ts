@@ -78,6 +78,21 @@ describe('a torn last frame (W01)', () => {
     }
   });
 
+  it('is discarded if it is an idle frame that lacks any of its sectors', async () => {
+    for (let sector = 3; sector <= 8; sector += 1) {
+      const disk = simDisk();
+      const log = await openLog(disk, { segmentBytes: ROOMY });
+      await appendSingly(log, 1);
+      await setImmediate();
+      log.markIdle();
+      await log.close({ clean: false });
+      const file = await disk.open(`${DIRECTORY}/000000000001.log`, 'append');
+      await file.write(Buffer.alloc(SECTOR_BYTES, 1), sector * SECTOR_BYTES);
+      const report = await verifyDirectory(disk, DIRECTORY);
+      expect(report).toMatchObject({ problem: undefined, last: 2, frames: 2 });
+    }
+  });
+
   it('is not reported when the last frame is whole', async () => {
     const { disk, text } = await killedLog(5);
     const log = await openLog(disk, { segmentBytes: ROOMY });
@@ -111,6 +126,32 @@ describe('corruption other than a torn last frame', () => {
     disk.flipBit(file, frameOffset(disk, file, 6) + 300, 3);
     expect(await refusal(disk)).toMatchObject({ index: 6 });
   });
+
+  it.each(['idle', 'clean', 'restarted'])(
+    'in any one block drops no entry of a log that is %s',
+    async (state) => {
+      for (let count = 7; count <= 15; count += 1) {
+        for (const block of [1, 2, 3]) {
+          const disk = simDisk();
+          for (let boot = 0; boot < (state === 'restarted' ? 2 : 1); boot += 1) {
+            const log = await openLog(disk, { segmentBytes: ROOMY });
+            if (boot === 0) await appendSingly(log, count);
+            await setImmediate();
+            if (state !== 'clean') log.markIdle();
+            await log.close({ clean: state === 'clean' });
+          }
+          const file = await disk.open(
+            `${DIRECTORY}/${(await segmentNames(disk)).at(-1)}`,
+            'append',
+          );
+          await file.write(Buffer.alloc(4096), block * 4096);
+          const { problem, last } = await verifyDirectory(disk, DIRECTORY);
+          const isSilent = problem === undefined && last !== count + 1;
+          expect({ count, block, isSilent }).toEqual({ count, block, isSilent: false });
+        }
+      }
+    },
+  );
 
   it('in any header bit of a middle frame is reported with file, offset and index (W14)', async () => {
     for (let byte = 0; byte < 72; byte += 1) {
