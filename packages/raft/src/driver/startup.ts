@@ -146,7 +146,7 @@ function requireStoreMatchesLog(
     throw new StoreMismatch(directory, reason);
   }
   if (flushedIndex > last) {
-    const reason = `the store includes entry ${flushedIndex}, but the log ends at entry ${last}`;
+    const reason = `the store includes entry ${flushedIndex}, but the log ends at entry ${last}, so the newest log file is missing or has lost its end`;
     throw new StoreMismatch(directory, reason);
   }
   if (neededFrom !== undefined && neededFrom <= compacted) {

@@ -52,6 +52,12 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock | 
   return { release };
 }
 
+/** Checks whether a live process holds the lock, without writing to the directory. */
+export async function isDirectoryLocked(directory: string): Promise<boolean> {
+  const highest = await highestLock(directory);
+  return highest > 0 && isHeld(directory, highest);
+}
+
 async function take(directory: string, mine: number, holder: Holder): Promise<boolean> {
   // The name is random because processes in different containers can have the same PID.
   const temp = path.join(directory, `lock-temp-${randomUUID()}`);

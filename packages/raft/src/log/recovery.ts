@@ -1,10 +1,11 @@
 // Log recovery: finds the live segments, replays their frames and detects corruption. `torn-tail.ts` determines where
 // the last segment ends.
+import { recordIndex } from '../core/entries.ts';
 import { type LogIndex, logIndex } from '../core/numbers.ts';
 import { type HeldSegment, heldSegment } from './compaction.ts';
 import { BALLAST, type LogDirectory, SPARE, segmentName } from './directory.ts';
-import { LogCorrupt } from './errors.ts';
-import { damagedRecord, sectorAligned } from './frame.ts';
+import { LogCorrupt, codeOf } from './errors.ts';
+import { damagedRecord, recordOffset, sectorAligned } from './frame.ts';
 import {
   type FrameId,
   type SegmentHeader,
@@ -81,8 +82,8 @@ export class Recovery {
     image: LogImage,
     use: (cursor: SegmentCursor) => Promise<T>,
   ): Promise<T> {
-    return this.#directory.withFile(segmentName(segment.header.segment), 'read', async (file) => {
-      const cursor = new SegmentCursor(segment, new SegmentReader(file, await file.size()), image);
+    return readSegment(this.#directory, segmentName(segment.header.segment), async (reader) => {
+      const cursor = new SegmentCursor(segment, reader, image);
       this.survey.push(cursor.survey);
       return use(cursor);
     });
@@ -114,9 +115,15 @@ async function liveSegments(directory: LogDirectory): Promise<LiveSegment[]> {
   for (let oldest = last; oldest.header.segment !== last.header.firstSegment;) {
     const { segment } = oldest.header.previous;
     if (!segments.includes(segment)) {
+      const isOldest = segments.every((each) => each > segment);
+      if (isOldest && spare && (await wasCompactedLater(directory, last.header)))
+        throw damaged(segmentName(newest + 1), 'the newest log file is missing');
+      const other = isOldest
+        ? `. Either it was deleted, or so was a file after ${segmentName(newest)} that made it obsolete`
+        : '';
       throw damaged(
         segmentName(segment),
-        `the file is missing, but ${segmentName(oldest.header.segment)} depends on it`,
+        `the file is missing, but ${segmentName(oldest.header.segment)} depends on it${other}`,
       );
     }
     if (segment < last.header.firstSegment || segment >= oldest.header.segment) {
@@ -131,10 +138,31 @@ async function liveSegments(directory: LogDirectory): Promise<LiveSegment[]> {
   return live;
 }
 
+/** Checks whether the spare is a segment that `header` still needs, so a newer header existed. */
+async function wasCompactedLater(directory: LogDirectory, header: SegmentHeader): Promise<boolean> {
+  const frame = await readSegment(directory, SPARE, async (reader) => reader.frame(0));
+  return frame !== undefined && recordIndex(frame.bytes, recordOffset(0)) >= header.firstSegment;
+}
+
+/** Passes a reader for a file to `use`. Adds the file's name to a read error, which has none. */
+async function readSegment<T>(
+  directory: LogDirectory,
+  name: string,
+  use: (reader: SegmentReader) => Promise<T>,
+): Promise<T> {
+  try {
+    return await directory.withFile(name, 'read', async (file) =>
+      use(new SegmentReader(file, await file.size())),
+    );
+  } catch (error) {
+    if (codeOf(error) === 'EIO') Object.assign(error as Error, { path: directory.file(name) });
+    throw error;
+  }
+}
+
 async function readSegmentHeader(directory: LogDirectory, segment: number): Promise<LiveSegment> {
   const name = segmentName(segment);
-  return directory.withFile(name, 'read', async (file) => {
-    const reader = new SegmentReader(file, await file.size());
+  return readSegment(directory, name, async (reader) => {
     const frame = await reader.frame(0);
     if (frame === undefined || damagedRecord(frame) !== undefined) {
       throw damaged(name, 'the segment header is damaged');

@@ -55,33 +55,39 @@ export async function verifyDirectory(disk: Disk, directory: string): Promise<Ve
   const lock = await disk.lock(directory);
   if (lock === undefined) throw new DirectoryLocked(directory);
   try {
-    const recovery = new Recovery(files, 0);
-    const found = await recovery.run().catch(asDamage);
-    if (found === undefined) throw new NoLog(directory);
-    const { spare, ballast } = await files.contents();
-    const { survey, image } = recovery;
-    const mark = image?.mark;
-    const corrupt = found instanceof LogCorrupt;
-    return {
-      directory,
-      segments: survey,
-      frames: survey.reduce((sum, { frames }) => sum + frames, 0),
-      entries: survey.reduce((sum, { entries }) => sum + entries, 0),
-      last: image?.last,
-      termRuns: image?.termRuns ?? [],
-      compacted: image?.compacted.index,
-      firstSegment: survey[0]?.file,
-      mark: mark && { index: mark.index, term: mark.term, generation: mark.generation },
-      clean: corrupt ? false : found.clean,
-      tornBytes: corrupt ? 0 : found.tornBytes,
-      problem: corrupt ? damageOf(found) : undefined,
-      spare,
-      ballast,
-      commands: image && new CommandReader(files, image),
-    };
+    return await verifyLog(disk, directory);
   } finally {
     await lock.release();
   }
+}
+
+/** Works like `verifyDirectory`, but takes no lock. */
+export async function verifyLog(disk: Disk, directory: string): Promise<VerifyReport> {
+  const files = new LogDirectory(disk, directory);
+  const recovery = new Recovery(files, 0);
+  const found = await recovery.run().catch(asDamage);
+  if (found === undefined) throw new NoLog(directory);
+  const { spare, ballast } = await files.contents();
+  const { survey, image } = recovery;
+  const mark = image?.mark;
+  const corrupt = found instanceof LogCorrupt;
+  return {
+    directory,
+    segments: survey,
+    frames: survey.reduce((sum, { frames }) => sum + frames, 0),
+    entries: survey.reduce((sum, { entries }) => sum + entries, 0),
+    last: image?.last,
+    termRuns: image?.termRuns ?? [],
+    compacted: image?.compacted.index,
+    firstSegment: survey[0]?.file,
+    mark: mark && { index: mark.index, term: mark.term, generation: mark.generation },
+    clean: corrupt ? false : found.clean,
+    tornBytes: corrupt ? 0 : found.tornBytes,
+    problem: corrupt ? damageOf(found) : undefined,
+    spare,
+    ballast,
+    commands: image && new CommandReader(files, image),
+  };
 }
 
 /** Treats a path that is missing or is not a directory as an empty directory. */
