@@ -20,6 +20,25 @@ const ENTRY = 'log entry 12 (command "receive" for topic "orders", with an idemp
 const explain = (cause: Error, command = RECEIVE) =>
   explainFailure(new ApplyFailed(logIndex(12), command, cause), { directory: 'data' });
 
+describe('a disk error', () => {
+  const explainError = (code: string, directory = 'data') =>
+    explainFailure(Object.assign(new Error(`${code}: read`), { code, errno: -1, path: '1.log' }), {
+      directory,
+    });
+
+  it('names an unreadable file, and promises nothing', () => {
+    const { message, hint, exitCode } = explainError('EIO', 'my data');
+    expect(message).toContain('1.log');
+    expect(hint).toContain('`rrmq-node salvage "my data"`');
+    expect(hint).not.toContain('recovered');
+    expect(exitCode).toBe(ExitCode.diskFailure);
+  });
+
+  it.each(['ENOSPC', 'EMFILE', 'EACCES'])('does not suggest a salvage after %s', (code) => {
+    expect(explainError(code).hint).not.toMatch(/salvage|recovered/);
+  });
+});
+
 describe('a crash while applying an entry', () => {
   it.each<Error>([
     new StoreCorrupt('message 1 is missing from the store'),

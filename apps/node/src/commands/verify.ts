@@ -1,7 +1,14 @@
-import { type StoreReport, verifyStore } from '@rrmq/queue';
-import { NodeDisk, verifyDirectory } from '@rrmq/raft';
+import type { StoreReport } from '@rrmq/queue';
+import { DirectoryLocked } from '@rrmq/raft';
+import { type DamagedLog, isDirectoryLocked } from '@rrmq/raft/internal';
 import { ExitCode } from '../process/node-failure.ts';
-import { explainFailure } from '../storage/explain-failure.ts';
+import {
+  type LogReport,
+  type Verdict,
+  checkDirectory,
+  requireDataDirectory,
+} from '../storage/directory-check.ts';
+import { explainFailure, quoteCommand, suggestSalvage } from '../storage/explain-failure.ts';
 import { exitWith } from './run-node.ts';
 
 /**
@@ -11,66 +18,45 @@ import { exitWith } from './run-node.ts';
 const WHEN_LOCKED =
   'Stop that process, or copy the directory, delete the lock-* files from the copy, and verify the copy.';
 
-type LogReport = Awaited<ReturnType<typeof verifyDirectory>>;
-
-/** The result of verifying the store that the log refers to. */
-interface StoreVerdict {
-  readonly report: StoreReport | undefined;
-  readonly problem: string | undefined;
-}
-
 /** Verifies a stopped node's data directory, prints a report and resolves to the exit code. */
 export async function verifyCommand(directory: string): Promise<ExitCode> {
   try {
-    const log = await verifyDirectory(new NodeDisk(), directory);
-    const store = await verifyItsStore(directory, log);
-    process.stdout.write(`${[...logLines(log), ...storeLines(store)].join('\n')}\n`);
-    const isIntact = log.problem === undefined && store.problem === undefined;
-    return isIntact ? ExitCode.done : ExitCode.corruptLog;
+    requireDataDirectory(directory);
+    // Taking the lock would write to the directory, which may be full or read-only.
+    await requireUnlocked(directory);
+    const { log, store, remains } = await checkDirectory(directory);
+    await requireUnlocked(directory);
+    const lines = [
+      directory,
+      ...(log.report === undefined ? [] : logLines(log.report)),
+      log.problem === undefined ? 'log         OK' : `log         CORRUPT: ${log.problem}`,
+      ...storeLines(store),
+      ...(remains === undefined ? [] : [`next step   ${describeNextStep(directory, remains)}`]),
+    ];
+    process.stdout.write(`${lines.join('\n')}\n`);
+    return remains === undefined ? ExitCode.done : ExitCode.corruptLog;
   } catch (error) {
     return exitWith(explainFailure(error, { directory, whenLocked: WHEN_LOCKED }));
   }
 }
 
-/**
- * Verifies the store, which must include every entry compacted out of the log, and no entry beyond the end of the log.
- */
-async function verifyItsStore(
-  directory: string,
-  { mark, last, commands }: LogReport,
-): Promise<StoreVerdict> {
-  const generation = mark?.generation ?? 1;
-  const report = await verifyStore(directory, generation, commands);
-  if (report === undefined) {
-    const isNeeded = mark !== undefined && mark.index > 0;
-    const problem = isNeeded ? `store generation ${generation} is missing` : undefined;
-    return { report, problem };
-  }
-  const { index, problem } = report;
-  if (problem !== undefined) return { report, problem };
-  if (mark !== undefined && index < mark.index) {
-    return {
-      report,
-      problem: `the store ends at entry ${index}, but the log expects it to include entry ${mark.index}`,
-    };
-  }
-  if (last !== undefined && index > last) {
-    return {
-      report,
-      problem: `the store includes entry ${index}, but the log ends at entry ${last}`,
-    };
-  }
-  return { report, problem: undefined };
+async function requireUnlocked(directory: string): Promise<void> {
+  if (await isDirectoryLocked(directory)) throw new DirectoryLocked(directory);
+}
+
+function describeNextStep(directory: string, log: DamagedLog): string {
+  if (log.unsupported !== undefined) return 'Use the release that wrote this directory.';
+  if (log.configuration?.members.length !== 1) return suggestSalvage(directory);
+  return `Rescue the readable data with ${quoteCommand('salvage', directory)}, or restore a backup.`;
 }
 
 function logLines(report: LogReport): string[] {
-  const { directory, segments, frames, entries, last, termRuns, compacted, mark, problem } = report;
+  const { segments, frames, entries, last, termRuns, compacted, mark } = report;
   const spares = [
     ...(report.spare ? ['spare segment'] : []),
     ...(report.ballast ? ['ballast'] : []),
   ];
   return [
-    directory,
     `segments    ${segments.length} (first: ${report.firstSegment ?? 'unknown'})`,
     `frames      ${frames}`,
     `entries     ${entries} written, last index ${last ?? 'unknown'}, compacted through index ${compacted ?? 0}`,
@@ -79,15 +65,14 @@ function logLines(report: LogReport): string[] {
     `reserved    ${spares.length === 0 ? 'none' : spares.join(', ')}`,
     `shutdown    ${report.clean ? 'clean' : 'unclean'}`,
     ...(report.tornBytes > 0
-      ? [`torn write  ${report.tornBytes} unacknowledged bytes will be truncated on the next start`]
+      ? [
+          `torn write  ${report.tornBytes} bytes of an incomplete or damaged last write will be discarded on the next start`,
+        ]
       : []),
-    problem === undefined
-      ? 'log         OK'
-      : `log         CORRUPT: ${problem.file}, byte ${problem.offset}${problem.index === undefined ? '' : `, entry ${problem.index}`}: ${problem.why}`,
   ];
 }
 
-function storeLines({ report, problem }: StoreVerdict): string[] {
+function storeLines({ report, problem }: Verdict<StoreReport>): string[] {
   const verdict = problem === undefined ? 'store       OK' : `store       CORRUPT: ${problem}`;
   if (report === undefined)
     return [problem === undefined ? 'store       not created yet' : verdict];

@@ -17,6 +17,7 @@ import {
   LogRolledBack,
   WrongDirectory,
 } from '@rrmq/raft';
+import { shellWord } from './default-directory.ts';
 import { isEmbedded } from './directory-marker.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 
@@ -85,7 +86,7 @@ function applyFailure(
 }
 
 /** Names a command and its topic. The description omits messages, keys and tokens, because it is written to the log. */
-function describeCommand(bytes: Buffer): string {
+export function describeCommand(bytes: Buffer): string {
   const decoded = decodeCommand(bytes);
   if (decoded === undefined) return 'an unknown command';
   const command = decoded.kind === 'once' ? decoded.command : decoded;
@@ -123,11 +124,23 @@ function supersededFailure(error: ClusterSuperseded): NodeFailure {
   return new NodeFailure(message, ExitCode.notJoined, hint, error);
 }
 
+/** Quotes a command in a sentence. A path with spaces has double quotes of its own. */
+export function quoteCommand(name: 'verify' | 'salvage', directory: string): string {
+  const command = `rrmq-node ${name} ${shellWord(directory)}`;
+  return command.includes('"') ? `\`${command}\`` : `"${command}"`;
+}
+
+export const suggestSalvage = (directory: string): string =>
+  `If this is a single server or the last copy of the data, run ${quoteCommand('salvage', directory)} or restore a backup. In a cluster with a healthy majority, replace this node instead.`;
+
+const describeDamageHint = (directory: string): string =>
+  `Inspect the data with ${quoteCommand('verify', directory)}. ${suggestSalvage(directory)}`;
+
 function corruptFailure(error: LogCorrupt, { directory }: FailureContext): NodeFailure {
   const where = `${directory}/${error.file}, byte ${error.offset}`;
   const entry = error.index === undefined ? '' : ` (entry ${error.index})`;
   const message = `The log is corrupt at ${where}${entry}: ${error.why}. No files were modified.`;
-  const hint = `Back up the directory first, then inspect it with "rrmq-node verify ${directory}".`;
+  const hint = describeDamageHint(directory);
   return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
@@ -139,12 +152,11 @@ function rolledBackFailure(error: LogRolledBack, { directory }: FailureContext):
 }
 
 function storeFailure(error: Error, { directory }: FailureContext): NodeFailure {
-  const problem =
+  const message =
     error instanceof StoreMismatch
       ? error.message
       : `Cannot use the store in ${directory}: ${messageOf(error)}.`;
-  const message = `${problem} No files were modified.`;
-  const hint = `Inspect the data directory with "rrmq-node verify ${directory}". If the other nodes are healthy, remove this member and add an empty node in its place.`;
+  const hint = describeDamageHint(directory);
   return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
@@ -161,30 +173,31 @@ function divergedFailure(error: StateDiverged, { directory }: FailureContext): N
   return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
-const PERMISSIONS_HINT =
-  "Check the directory's permissions. To use a different --data-dir, move any existing data there first.";
-const OPEN_FILES_HINT =
-  'Too many files and connections are open. Raise the limit with `ulimit -n` (`LimitNOFILE=` in systemd) and restart the node. Acknowledged data will be recovered.';
-const DISK_SPACE_HINT =
-  'Free up disk space or raise the quota, then restart the node. Acknowledged data will be recovered.';
+/** Returns the remedy for a system error, up to the point at which the operator can try again. */
+function findDiskRemedy(code: string): string | undefined {
+  if (code === 'ENOSPC' || code === 'EDQUOT') return 'Free up disk space or raise the quota';
+  if (code !== 'EMFILE' && code !== 'ENFILE') return undefined;
+  return 'Too many files and connections are open. Raise the limit with `ulimit -n` (`LimitNOFILE=` in systemd)';
+}
 
-/** Hints for system error codes that have a specific remedy. */
-const DISK_ADVICE: Readonly<Record<string, string>> = {
-  EACCES: PERMISSIONS_HINT,
-  EROFS: PERMISSIONS_HINT,
-  EPERM: PERMISSIONS_HINT,
-  EMFILE: OPEN_FILES_HINT,
-  ENFILE: OPEN_FILES_HINT,
-  ENOSPC: DISK_SPACE_HINT,
-  EDQUOT: DISK_SPACE_HINT,
-};
+function describeDiskHint(code: string, { directory, whenLocked }: FailureContext): string {
+  if (['EACCES', 'EROFS', 'EPERM'].includes(code))
+    return "Check the directory's permissions. To use a different --data-dir, move any existing data there first.";
+  const isNode = whenLocked === undefined;
+  const retry = isNode ? 'then restart the node' : 'then run the command again';
+  const remedy = findDiskRemedy(code);
+  if (remedy !== undefined) return `${remedy}, ${retry}. This error does not damage stored data.`;
+  const check = `Check the disk's health, free space and quotas, ${retry}.`;
+  return isNode
+    ? `${check} If the error returns, the data may be damaged. ${describeDamageHint(directory)}`
+    : check;
+}
 
-function diskFailure(error: unknown, code: string, { directory }: FailureContext): NodeFailure {
-  const message = `Cannot read or write data in ${directory}: ${messageOf(error)}.`;
-  const hint =
-    DISK_ADVICE[code] ??
-    "Check the disk's health, free space and quotas, then restart the node. Acknowledged data will be recovered.";
-  return new NodeFailure(message, ExitCode.diskFailure, hint, error);
+function diskFailure(error: unknown, code: string, context: FailureContext): NodeFailure {
+  const { path } = error as NodeJS.ErrnoException;
+  const file = path === undefined || messageOf(error).includes(path) ? '' : ` '${path}'`;
+  const message = `Cannot read or write data in ${context.directory}: ${messageOf(error)}${file}.`;
+  return new NodeFailure(message, ExitCode.diskFailure, describeDiskHint(code, context), error);
 }
 
 function unexpectedFailure(error: unknown): NodeFailure {

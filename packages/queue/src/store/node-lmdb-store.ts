@@ -4,11 +4,11 @@ import * as path from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isDiskFull } from '@rrmq/raft';
 import { type RootDatabase, type Transaction, open } from 'lmdb';
+import { StoreFileReader } from './node-file-reader.ts';
 import type { StoreFile } from './store-compactor.ts';
 import {
   type Change,
   type RangeLimit,
-  StoreCorrupt,
   StoreDamaged,
   type StoreEntry,
   type StoreReader,
@@ -24,6 +24,8 @@ const MDB_MAP_FULL = -30_792;
  * all transactions.
  */
 const MDB_PANIC = -30_795;
+/** MDB_PAGE_NOTFOUND and MDB_CORRUPTED. */
+const DAMAGE_CODES = new Set([-30_797, -30_796]);
 const { EIO, ENOSPC, EDQUOT } = constants.errno;
 
 /**
@@ -133,6 +135,8 @@ export class LmdbStore implements StoreFile {
     const reason = await reasonOf(error);
     const number = Number(codeOf(reason) ?? 0);
     if (this.#hasPanicked()) return failure(EIO, `the header of ${this.#file}`, reason);
+    if (DAMAGE_CODES.has(number))
+      return new StoreDamaged(`LMDB found a damaged page in ${this.#file}`, { cause: reason });
     const isOutOfSpace =
       [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(number) ||
       (number === EIO && (await this.#isDiskFull(changes)));
@@ -220,22 +224,7 @@ async function reasonOf(error: unknown): Promise<unknown> {
   }
 }
 
-/**
- * The header of the first two pages of an LMDB file (data format 2, native byte order). LMDB barely validates the
- * header, and an invalid or truncated file would crash the process with a signal. `checkFile` therefore checks the
- * header first.
- *
- *     page 0 and 1  | … 24 bytes | u32 magic | u32 format | … 16 bytes | u32 page size | … 92 bytes | u64 last page |
- */
-const MAGIC = 0xbeefc0de;
-const FORMAT = 2;
-const MAGIC_AT = 24;
-const FORMAT_AT = 28;
-const PAGE_BYTES_AT = 48;
-const LAST_PAGE_AT = 144;
-const META_BYTES = 152;
 const META_PAGES = 2;
-const PAGE_BYTES_MAX = 65_536;
 
 type Lmdb = RootDatabase<Buffer, Buffer>;
 
@@ -243,7 +232,7 @@ type Lmdb = RootDatabase<Buffer, Buffer>;
  * Opens an LMDB file. `overlappingSync`, `noSync` and `useWritemap` stay off, so that a committed transaction is
  * durable. The memory map grows automatically.
  */
-export async function openLmdb(file: string, { readOnly = false } = {}): Promise<Lmdb> {
+export async function openLmdb(file: string): Promise<Lmdb> {
   await checkFile(file);
   return open<Buffer, Buffer>({
     path: file,
@@ -254,7 +243,6 @@ export async function openLmdb(file: string, { readOnly = false } = {}): Promise
     maxDbs: 1,
     overlappingSync: false,
     eventTurnBatching: false,
-    readOnly,
   });
 }
 
@@ -311,27 +299,14 @@ const VALUES = {
 async function checkFile(file: string): Promise<void> {
   const bytes = await sizeOf(file);
   if (bytes === undefined) return;
-  const pages = Buffer.alloc(PAGE_BYTES_MAX + META_BYTES);
-  const handle = await fs.open(file, 'r');
+  const reader = new StoreFileReader(file);
   try {
-    await handle.read(pages, 0, pages.length, 0);
+    reader.checkSize();
   } finally {
-    await handle.close();
+    reader.close();
   }
-  const pageBytes = pages.readUInt32LE(PAGE_BYTES_AT);
-  const isValid =
-    pageBytes <= PAGE_BYTES_MAX &&
-    [0, pageBytes].every(
-      (at) =>
-        pages.readUInt32LE(at + MAGIC_AT) === MAGIC &&
-        (pages.readUInt32LE(at + FORMAT_AT) & 0xffff) === FORMAT,
-    );
-  if (!isValid) throw new StoreCorrupt(`${file} is not an LMDB file (format ${FORMAT})`);
-  const lastPages = [0, pageBytes].map((at) => Number(pages.readBigUInt64LE(at + LAST_PAGE_AT)));
-  const wanted = (Math.max(...lastPages) + 1) * pageBytes;
-  // LMDB does not write the free pages at the end of the file, so pad the file with zeros. If the missing pages
-  // actually held data, the zeros are later reported as corruption.
-  if (Number.isSafeInteger(wanted) && bytes < wanted) await fs.truncate(file, wanted);
+  // Add the free pages at the end, because a mapped page beyond the file would cause a signal.
+  if (bytes < reader.declaredBytes) await fs.truncate(file, reader.declaredBytes);
 }
 
 async function sizeOf(file: string): Promise<number | undefined> {

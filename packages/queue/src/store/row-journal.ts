@@ -90,7 +90,7 @@ export class RowJournal {
     this.#yield = turn;
     this.#changesMax = changesMax;
     this.overlay = new Overlay(map);
-    for (const entry of entriesIn(map, slotKey(KEY_KIND, 0), Buffer.of(KEY_KIND + 1))) {
+    for (const entry of listEntries(map)) {
       const rows = readEntry(entry);
       for (const row of rows) this.overlay.set(row);
       this.#added({ number: readU64(entry.key, 1), count: rows.length });
@@ -280,6 +280,16 @@ class JournalAppend {
     this.#bytes = 0;
   }
 }
+
+/** Applies the journal of a store that is only read. */
+export function readWithJournal(store: StoreReader): StoreReader {
+  const overlay = new Overlay(store);
+  for (const entry of listEntries(store)) for (const row of readEntry(entry)) overlay.set(row);
+  return overlay;
+}
+
+const listEntries = (store: StoreReader): Iterable<StoreEntry> =>
+  entriesIn(store, slotKey(KEY_KIND, 0), Buffer.of(KEY_KIND + 1));
 
 function readEntry(entry: StoreEntry): TextChange[] {
   const { reader } = openValue(entry, [VERSION]);
