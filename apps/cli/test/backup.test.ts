@@ -126,9 +126,25 @@ describe('rrmq backup save', () => {
 });
 
 describe('rrmq backup verify', () => {
+  // The only chunk of an empty store: its header, and the end marker for zero records.
+  const chunk = Buffer.from(
+    '0201000000000000120000008871473b00000c000000000000000000000000000000',
+    'hex',
+  );
+  const empty = encodeBackup(chunk);
+
+  it('rejects a file with valid checksums that a restore would reject', async () => {
+    const ran = await rrmq(['backup', 'verify', '-'], { stdin: [backup] });
+    expect(ran).toMatchObject({
+      code: 1,
+      out: '',
+      err: expect.stringContaining('A restore would reject'),
+    });
+  });
+
   it.each(['json', 'jsonl'])('prints the metadata of a backup as %s', async (format) => {
     const file = join(folder, 'a.backup');
-    await writeFile(file, backup);
+    await writeFile(file, empty);
     const ran = await rrmq(['backup', 'verify', file, '-o', format]);
     expect(ran).toMatchObject({ code: 0, err: '' });
     expect(JSON.parse(ran.out)).toEqual({
@@ -140,12 +156,12 @@ describe('rrmq backup verify', () => {
       createdAt,
       version: '1',
       chunks: 1,
-      bytes: 3072,
+      bytes: chunk.length,
     });
   });
 
   it('reads standard input', async () => {
-    const stdin = [backup.subarray(0, 100), backup.subarray(100)];
+    const stdin = [empty.subarray(0, 100), empty.subarray(100)];
     expect(await rrmq(['backup', 'verify', '-'], { stdin })).toMatchObject({ code: 0 });
   });
 

@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { type BackupSummary, BackupVerifier, type Restored, RrmqError } from '@rrmq/client';
 import { AtomicFile } from '../atomic-file.ts';
 import type { RrmqCommand } from '../command.ts';
@@ -11,6 +12,7 @@ import { Progress, countingBytes } from '../terminal/progress.ts';
 import { warn } from '../terminal/text.ts';
 import { formatBytes, formatQuantity } from '../units.ts';
 import { inputName } from './publish/input.ts';
+import { TrialRestore } from './trial-restore.ts';
 import { describeError } from '../hints.ts';
 
 /** The file argument that selects standard input or standard output. */
@@ -41,15 +43,28 @@ Examples:
     .description('Verify a backup without connecting to a cluster')
     .argument('<file>', 'Backup file, or - for standard input')
     .details(`
-Verifies every checksum and the SHA-256 digest. Exits with code 1 if the backup
-is corrupt or incomplete.
+Verifies every checksum and the SHA-256 digest, and checks the records by
+restoring them into a temporary directory. Exits with code 1 if the backup is
+corrupt or incomplete, or if a restore would reject it. Prints a warning if the
+records cannot be checked, for example because that directory's disk is full.
 
 Examples:
   $ rrmq backup verify orders.backup
   $ zstd -dc orders.backup.zst | rrmq backup verify -`)
     .run(async ({ io, output }, file: string) => {
-      await output.record({ file, ...(await verify(io, file)) }, columns);
-      await output.note('The backup is valid.');
+      await using trial = new TrialRestore();
+      const summary = await verify(io, file, trial);
+      const outcome = await trial.end();
+      if (io.stop.aborted) throw interrupted();
+      if (outcome.kind === 'rejected')
+        throw invalidBackup(file, `A restore would reject the backup, because ${outcome.reason}.`);
+      await output.record({ file, ...summary }, columns);
+      if (outcome.kind === 'restored') await output.note('The backup is valid.');
+      else
+        warn(
+          io,
+          `The checksums are valid, but the records were not checked, because the trial restore in ${tmpdir()} could not run: ${outcome.reason}`,
+        );
     });
 
   addRestore(backup);
@@ -179,16 +194,23 @@ async function writeChunk(io: Io, bytes: Uint8Array): Promise<void> {
   }
 }
 
-async function verify(io: Io, file: string): Promise<BackupSummary> {
+async function verify(io: Io, file: string, trial?: TrialRestore): Promise<BackupSummary> {
   const verifier = new BackupVerifier();
   try {
-    for await (const bytes of readBackup(io, file, 'checked')) verifier.push(bytes);
+    for await (const bytes of readBackup(io, file, 'checked')) {
+      verifier.push(bytes);
+      await trial?.push(bytes);
+    }
     return verifier.end();
   } catch (error) {
     if (!(error instanceof RrmqError)) throw error;
-    const what = `Verification of ${inputName(file === STREAM ? undefined : file)} failed. ${describeError(error)}`;
-    throw new Failure(what, 'Use another backup, or create a new one with `rrmq backup save`.');
+    throw invalidBackup(file, describeError(error));
   }
+}
+
+function invalidBackup(file: string, why: string): Failure {
+  const what = `Verification of ${inputName(file === STREAM ? undefined : file)} failed. ${why}`;
+  return new Failure(what, 'Use another backup, or create a new one with `rrmq backup save`.');
 }
 
 /** Reads a backup from a file or standard input while showing progress. Throws if the program is asked to stop. */
@@ -204,13 +226,7 @@ async function* readBackup(io: Io, file: string, what: string): AsyncGenerator<U
       io.stop.throwIfAborted();
     }
   } catch (error) {
-    if (io.stop.aborted) {
-      throw new Failure(
-        'The command was interrupted before the whole backup was read.',
-        'Run the command again.',
-        exitCodes.interrupted,
-      );
-    }
+    if (io.stop.aborted) throw interrupted();
     const hint = 'Check that the path points to a readable file created by `rrmq backup save`.';
     throw new Failure(
       `Cannot read ${inputName(isStream ? undefined : file)}: ${reasonOf(error)}.`,
@@ -218,6 +234,13 @@ async function* readBackup(io: Io, file: string, what: string): AsyncGenerator<U
     );
   }
 }
+
+const interrupted = (): Failure =>
+  new Failure(
+    'The command was interrupted before the whole backup was read.',
+    'Run the command again.',
+    exitCodes.interrupted,
+  );
 
 const columns: readonly Column<BackupSummary>[] = [
   field('clusterId', 'cluster'),

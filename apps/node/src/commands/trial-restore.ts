@@ -1,0 +1,26 @@
+import { BackupDecoder } from '@rrmq/contract';
+import { findRestoreProblem } from '@rrmq/queue/internal';
+import { ExitCode } from '../process/node-failure.ts';
+
+/**
+ * Restores the backup on standard input into a scratch directory, for `rrmq backup verify`. Prints
+ * the reason for any failure. Exit code 5 means that a cluster would reject the backup.
+ */
+export async function trialRestoreCommand(directory: string): Promise<ExitCode> {
+  try {
+    const problem = await findRestoreProblem(readChunks(process.stdin), directory);
+    if (problem === undefined) return ExitCode.done;
+    process.stdout.write(problem);
+    return ExitCode.corruptLog;
+  } catch (error) {
+    process.stdout.write(error instanceof Error ? error.message : String(error));
+    return ExitCode.failure;
+  }
+}
+
+async function* readChunks(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const decoder = new BackupDecoder();
+  for await (const bytes of input)
+    for (const part of decoder.push(bytes)) if (part.kind === 'chunk') yield part.bytes;
+  decoder.end();
+}
