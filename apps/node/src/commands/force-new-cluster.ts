@@ -15,7 +15,8 @@ import { exitWith } from './run-node.ts';
 /** The exact phrase that `--confirm` requires. */
 const CONFIRMATION = 'I accept that acknowledged messages may be lost';
 
-const WHEN_LOCKED = 'Stop the node that is using this directory, then run the command again.';
+export const WHEN_LOCKED =
+  'Stop the node that is using this directory, then run the command again.';
 
 /**
  * Makes a stopped node the only member of a new cluster after a majority of nodes are permanently lost. With `advertise`,
@@ -34,12 +35,7 @@ export async function forceNewClusterCommand(
       directory,
       address,
       confirm: confirm === CONFIRMATION ? undefined : (end) => askForConfirmation(end, address),
-      // Clients may still hold the IDs and lease tokens of lost entries, which must not refer to new jobs.
-      commands: [
-        encodeCommand({ kind: 'raise-version', version: FEATURES.skippedIds }),
-        encodeCommand({ kind: 'renew-secret', secret: randomBytes(SECRET_BYTES) }),
-        encodeCommand({ kind: 'skip-ids', skip: planIdSkip(Date.now(), Math.random()) }),
-      ],
+      commands: createRecoveryCommands(),
     });
     if (address !== undefined) await storeAddress(directory, address);
     process.stdout.write(
@@ -57,6 +53,13 @@ export async function forceNewClusterCommand(
     return exitWith(explainFailure(error, { directory, whenLocked: WHEN_LOCKED }));
   }
 }
+
+/** Returns the commands that keep the IDs and lease tokens of lost entries away from new jobs. */
+export const createRecoveryCommands = (): Buffer[] => [
+  encodeCommand({ kind: 'raise-version', version: FEATURES.skippedIds }),
+  encodeCommand({ kind: 'renew-secret', secret: randomBytes(SECRET_BYTES) }),
+  encodeCommand({ kind: 'skip-ids', skip: planIdSkip(Date.now(), Math.random()) }),
+];
 
 /** Completes the new address with the stored ports. Returns `undefined` for a removed node. */
 async function resolveAddress(directory: string, text: string): Promise<NodeAddress | undefined> {
@@ -84,7 +87,7 @@ function describeNextStep(directory: string, address: NodeAddress | undefined): 
 }
 
 /** Formats an entry's log time and its age. The first entry of a cluster has no time. */
-function timeText(atMs: number): string {
+export function timeText(atMs: number): string {
   if (atMs === 0) return 'unknown';
   const seconds = Math.max(0, Math.round((Date.now() - atMs) / 1000));
   return `${new Date(atMs).toISOString()} (${seconds} s ago)`;

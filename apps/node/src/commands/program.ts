@@ -1,5 +1,11 @@
 import { Command, CommanderError, Option } from 'commander';
-import { HELP_FOOTER, VERIFY_FOOTER, nodeOptions, optionDescription } from './help.ts';
+import {
+  HELP_FOOTER,
+  SALVAGE_FOOTER,
+  VERIFY_FOOTER,
+  nodeOptions,
+  optionDescription,
+} from './help.ts';
 import { refuseIgnoredOptions } from './ignored-options.ts';
 import { readManifest } from '../manifest.ts';
 import { ExitCode } from '../process/node-failure.ts';
@@ -38,6 +44,11 @@ export function buildProgram({ version, saveCodeCache }: ProgramOptions): Comman
   program.addOption(new Option('--disposable').hideHelp());
   addDev(program);
   addOffline(program);
+  // `rrmq backup verify` runs this command.
+  program.command('trial-restore <dir>', { hidden: true }).action(async (directory: string) => {
+    const { trialRestoreCommand } = await import('./trial-restore.ts');
+    process.exitCode = await trialRestoreCommand(directory);
+  });
   refuseIgnoredOptions(program);
   return program;
 }
@@ -52,6 +63,19 @@ function addOffline(program: Command): void {
     .action(async (directory: string) => {
       const { verifyCommand } = await import('./verify.ts');
       process.exitCode = await verifyCommand(directory);
+    });
+  program
+    .command('salvage')
+    .description("Rebuild a stopped node's damaged data directory from what is still readable")
+    .argument('<dir>', 'Data directory of the stopped node')
+    .option(
+      '--confirm <words>',
+      'Phrase that declares the other members lost. Run the command without this option to see the phrase',
+    )
+    .addHelpText('after', SALVAGE_FOOTER)
+    .action(async (directory: string, options: { confirm?: string }) => {
+      const { salvageCommand } = await import('./salvage.ts');
+      process.exitCode = await salvageCommand(directory, options);
     });
   program
     .command('force-new-cluster')
