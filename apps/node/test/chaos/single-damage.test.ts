@@ -1,4 +1,5 @@
 // Damages the directory of a single server, follows the advice, and compares its jobs with a ledger.
+import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -115,11 +116,9 @@ async function rescue(stage: Stage, { target, kind }: Damage): Promise<string> {
   });
   const salvaged = await runTool('salvage', directory, '--confirm', CONFIRMATION);
   if (salvaged.code !== ExitCode.done) {
-    expect(salvaged).toMatchObject({
-      code: ExitCode.corruptLog,
-      stderr: expect.stringContaining('rrmq backup restore'),
-    });
-    expect(hashFiles(directory)).toEqual(dataFiles);
+    assert.equal(salvaged.code, ExitCode.corruptLog, salvaged.stderr);
+    assert.match(salvaged.stderr, /rrmq backup restore/);
+    assert.deepEqual(hashFiles(directory), dataFiles);
     return 'needs a backup';
   }
   expect(hashFiles(join(directory, 'damaged-1'))).toEqual(dataFiles);

@@ -1,7 +1,7 @@
+import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { cpSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { expect } from '@jest/globals';
 import { NodeDisk } from '@rrmq/raft';
 import { DamagedLog } from '@rrmq/raft/internal';
 import { listDataFiles } from '@rrmq/test-support/damage';
@@ -49,7 +49,7 @@ export class DamagedServer {
   /** Moves all bodies into the store and empties the log, as compaction eventually does. */
   async dropHistory(): Promise<void> {
     for (const file of listDataFiles(this.directory, 'store')) rmSync(file);
-    expect((await this.run('salvage')).stdout).toContain('lost        nothing');
+    assert.match((await this.run('salvage')).stdout, /^lost +nothing$/m);
     rmSync(join(this.directory, 'damaged-1'), { recursive: true });
   }
 
@@ -96,7 +96,7 @@ export class DamagedServer {
     const response = await fetch(`${this.url}/v1/topics/${topic}/export?state=${state}`);
     const lines = (await response.text()).split('\n').filter(Boolean);
     if (response.status === 404) return [];
-    expect(response.status).toBe(200);
+    assert.equal(response.status, 200);
     return lines.map((line) => JSON.parse(line) as Job).map(({ id, body }) => ({ id, body }));
   }
 
@@ -104,7 +104,7 @@ export class DamagedServer {
   async flush(): Promise<void> {
     const response = await fetch(`${this.url}/v1/backup`);
     await response.arrayBuffer();
-    expect(response.status).toBe(200);
+    assert.equal(response.status, 200);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
