@@ -18,6 +18,9 @@ export function describeSalvage(
     `damage      ${check.log.problem ?? check.store.problem}`,
     `saved       ${report.topics} topics, ${report.messages} unfinished jobs and dead letters`,
     `last entry  ${through}, written at ${timeText(report.at)}`,
+    ...[...salvaged.corrected, ...listLogCorrections(log)].map(
+      (place) => `corrected   one flipped bit in ${place}`,
+    ),
     ...(losses.length === 0 ? ['lost        nothing'] : losses),
   ];
 }
@@ -43,6 +46,14 @@ function describeLostEntries(check: DirectoryCheck, log: DamagedLog, through: nu
     `lost        everything that the node accepted after that entry (at least entries ${through + 1} to ${last})`,
     ...Array.from(counts, ([text, count]) => `            including ${count} × ${text}`),
   ];
+}
+
+function listLogCorrections(log: DamagedLog): string[] {
+  const entries = Array.from(log.corrected.entries, (index) => {
+    const command = readCommand(log, index);
+    return `log entry ${index}${command === undefined ? '' : ` (${describeCommand(command)})`}`;
+  });
+  return [...entries, ...Array.from(log.corrected.metadata, (place) => `the metadata at ${place}`)];
 }
 
 function readCommand(log: DamagedLog, index: number): Buffer | undefined {

@@ -73,6 +73,13 @@ describe('salvaging a single server', () => {
     expect(await server.list('orders', 'ready')).toEqual(orders);
   });
 
+  it('corrects a flipped bit in the log, and reports it', async () => {
+    await server.load('in-log');
+    for (const { file, offset } of find('log', 'order-7-')) flipBit(file, offset);
+    expect(await salvage()).toMatch(/^corrected .* log entry \d+ .*"orders"/m);
+    expect(await server.list('orders', 'ready')).toEqual(orders);
+  });
+
   it('drops only the job whose body is damaged, and lets it be published again', async () => {
     await server.load('in-log');
     garble('log', 'order-7-');
@@ -104,7 +111,9 @@ describe('salvaging a single server', () => {
     await server.load('in-store');
     for (const at of [0, 1, 70]) garble('store', `order-${at}-`);
     for (const { file, offset } of find('store', 'order-75-')) flipBit(file, offset, 3);
-    const lost = parseLostJobs(await salvage()) as { id: string }[];
+    const report = await salvage();
+    expect(report).toMatch(/^corrected .* messages 2-64 to 2-127 of topic "orders"$/m);
+    const lost = parseLostJobs(report) as { id: string }[];
     // The first 63 jobs share one checksum.
     const expected = orders.filter((_, at) => at < 63 || at === 70);
     expect(lost.map(({ id }) => id).toSorted()).toEqual(expected.map(({ id }) => id).toSorted());

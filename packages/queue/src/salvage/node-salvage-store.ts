@@ -30,6 +30,8 @@ export interface SalvagedStore {
   /** The last entry of the old log that the store includes. */
   readonly through: number;
   readonly lostJobs: readonly LostJob[];
+  /** Descriptions of the records in which a flipped bit was corrected. */
+  readonly corrected: readonly string[];
 }
 
 /** The state from which the log is replayed. LMDB keeps its last two transactions. */
@@ -75,11 +77,12 @@ async function rebuild(
   const { log, commands } = options;
   const host = new NodeStoreHost(directory);
   const placeholders = new Placeholders(`application/x-lost-${randomUUID()}`);
+  let corrected: string[] = [];
   if (base !== 'empty') {
     const file = new StoreFileReader(options.file, base);
-    await withStore(host, async (store) => copyRecords({ file, log, placeholders }, store)).finally(
-      () => file.close(),
-    );
+    corrected = await withStore(host, async (store) =>
+      copyRecords({ file, log, placeholders }, store),
+    ).finally(() => file.close());
     await verify(host);
   }
   const through = await withMachine(host, async (machine) => {
@@ -91,7 +94,13 @@ async function rebuild(
     return index;
   });
   const lostJobs = placeholders.isUsed ? await removePlaceholders(host, placeholders) : [];
-  return { file: join(directory, 'state-1.mdb'), report: await verify(host), through, lostJobs };
+  return {
+    file: join(directory, 'state-1.mdb'),
+    report: await verify(host),
+    through,
+    lostJobs,
+    corrected,
+  };
 }
 
 /** Removes the lost jobs with ordinary commands, so that their keys and flows follow the rules. */

@@ -4,6 +4,9 @@ import { LogCorrupt, type LoggedCommands, NotInLog } from '@rrmq/raft';
 import { correctFlippedBit } from '@rrmq/raft/internal';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { readStored } from '../message/message-encoding.ts';
+import { messageId } from '../results/result.ts';
+import { withChecksum } from '../snapshot/snapshot-transfer.ts';
+import { readRecord } from '../state/persistence/records.ts';
 import { decodeMeta } from '../state/persistence/meta-record.ts';
 import {
   META_KEY,
@@ -11,11 +14,15 @@ import {
   FIRST_KEY,
   KeyKind,
   RowKind,
+  maybeParseKey,
   messageKey,
   parseKey,
+  slotKey,
 } from '../store/keys.ts';
 import { LogReadCache } from '../store/log-read-cache.ts';
+import { BLOCK_MESSAGES } from '../store/message-block.ts';
 import { Page, encodePage, isPageKey } from '../store/message-page.ts';
+import { isIntactRecord } from '../store/node-file-check.ts';
 import { PagedReader } from '../store/paged-reader.ts';
 import { readWithJournal } from '../store/row-journal.ts';
 import { Arena, CHECKSUM_BYTES } from '../store/sealing.ts';
@@ -47,11 +54,14 @@ interface DamagedData {
   readonly placeholders: Placeholders;
 }
 
-/** Copies the state, with a placeholder for each damaged job. The caller must verify the copy. */
+/**
+ * Copies the state, with a placeholder for each damaged job, and names the records in which it has
+ * corrected a bit. The caller must verify the copy.
+ */
 export async function copyRecords(
   { file, log, placeholders }: DamagedData,
   target: Store,
-): Promise<void> {
+): Promise<string[]> {
   const tolerant = new TolerantReader(file);
   // This throws `VersionUnsupported` for the store of a newer release, which is not damaged.
   const meta = tolerant.get(META_KEY);
@@ -70,7 +80,7 @@ export async function copyRecords(
   for (const entry of entriesIn(source, FIRST_KEY, END_KEY)) {
     const { key } = entry;
     const value = (tolerant.isDamaged(key) ? undefined : readValue(entry)) ?? replace(entry);
-    batch.push({ key, value });
+    batch.push(withChecksum({ key, value }));
     bytes += key.length + value.length;
     if (bytes < BATCH_BYTES_MAX) continue;
     await target.write(batch).flushed;
@@ -78,6 +88,26 @@ export async function copyRecords(
     bytes = 0;
   }
   await target.write(batch).flushed;
+  return Array.from(tolerant.correctedKeys, (key) =>
+    describeRecord(target, Buffer.from(key, 'hex')),
+  );
+}
+
+function describeRecord(store: StoreReader, key: Buffer): string {
+  const {
+    kind,
+    slot = 0,
+    sequence = 0,
+  } = maybeParseKey(isPageKey(key) ? key.subarray(0, -1) : key) ?? {};
+  const topicKey = slotKey(KeyKind.topic, slot);
+  const value = store.get(topicKey);
+  if (value === undefined) return `the store record with key ${key.toString('hex')}`;
+  const { name, number } = readRecord({ key: topicKey, value }, 'topic').value;
+  const topic = `topic ${JSON.stringify(name)}`;
+  if (kind !== 'message' && kind !== 'dead') return `a "${kind}" record of ${topic}`;
+  const first = messageId(number, Math.max(sequence, 1));
+  if (!isPageKey(key)) return `message ${first} of ${topic}`;
+  return `one of the messages ${first} to ${messageId(number, sequence + BLOCK_MESSAGES - 1)} of ${topic}`;
 }
 
 /** Returns `undefined` if the entry is a message whose body cannot be read from the log. */
@@ -91,20 +121,11 @@ function readValue(entry: StoreEntry): Buffer | undefined {
   }
 }
 
-/**
- * Recognizes a large message that an earlier release has stored without a checksum. Its version is
- * 3, which differs from version 2, with a checksum, by a single bit.
- */
-function lacksChecksum({ key, value }: StoreEntry): boolean {
-  if (key[0] !== KeyKind.message || isPageKey(key) || value[0] !== 3) return false;
-  const end = value.length - CHECKSUM_BYTES;
-  return crc32(value.subarray(1, end), crc32(Buffer.of(2), crc32(key))) !== value.readUInt32LE(end);
-}
-
 /** Lets damaged records with bodies pass their checksums, and remembers which ones they are. */
 class TolerantReader implements StoreReader {
   /** This reader with the row journal applied. */
   readonly journaled: StoreReader;
+  readonly correctedKeys = new Set<string>();
   readonly #file: StoreReader;
   readonly #arena = new Arena();
   readonly #damagedKeys = new Set<string>();
@@ -129,17 +150,19 @@ class TolerantReader implements StoreReader {
 
   #reseal(entry: StoreEntry): StoreEntry {
     const { key, value } = entry;
+    if (isIntactRecord(key, value)) return entry;
     const fields = value.subarray(0, -CHECKSUM_BYTES);
     const stored = value.readUInt32LE(fields.length);
     const actual = crc32(fields, crc32(key));
-    if (actual === stored) return entry;
-    if (lacksChecksum(entry)) return entry;
     const isCorrected = correctFlippedBit(fields, actual, stored);
     const checksum = crc32(fields, crc32(key));
     if (!isCorrected && !BODY_KINDS.has(key[0]))
       throw new StoreDamaged(`the record with key ${key.toString('hex')} has the wrong checksum`);
     value.writeUInt32LE(checksum, fields.length);
-    if (isCorrected) return entry;
+    if (isCorrected) {
+      this.correctedKeys.add(key.toString('hex'));
+      return entry;
+    }
     this.#damagedKeys.add(key.toString('latin1'));
     return isPageKey(key) ? this.#takePage(entry, stored) : entry;
   }

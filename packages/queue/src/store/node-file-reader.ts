@@ -3,7 +3,15 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readAroundErrors } from '@rrmq/raft/internal';
 import { Cache } from '../collections/cache.ts';
-import { LmdbPages, type PageNode, type TreeName, readChild } from './node-lmdb-pages.ts';
+import {
+  FORMAT,
+  LmdbPages,
+  MAGIC,
+  type PageNode,
+  type TreeName,
+  readChild,
+  readU64,
+} from './node-lmdb-pages.ts';
 import {
   type RangeLimit,
   StoreCorrupt,
@@ -27,8 +35,6 @@ const At = {
   transaction: 152,
   end: 160,
 } as const;
-const MAGIC = 0xbeefc0de;
-const FORMAT = 2;
 const HEADER_KIND = 8;
 /** The flags that change how LMDB reads a file. Only the integer keys of the free tree are set. */
 const FORMAT_FLAGS = 0x207f;
@@ -40,8 +46,6 @@ const CACHED_PAGES_MAX = 2048;
 
 /** LMDB can forget a few free pages. More than this beyond the end of the file is a wrong count. */
 const FORGOTTEN_PAGES_MAX = 4096;
-
-const readU64 = (bytes: Buffer, at: number): number => Number(bytes.readBigInt64LE(at));
 
 /** Reads one of the last two transactions of a file that nothing writes. Throws `StoreCorrupt`. */
 export class StoreFileReader implements StoreReader {
@@ -127,7 +131,8 @@ export class StoreFileReader implements StoreReader {
     });
     if (missing > FORGOTTEN_PAGES_MAX)
       throw new StoreDamaged(`${this.#name} is ${missing} pages shorter than its header says`);
-    if (missing > 0) this.checkAllocation();
+    // The walk fails at a page that holds data and lies beyond the end of the file.
+    if (missing > 0) this.#walk('data', () => undefined);
   }
 
   /**
@@ -213,7 +218,7 @@ function isHeader(header: Buffer, number: number, pageBytes: number): boolean {
     readU64(header, At.lastPage) >= 1,
     // Transactions alternate between the two headers, which both start at 0.
     transaction === 0 || transaction % 2 === number,
-    transaction >= 0,
+    Number.isSafeInteger(transaction) && transaction >= 0,
   ].every(Boolean);
 }
 

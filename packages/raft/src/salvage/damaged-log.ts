@@ -31,6 +31,8 @@ export class DamagedLog implements LoggedCommands {
   /** The highest term seen. */
   term = 1;
   newestSegment = 0;
+  /** The entries, and the places of the metadata, in which a flipped bit has been corrected. */
+  readonly corrected = { entries: new Set<number>(), metadata: new Set<string>() };
   /** Whether the frames after entry `last` show that no further entry followed it. */
   isEndKnown = false;
   /** Whether frames are missing after entry `last`. */
@@ -109,7 +111,12 @@ export class DamagedLog implements LoggedCommands {
       const size = await this.#directory.withFile(segmentName(segment), 'read', (file) =>
         file.size(),
       );
-      const { header, frames: found } = scanSegment(segment, this.#readBytes(segment, 0, size));
+      const {
+        header,
+        frames: found,
+        corrected,
+      } = scanSegment(segment, this.#readBytes(segment, 0, size));
+      for (const offset of corrected) this.#noteCorrection(segment, offset);
       if (typeof header === 'string') this.unsupported = header;
       else if (header !== undefined) {
         // A header invalidates whatever the older segments hold after the frame that it continues.
@@ -211,10 +218,19 @@ export class DamagedLog implements LoggedCommands {
   #readPayload(record: FoundRecord): Payload {
     if (this.#cached?.record !== record) {
       const bytes = this.#readBytes(record.segment, record.offset, record.bytes);
-      const isIntact = correctFlippedBit(bytes, crc32(bytes), record.checksum);
+      const actual = crc32(bytes);
+      const isIntact = correctFlippedBit(bytes, actual, record.checksum);
+      if (isIntact && actual !== record.checksum) {
+        if (isEntry(record.type)) this.corrected.entries.add(record.index);
+        else this.#noteCorrection(record.segment, record.offset);
+      }
       this.#cached = { record, payload: { bytes, isIntact } };
     }
     return this.#cached.payload;
+  }
+
+  #noteCorrection(segment: number, offset: number): void {
+    this.corrected.metadata.add(`${segmentName(segment)}, byte ${offset}`);
   }
 
   #readBytes(segment: number, offset: number, length: number): Buffer {

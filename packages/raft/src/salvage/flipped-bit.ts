@@ -6,9 +6,9 @@ const POLYNOMIAL = 0xedb88320;
 
 /**
  * Other damage passes for a flipped bit with a probability of the number of bits divided by 2^32.
- * At this size, that is 1 in 2,048.
+ * At this size, which just covers the queue's largest page of messages, that is 1 in 7,700.
  */
-const BYTES_MAX = 262_144;
+const BYTES_MAX = 69_632;
 
 const ZERO_SECTOR = Buffer.alloc(SECTOR_BYTES);
 

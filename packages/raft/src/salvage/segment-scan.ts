@@ -44,11 +44,14 @@ interface ScannedSegment {
   /** The header if it is readable, or the reason why this release does not support it. */
   readonly header: SegmentHeader | string | undefined;
   readonly frames: readonly FoundFrame[];
+  /** Offsets of the frames in whose headers a bit was corrected. */
+  readonly corrected: readonly number[];
 }
 
 export function scanSegment(segment: number, bytes: Buffer): ScannedSegment {
   const frames: FoundFrame[] = [];
   let header: ScannedSegment['header'];
+  const corrected: number[] = [];
   let salt: number | undefined;
   for (let offset = 0; offset < bytes.length;) {
     const frame = findFrame(bytes.subarray(offset));
@@ -58,20 +61,22 @@ export function scanSegment(segment: number, bytes: Buffer): ScannedSegment {
     }
     const records = listRecords(frame, segment, offset);
     const [first] = records;
+    if (frame.isCorrected) corrected.push(offset);
     if (offset === 0 && first?.type === RecordType.segmentHeader) {
       salt = frame.salt;
       const payload = frame.bytes.subarray(first.offset);
-      if (correctFlippedBit(payload, crc32(payload), first.checksum))
-        header = decodeSegmentHeader(frame);
+      const actual = crc32(payload);
+      if (correctFlippedBit(payload, actual, first.checksum)) header = decodeSegmentHeader(frame);
+      if (header !== undefined && actual !== first.checksum) corrected.push(offset);
     } else frames.push({ salt: frame.salt, sequence: frame.sequence, records });
     offset += sectorAligned(frame.bytes.length);
   }
   // In a reused file, the stale frames of its earlier use come after the current ones.
   salt ??= frames[0]?.salt;
-  return { header, frames: frames.filter((frame) => frame.salt === salt) };
+  return { header, corrected, frames: frames.filter((frame) => frame.salt === salt) };
 }
 
-function findFrame(bytes: Buffer): Frame | undefined {
+function findFrame(bytes: Buffer): (Frame & { readonly isCorrected?: true }) | undefined {
   if (claimedBytes(bytes, 0) === 0) return undefined;
   const headersEnd = recordOffset(bytes.readUInt32LE(16));
   if (headersEnd > bytes.length) return undefined;
@@ -86,7 +91,8 @@ function findFrame(bytes: Buffer): Frame | undefined {
   covered.copy(bytes, 0, 0, checksumAt);
   covered.copy(bytes, FRAME_HEADER_BYTES, checksumAt);
   bytes.writeUInt32LE(crc32(covered), checksumAt);
-  return parseFrame(bytes.subarray(0, Math.max(headersEnd, claimedBytes(bytes, 0))));
+  const corrected = parseFrame(bytes.subarray(0, Math.max(headersEnd, claimedBytes(bytes, 0))));
+  return corrected && { ...corrected, isCorrected: true };
 }
 
 function listRecords({ bytes, records }: Frame, segment: number, start: number): FoundRecord[] {
