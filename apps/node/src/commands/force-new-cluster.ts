@@ -87,7 +87,7 @@ function describeNextStep(directory: string, address: NodeAddress | undefined): 
 }
 
 /** Formats an entry's log time and its age. The first entry of a cluster has no time. */
-export function timeText(atMs: number): string {
+function timeText(atMs: number): string {
   if (atMs === 0) return 'unknown';
   const seconds = Math.max(0, Math.round((Date.now() - atMs) / 1000));
   return `${new Date(atMs).toISOString()} (${seconds} s ago)`;

@@ -2,7 +2,6 @@ import { decodeCommand } from '@rrmq/queue';
 import type { SalvagedStore } from '@rrmq/queue/internal';
 import { LogCorrupt, NotInLog, logIndex } from '@rrmq/raft';
 import type { DamagedLog } from '@rrmq/raft/internal';
-import { timeText } from '../commands/force-new-cluster.ts';
 import type { DirectoryCheck } from '../storage/directory-check.ts';
 import { describeCommand } from '../storage/explain-failure.ts';
 
@@ -13,11 +12,12 @@ export function describeSalvage(
   salvaged: SalvagedStore,
 ): string[] {
   const { report, through, lostJobs } = salvaged;
+  const time = report.at === 0 ? 'the first start' : new Date(report.at).toISOString();
   const losses = [...describeLostEntries(check, log, through), ...describeLostJobs(lostJobs)];
   return [
     `damage      ${check.log.problem ?? check.store.problem}`,
     `saved       ${report.topics} topics, ${report.messages} unfinished jobs and dead letters`,
-    `last entry  ${through}, written at ${timeText(report.at)}`,
+    `last entry  ${through}, written at ${time}`,
     ...[...salvaged.corrected, ...listLogCorrections(log)].map(
       (place) => `corrected   one flipped bit in ${place}`,
     ),

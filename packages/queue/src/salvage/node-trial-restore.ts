@@ -8,9 +8,7 @@ import { NodeStoreHost } from '../store/node-store-host.ts';
 import { STREAM_START, decodeChunk, readRecords } from '../store/snapshot-format.ts';
 import { VersionUnsupported } from '../store/store-map.ts';
 import { VERSION_MAX } from '../versions.ts';
-
-/** A running node flushes at the same size. */
-const DIRTY_BYTES_MAX = 8_388_608;
+import { flushIfFull } from './node-salvage-store.ts';
 
 /**
  * Restores a backup into a new subdirectory with the commands that a cluster uses, and returns why
@@ -33,7 +31,7 @@ export async function findRestoreProblem(
       if (number === 0) requireSupported(chunk);
       if (!apply({ kind: 'restore-chunk', number, chunk }))
         return `chunk ${number} has a damaged record, or contradicts the earlier records`;
-      if (machine.dirtyBytes >= DIRTY_BYTES_MAX) await machine.flush();
+      await flushIfFull(machine);
       number += 1;
     }
     return apply({ kind: 'restore-end' }) ? undefined : 'some of its records are missing';
