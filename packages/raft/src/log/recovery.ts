@@ -116,7 +116,8 @@ async function liveSegments(directory: LogDirectory): Promise<LiveSegment[]> {
     const { segment } = oldest.header.previous;
     if (!segments.includes(segment)) {
       const isOldest = segments.every((each) => each > segment);
-      if (isOldest && spare && (await wasCompactedLater(directory, last.header)))
+      // If a missing segment has become the spare, a newer header must have compacted it.
+      if (isOldest && spare && (await isSpareAmong(directory, last.header.firstSegment, segment)))
         throw damaged(segmentName(newest + 1), 'the newest log file is missing');
       const other = isOldest
         ? `. Either it was deleted, or so was a file after ${segmentName(newest)} that made it obsolete`
@@ -138,10 +139,15 @@ async function liveSegments(directory: LogDirectory): Promise<LiveSegment[]> {
   return live;
 }
 
-/** Checks whether the spare is a segment that `header` still needs, so a newer header existed. */
-async function wasCompactedLater(directory: LogDirectory, header: SegmentHeader): Promise<boolean> {
+/** Checks whether the spare used to be one of the segments from `first` to `last`. */
+async function isSpareAmong(
+  directory: LogDirectory,
+  first: number,
+  last: number,
+): Promise<boolean> {
   const frame = await readSegment(directory, SPARE, async (reader) => reader.frame(0));
-  return frame !== undefined && recordIndex(frame.bytes, recordOffset(0)) >= header.firstSegment;
+  const segment = frame === undefined ? 0 : recordIndex(frame.bytes, recordOffset(0));
+  return first <= segment && segment <= last;
 }
 
 /** Passes a reader for a file to `use`. Adds the file's name to a read error, which has none. */
