@@ -32,12 +32,14 @@ function createSchema(setting: TopicSetting): z.ZodType {
       return z.boolean('must be true or false').exactOptional();
     case 'choice':
       return oneOf(Object.keys(setting.choices) as [string, ...string[]]);
-    case 'fraction':
-      return z.number(FRACTION).check(
+    case 'fraction': {
+      const schema = z.number(FRACTION).check(
         z.gte(0, FRACTION),
         z.lte(1, FRACTION),
         z.refine((value) => Math.round(value * 1000) / 1000 === value, FRACTION),
       );
+      return setting.isNullable ? schema.nullable() : schema;
+    }
     case 'duration':
     case 'count':
     case 'size': {

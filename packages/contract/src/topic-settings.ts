@@ -407,6 +407,52 @@ export const TOPIC_SETTINGS = {
     help: 'Delay for new jobs that set none, e.g. 30s',
     description: 'Delay for new messages that set neither `delayMs` nor `deliverAt`.',
   },
+  'alerts.maxDeadShare': {
+    kind: 'fraction',
+    isNullable: true,
+    default: 0.1,
+    feature: 'alerts',
+    label: 'Max share of dead jobs (%)',
+    flag: '--alert-dead-share',
+    help: 'List a problem when more than this share of recent jobs died, 0 to 1 or "none"',
+    description:
+      'Share of recent jobs that may die or expire before `jobs-dying` is listed, from 0 to 1. `null` turns the rule off.',
+  },
+  'alerts.maxFailedShare': {
+    kind: 'fraction',
+    isNullable: true,
+    default: 0.667,
+    feature: 'alerts',
+    label: 'Max share of failed attempts (%)',
+    flag: '--alert-failed-share',
+    help: 'List a problem when more than this share of the last 20 attempts failed, 0 to 1 or "none"',
+    description:
+      'Share of the last 20 attempts that may fail before `jobs-failing` or `dead-hook-failing` is listed, from 0 to 1. `null` turns the rule off.',
+  },
+  'alerts.maxWaitMs': {
+    kind: 'duration',
+    bounds: [1, DELAY_MS_MAX],
+    isNullable: true,
+    default: 600_000,
+    feature: 'alerts',
+    label: 'Max wait of a ready job',
+    flag: '--alert-wait',
+    help: 'List a problem when a job has been ready for longer than this, or "none"',
+    description:
+      'How long a job may be ready before `backlog-growing` is listed. `null` turns the rule off.',
+  },
+  'alerts.maxSkippedMs': {
+    kind: 'duration',
+    bounds: [1, DELAY_MS_MAX],
+    isNullable: true,
+    default: 3_600_000,
+    feature: 'alerts',
+    label: 'Max time of skipped runs',
+    flag: '--alert-skipped',
+    help: 'List a problem when a schedule has skipped its runs for longer than this, or "none"',
+    description:
+      'How long a schedule that publishes to this topic may skip every run before `schedule-failing` is listed. `null` turns the rule off.',
+  },
   tags: {
     kind: 'tags',
     default: {},

@@ -100,6 +100,7 @@ export const PROBLEM_KINDS = [
   'workers-crashing',
   'jobs-failing',
   'dead-hook-failing',
+  'jobs-dying',
   'schedule-failing',
   'no-worker',
   'job-stuck',
@@ -137,6 +138,14 @@ const clusterProblemSchema = object({
       waitsFor: anyString.exactOptional(),
     }).exactOptional(),
     'Filter that selects the affected jobs.',
+  ],
+  threshold: [
+    object({
+      setting: [anyString, 'Path of the setting of `topic`, such as `alerts.maxDeadShare`.'],
+      limit: [z.number(), 'Value of that setting.'],
+      value: [z.number(), 'Measured value, in the unit of the setting.'],
+    }).exactOptional(),
+    'Threshold that was exceeded, if the rule has one that you can change.',
   ],
   topic: anyString.exactOptional(),
   name: [anyString.exactOptional(), 'The `name` attribute of the jobs, if only that name fails.'],

@@ -49,6 +49,7 @@ const commonFields = {
 
 const retentionFields = settingFields('retention');
 const deadRetentionFields = settingFields('deadRetention');
+const alertFields = settingFields('alerts');
 const limitFields = settingFields('limits');
 const keyLimitFields = {
   ...settingFields('keys.concurrency'),
@@ -72,6 +73,7 @@ const DEAD_LETTER_TO =
   'Dead-letter topic for messages that run out of attempts or are rejected. If that topic is missing, paused or full, they stay here as dead letters.';
 const COPY_DEAD_TO =
   'Topic that gets a copy of each new dead letter, even if that topic is paused or full. The copy has an `origin`, and the dead letter stays where it is.';
+const ALERTS = 'Thresholds at which the problems of this topic are listed.';
 const TARGET_SCOPES =
   'To set it, a client token also needs the `receive` scope on this topic and the `publish` scope on the target.';
 
@@ -133,6 +135,7 @@ export const topicSettingsSchema = object({
     'Bounds on the dead letters that the topic keeps, where `null` means unlimited. Omitted if the topic keeps all of them.',
   ],
   copyDeadTo: [object({ topic: anyString }).exactOptional(), COPY_DEAD_TO],
+  alerts: [object(alertFields).exactOptional(), `${ALERTS} Omitted below cluster version 23.`],
   ...optionalFields,
 });
 
@@ -188,6 +191,7 @@ export const putTopicBodySchema = partialObject({
     }).nullable(),
     `${COPY_DEAD_TO} ${TARGET_SCOPES}`,
   ],
+  alerts: [partialObject(alertFields), ALERTS],
   ...optionalFields,
 });
 

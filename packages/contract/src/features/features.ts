@@ -197,6 +197,13 @@ export const FEATURES = {
 
   /** A worker can close a sleep or a wait for a signal that has lost a race. */
   closedWaits: 22,
+
+  /** A topic can change the thresholds at which its problems are listed. */
+  alerts: 23,
+  /** A client token can have the `read` scope. */
+  readScope: 23,
+  /** A unique follow-up message reaches a subscriber that has no copy of the job with its ID. */
+  filteredFollowUps: 23,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
