@@ -60,6 +60,9 @@ function parseRetention([min, max]: readonly [number, number]): Parser {
   };
 }
 
+/** A threshold of `null` turns its rule off, and an omitted one has its default. */
+const isThreshold = (path: SettingPath): boolean => path.startsWith('alerts.');
+
 const isKeyword = (value: unknown): boolean => value === 'none' || value === 'default';
 
 /** Lets the keywords pass as text, because Commander would replace a `null` from a parser with an empty string. */
@@ -120,10 +123,11 @@ function describeDefault({ kind, default: value }: TopicSetting): string {
  * @throws {Failure} if the options conflict, or if `--restart-ttl on` has no dead-letter topic to apply to.
  */
 export function buildPatch(options: SettingOptions, before?: Settings): TopicPatch {
-  const patch: TopicPatch = buildSettings(({ path, kind, flag }) => {
+  const patch: TopicPatch = buildSettings(({ path, kind, flag, default: preset }) => {
     if (flag === null || kind === 'rate' || path.startsWith('keys.')) return undefined;
     const given = fieldAt(options, new Option(flag).attributeName());
     if (kind === 'switch') return given && (given === 'on' || null);
+    if (isThreshold(path) && given === 'default') return preset;
     return kind !== 'choice' && isKeyword(given) ? null : given;
   });
   return defined({
@@ -198,7 +202,12 @@ function describeSetting({ path, kind, flag }: TopicSetting, settings: Settings)
     ]);
   }
   const name = flag.slice(2).replaceAll('-', ' ').replace('dead letter', 'dead-letter');
-  return [[name, formatValue(kind, fieldAt(settings, path))]];
+  return [[name, formatValue(kind, readSetting(settings, path))]];
+}
+
+function readSetting(settings: Settings, path: SettingPath): unknown {
+  const value = fieldAt(settings, path);
+  return value === undefined && isThreshold(path) ? TOPIC_SETTINGS[path].default : value;
 }
 
 /** The settings that every topic shows. The others follow them, and only if they differ from their defaults. */
@@ -210,7 +219,7 @@ const isLimit = ({ path, feature }: TopicSetting): boolean =>
 
 const describeCustom = (list: readonly TopicSetting[], settings: Settings): Facts =>
   list
-    .filter((each) => fieldAt(settings, each.path) !== each.default)
+    .filter((each) => readSetting(settings, each.path) !== each.default)
     .flatMap((each) => describeSetting(each, settings))
     .filter(([, text]) => text !== undefined);
 

@@ -135,7 +135,10 @@ export const topicSettingsSchema = object({
     'Bounds on the dead letters that the topic keeps, where `null` means unlimited. Omitted if the topic keeps all of them.',
   ],
   copyDeadTo: [object({ topic: anyString }).exactOptional(), COPY_DEAD_TO],
-  alerts: [object(alertFields).exactOptional(), `${ALERTS} Omitted below cluster version 23.`],
+  alerts: [
+    object(alertFields).exactOptional(),
+    `${ALERTS} Omitted while all of them have their defaults.`,
+  ],
   ...optionalFields,
 });
 

@@ -86,7 +86,30 @@ export interface TopicSettings {
   readonly deadRetention?: DeadRetention;
   /** If set, each death also adds a copy of the message to another topic. */
   readonly copyDeadTo?: { readonly topic: string };
+  /** If set, replaces the default thresholds of the problem list. The queue only stores them. */
+  readonly alerts?: Alerts;
 }
+
+/** Shares range from 0 to 1, and durations from 1 to `DELAY_MS_MAX`. `null` turns a rule off. */
+interface Alerts {
+  readonly maxDeadShare: number | null;
+  readonly maxFailedShare: number | null;
+  readonly maxWaitMs: number | null;
+  readonly maxSkippedMs: number | null;
+}
+
+const orNull = (layout: Layout<number>): Layout<number | null> => ({
+  write: (to, value) => maybe(layout).write(to, value ?? undefined),
+  read: (from) => maybe(layout).read(from) ?? null,
+});
+
+/** A share has the same range and precision as jitter. */
+const ALERTS = struct<Alerts>({
+  maxDeadShare: orNull(JITTER),
+  maxFailedShare: orNull(JITTER),
+  maxWaitMs: orNull(u64Within(1, DELAY_MS_MAX)),
+  maxSkippedMs: orNull(u64Within(1, DELAY_MS_MAX)),
+});
 
 /** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
 export interface Retention {
@@ -219,6 +242,7 @@ const OPTIONAL_SETTINGS = {
   copyDeadTo: { bit: 19, feature: 'deadCopies', get: (s) => s.copyDeadTo },
   holdsKeys: { bit: 20, feature: 'heldKeys', get: (s) => s.keys?.holdWhileWaiting },
   keysByPriority: { bit: 21, feature: 'keyPriorities', get: (s) => s.keys?.byPriority },
+  alerts: { bit: 22, feature: 'alerts', get: (s) => s.alerts },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -247,8 +271,11 @@ export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
     ({ feature }) => feature === 'deliveryLimits' || feature === 'subscriptions',
   );
 
-/** Returns whether a topic with these settings keeps job counters. Every setting that is as new as jobs turns them on. */
-export const hasJobSettings = (settings: TopicSettings): boolean =>
+/**
+ * Returns whether a topic with these settings keeps job counters. Every setting that is as new as
+ * jobs turns them on, except for `alerts`, which must not slow a plain topic down.
+ */
+export const hasJobSettings = ({ alerts: _alerts, ...settings }: TopicSettings): boolean =>
   has(FEATURES[settingsFeature(settings)], 'jobs');
 
 /**
@@ -290,7 +317,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
  *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
  *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] | [`DEAD_RETENTION`] |
- *     | [field topic for copies of dead letters] |
+ *     | [field topic for copies of dead letters] | [`ALERTS`] |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -318,6 +345,7 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   if (settings.maxCrashes !== undefined) to.u32(settings.maxCrashes);
   if (settings.deadRetention !== undefined) DEAD_RETENTION.write(to, settings.deadRetention);
   if (settings.copyDeadTo !== undefined) TOPIC_NAME.write(to, settings.copyDeadTo.topic);
+  if (settings.alerts !== undefined) ALERTS.write(to, settings.alerts);
 }
 
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
@@ -370,6 +398,7 @@ function readSettings(reader: ByteReader): TopicSettings {
     ...(isSet('maxCrashes') && { maxCrashes: reader.u32Within(1, FAILURES_MAX) }),
     ...(isSet('deadRetention') && { deadRetention: DEAD_RETENTION.read(reader) }),
     ...(isSet('copyDeadTo') && { copyDeadTo: { topic: TOPIC_NAME.read(reader) } }),
+    ...(isSet('alerts') && { alerts: ALERTS.read(reader) }),
   };
   if (flagsOf(settings) !== flags || findPriorityConflict(settings) !== undefined) reader.fail();
   return settings;

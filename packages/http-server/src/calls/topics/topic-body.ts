@@ -44,6 +44,7 @@ import {
 import type { ServingNode } from '../../node/serving-node.ts';
 import { sizesOf } from '../../json/topic-sizes.ts';
 import { maxFailuresBody, maxFailuresOf } from '../../json/retry-fields.ts';
+import { parseAlerts } from './topic-alerts.ts';
 import { limitsBody, parseLimits, withoutDefaultBurst } from './topic-limits.ts';
 
 type Consistency = V1ParameterValue<'consistency'>;
@@ -211,6 +212,7 @@ function settingsBody(settings: TopicSettings): TopicSettingsBody {
     ...limitsBody(settings, (rate) => rate),
     ...(settings.retention && { retention: retentionBody(settings.retention) }),
     ...(settings.deadRetention && { deadRetention: deadRetentionBody(settings.deadRetention) }),
+    ...(settings.alerts && { alerts: settings.alerts }),
     ...optionalSettings(settings),
     ...tagsBody(settings),
   };
@@ -318,6 +320,7 @@ export function settingsOf(
     ...parseLimits(body),
     ...(body.retention && { retention: parseRetention(body.retention) }),
     ...(body.deadRetention && { deadRetention: parseDeadRetention(body.deadRetention) }),
+    ...parseAlerts(body),
     ...optionalSettings(body),
     ...tags,
   };
@@ -338,10 +341,11 @@ export function replacedSettings(
     given.keys?.holdWhileWaiting,
     given.keys?.byPriority,
     given.copyDeadTo,
+    given.alerts,
   ];
   if (named.some((value) => value !== undefined)) return settingsOf(body, before);
   const current = settingsBody(before);
-  const { maxCrashes, deadRetention, backoff } = current;
+  const { maxCrashes, deadRetention, alerts, backoff } = current;
   // An earlier export omits the default cap even where that omission lifts the cap today.
   const hasOmittedCap =
     given.backoff?.initialMs === backoff.maxMs &&
@@ -351,6 +355,7 @@ export function replacedSettings(
       ...body,
       ...(maxCrashes !== undefined && { maxCrashes }),
       ...(deadRetention && { deadRetention }),
+      ...(alerts && { alerts }),
       ...(before.keys?.holdWhileWaiting && { keys: { ...body.keys, holdWhileWaiting: true } }),
       ...(before.keys?.byPriority && { keys: { ...body.keys, byPriority: true } }),
       ...(hasOmittedCap && { backoff: { maxMs: backoff.maxMs, ...body.backoff } }),
@@ -394,7 +399,9 @@ function mergePatch(target: unknown, patch: unknown, path: readonly string[]): u
   if (path.length === DEPTH_MAX || !isObject(patch)) return patch;
   const merged = new Map(isObject(target) ? Object.entries(target) : []);
   for (const [name, value] of Object.entries(patch)) {
-    if (value === null && !isKeyLimit(path, name)) merged.delete(name);
+    // A threshold of `null` turns its rule off.
+    const keepsNull = path[0] === 'alerts' || isKeyLimit(path, name);
+    if (value === null && !keepsNull) merged.delete(name);
     else merged.set(name, mergePatch(merged.get(name), value, [...path, name]));
   }
   return Object.fromEntries(merged);

@@ -43,7 +43,7 @@ class TopicSettings(TypedDict, total=False):
     """Settings of a new topic. `None` selects the default.
 
     See docs/reference/settings-and-limits.md#topic-settings for their meanings. The target of
-    `dead_letter_to` or `copy_dead_to` must already exist.
+    `dead_letter_to` or `copy_dead_to` must already exist. `"unlimited"` turns an alert off.
     """
 
     lease: Duration | None
@@ -79,6 +79,10 @@ class TopicSettings(TypedDict, total=False):
     key_hold_while_waiting: bool | None
     key_by_priority: bool | None
     on_copied: Literal["keep", "remove", "remove-all"] | None
+    alert_max_dead_share: float | Literal["unlimited"] | None
+    alert_max_failed_share: float | Literal["unlimited"] | None
+    alert_max_wait: Duration | Literal["unlimited"] | None
+    alert_max_skipped: Duration | Literal["unlimited"] | None
     tags: Mapping[str, str] | None
 
 
@@ -95,6 +99,10 @@ class TopicInfo:
 
 def _to_limit(limit: object) -> object:
     return None if limit == "unlimited" else limit
+
+
+def _to_time_limit(limit: Duration | Literal["unlimited"]) -> int | None:
+    return None if limit == "unlimited" else to_ms(limit)
 
 
 def _to_rate(rate: object) -> Json | None:
@@ -146,6 +154,10 @@ _FIELDS: Fields = {
     "key_hold_while_waiting": ("keys.holdWhileWaiting", None),
     "key_by_priority": ("keys.byPriority", None),
     "on_copied": ("onCopied", None),
+    "alert_max_dead_share": ("alerts.maxDeadShare", _to_limit),
+    "alert_max_failed_share": ("alerts.maxFailedShare", _to_limit),
+    "alert_max_wait": ("alerts.maxWaitMs", _to_time_limit),
+    "alert_max_skipped": ("alerts.maxSkippedMs", _to_time_limit),
     "tags": ("tags", dict),
 }
 

@@ -1,0 +1,25 @@
+import { isDeepStrictEqual } from 'node:util';
+import { type PutTopicBody, TOPIC_SETTINGS } from '@rrmq/contract';
+import type { TopicSettings } from '@rrmq/queue';
+
+type Alerts = NonNullable<TopicSettings['alerts']>;
+
+const DEFAULT_ALERTS: Alerts = {
+  maxDeadShare: TOPIC_SETTINGS['alerts.maxDeadShare'].default,
+  maxFailedShare: TOPIC_SETTINGS['alerts.maxFailedShare'].default,
+  maxWaitMs: TOPIC_SETTINGS['alerts.maxWaitMs'].default,
+  maxSkippedMs: TOPIC_SETTINGS['alerts.maxSkippedMs'].default,
+};
+
+/** Returns the thresholds that apply to a topic. */
+export const getAlerts = (settings: TopicSettings | undefined): Alerts =>
+  settings?.alerts ?? DEFAULT_ALERTS;
+
+/**
+ * Returns the thresholds of a request, unless they are the defaults. Those are neither stored nor
+ * shown, because the `rrmq apply` of an earlier release refuses a topic with an unknown setting.
+ */
+export function parseAlerts(body: PutTopicBody): Pick<TopicSettings, 'alerts'> {
+  const alerts = { ...DEFAULT_ALERTS, ...body.alerts };
+  return isDeepStrictEqual(alerts, DEFAULT_ALERTS) ? {} : { alerts };
+}
