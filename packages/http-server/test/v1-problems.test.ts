@@ -8,6 +8,7 @@ import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
 
 const STEP_MS = 5000;
 const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
 const DOWN = 'Error: connect ECONNREFUSED';
 const SLOW_RETRIES = { backoff: { initialMs: 600_000, maxMs: 600_000 } };
 
@@ -131,6 +132,8 @@ interface Outage {
   /** What the application keeps doing during the outage. */
   readonly meanwhile?: Act;
   readonly problem: Partial<ClusterProblem>;
+  /** Whether `jobs-dying` is listed after that problem. */
+  readonly isDying?: true;
   /** Runs after the action that the problem recommends. By default, workers process the ready jobs. */
   readonly fix?: Act;
 }
@@ -143,7 +146,9 @@ const OUTAGES: readonly Outage[] = [
     problem: {
       kind: 'jobs-failing',
       severity: 'critical',
-      summary: 'Jobs are failing in topic "orders", which has 50 retrying jobs.',
+      summary:
+        'Jobs are failing in topic "orders": 20 of the last 20 attempts failed; the limit is 66.7%.',
+      threshold: { setting: 'alerts.maxFailedShare', limit: 0.667, value: 1 },
       error: DOWN,
       jobs: { topic: 'orders', state: 'retrying' },
       action: 'run-now',
@@ -164,30 +169,34 @@ const OUTAGES: readonly Outage[] = [
   },
   {
     title: 'all jobs dying',
+    isDying: true,
     settings: { maxFailures: 1 },
     start: (t) => publish(t, 5).then(() => failAll(t)),
     problem: { kind: 'jobs-failing', error: DOWN, action: 'redrive' },
   },
   {
     title: 'all jobs moving to a dead-letter topic',
+    isDying: true,
     settings: { maxFailures: 1, deadLetterTo: { topic: 'failed' } },
     start: (t) => publish(t, 5).then(() => failAll(t)),
     problem: { kind: 'jobs-failing', topic: 'orders', error: DOWN, action: 'redrive' },
   },
   {
     title: 'all jobs dying in a topic that keeps no dead letters',
+    isDying: true,
     settings: { maxFailures: 1, deadRetention: { maxMessages: 0 } },
     start: (t) => publish(t, 5).then(() => failAll(t)),
     problem: { kind: 'jobs-failing', severity: 'critical', error: DOWN },
-    fix: (t) => publish(t, 1).then(() => work(t)),
+    fix: (t) => publish(t, 10).then(() => work(t)),
   },
   {
     title: 'all jobs moving to a dead-letter topic that a worker drains',
+    isDying: true,
     settings: { maxFailures: 1, deadLetterTo: { topic: 'failed' } },
     start: (t) => publish(t, 5).then(() => failAll(t)),
     meanwhile: (t) => work(t, undefined, 'failed'),
     problem: { kind: 'jobs-failing', topic: 'orders', error: DOWN },
-    fix: (t) => publish(t, 1).then(() => work(t)),
+    fix: (t) => publish(t, 10).then(() => work(t)),
   },
   {
     title: 'failing jobs that an operator then deletes',
@@ -198,6 +207,7 @@ const OUTAGES: readonly Outage[] = [
   },
   {
     title: 'dead letters that an operator then purges',
+    isDying: true,
     settings: { maxFailures: 1 },
     start: (t) => publish(t, 5).then(() => failAll(t)),
     problem: { kind: 'jobs-failing' },
@@ -214,7 +224,8 @@ const OUTAGES: readonly Outage[] = [
     },
     problem: {
       kind: 'jobs-failing',
-      summary: 'Jobs named "invoice" are failing in topic "orders".',
+      summary:
+        'Jobs named "invoice" are failing in topic "orders": 12 of the last 12 attempts failed; the limit is 66.7%.',
       name: 'invoice',
       error: DOWN,
       jobs: { topic: 'orders', state: 'retrying', attribute: 'name=invoice' },
@@ -230,6 +241,7 @@ const OUTAGES: readonly Outage[] = [
         await t.record(token, [{ ...step, retryInMs: 70_000 }], { suspend: true });
     },
     problem: { kind: 'jobs-failing', name: 'checkout', error: 'no truck' },
+    fix: completeCharges,
   },
   {
     title: 'a step failing after other steps have succeeded',
@@ -240,7 +252,8 @@ const OUTAGES: readonly Outage[] = [
     },
     problem: {
       kind: 'jobs-failing',
-      summary: 'Jobs are failing at step "charge" in topic "orders".',
+      summary:
+        'Jobs are failing at step "charge" in topic "orders": 20 of the last 20 attempts failed; the limit is 66.7%.',
       jobs: { topic: 'orders', state: 'step-retrying', waitsFor: 'charge' },
       command: 'rrmq jobs run-now orders --state step-retrying --waits-for charge',
     },
@@ -253,6 +266,7 @@ const OUTAGES: readonly Outage[] = [
       await suspendAll(t, (id) => [RUN, charge({ name: `charge-${id}`, retryInMs: 600_000 })]);
     },
     problem: { kind: 'jobs-failing', jobs: { topic: 'orders', state: 'step-retrying' } },
+    fix: (t) => suspendAll(t, (id) => [{ name: `charge-${id}`, kind: 'run', result: 1 }, SIGNAL]),
   },
   {
     title: 'durable jobs that all fail after a sleep',
@@ -263,7 +277,7 @@ const OUTAGES: readonly Outage[] = [
       await publish(t, 2);
       await suspendAll(t, () => [SLEEP]);
     },
-    problem: { kind: 'jobs-failing', error: DOWN, action: 'redrive' },
+    problem: { kind: 'jobs-dying', severity: 'critical', error: DOWN, action: 'redrive' },
   },
   {
     title: 'a dying schedule',
@@ -350,7 +364,7 @@ const OUTAGES: readonly Outage[] = [
   {
     title: 'a failing onDead',
     settings: { maxFailures: 1, copyDeadTo: { topic: 'failed' } },
-    start: (t) => publish(t, 1).then(() => failAll(t)),
+    start: (t) => publish(t, 50).then(() => work(t, (_, index) => index < 3)),
     meanwhile: (t) => failAll(t, 'failed'),
     problem: {
       kind: 'dead-hook-failing',
@@ -358,7 +372,7 @@ const OUTAGES: readonly Outage[] = [
       summary: expect.stringContaining('The onDead hook of topic "orders"') as never,
       error: DOWN,
     },
-    fix: (t) => work(t, undefined, 'failed'),
+    fix: (t) => work(t, undefined, 'failed').then(() => t.advance(3 * MINUTE_MS)),
   },
   {
     title: 'a low disk',
@@ -383,7 +397,7 @@ const OUTAGES: readonly Outage[] = [
   },
   {
     title: 'a slow disk, but not the jobs that time out because of it',
-    settings: { maxFailures: 1 },
+    settings: SLOW_RETRIES,
     start: setGauges({ syncMsMax: 1500, slowSyncMs: 4500 }),
     meanwhile: (t) => publish(t, 5).then(() => failAll(t)),
     problem: {
@@ -414,9 +428,10 @@ describe('the list of problems', () => {
     expect(await listProblems(t)).toEqual([]);
     await start(t);
     const [previous, last = []] = (await observe(t, MINUTE_MS, meanwhile)).slice(-2);
-    expect(last).toEqual([expect.objectContaining(problem)]);
+    const dying = outage.isDying ? [{ kind: 'jobs-dying', severity: 'critical', error: DOWN }] : [];
+    expect(last).toEqual([problem, ...dying].map((each) => expect.objectContaining(each)));
+    expect(previous).toMatchObject(last.map(({ id, since }) => ({ id, since })));
     for (const found of last) {
-      expect(previous).toMatchObject([{ id: found.id, since: found.since }]);
       expect(found.since >= startedAt).toBe(true);
       const topic = found.topic === undefined ? '' : `,topic="${found.topic}"`;
       expect((await t.node.call('GET', '/metrics')).text).toContain(
@@ -580,7 +595,7 @@ describe('the list of problems', () => {
     expect(await listProblems(t)).toMatchObject([{ kind: 'no-worker' }]);
   });
 
-  it('keeps a problem of an unchanged topic, until its dead letters are 15 minutes old', async () => {
+  it('keeps the failures of an unchanged topic for 15 minutes, and its deaths for a day', async () => {
     await using t = await JobCalls.start({ maxFailures: 1 });
     await publish(t, 5).then(() => failAll(t));
     const counts = [];
@@ -588,11 +603,15 @@ describe('the list of problems', () => {
       await t.advance(MINUTE_MS);
       counts.push((await listProblems(t)).length);
     }
-    expect(counts.join('')).toMatch(/^1{14,16}0+$/);
+    expect(counts.join('')).toMatch(/^2{14,16}1+$/);
+    await t.advance(23 * HOUR_MS);
+    expect(await listProblems(t)).toMatchObject([{ kind: 'jobs-dying' }]);
+    await t.advance(HOUR_MS);
+    expect(await listProblems(t)).toEqual([]);
   });
 
   it('shows a backlog that keeps growing', async () => {
-    await using t = await JobCalls.start();
+    await using t = await JobCalls.start({ alerts: { maxWaitMs: MINUTE_MS } });
     const lists = await observe(t, 100_000, () => publish(t, 5).then(() => t.complete(1)));
     expect(lists.at(-1)).toMatchObject([{ kind: 'backlog-growing' }]);
   });
@@ -655,7 +674,7 @@ describe('the list of problems', () => {
     await setGauges({ hasRoom: false, slowSyncMs: 5000 })(t);
     await t.advance(STEP_MS);
     const kinds = async (head?: object) => (await listProblems(t, head)).map(({ kind }) => kind);
-    expect(await kinds()).toEqual(['disk-full', 'disk-slow', 'jobs-failing']);
+    expect(await kinds()).toEqual(['disk-full', 'disk-slow', 'jobs-failing', 'jobs-dying']);
     expect(await kinds({ 'User-Agent': 'rrmq-client/4' })).not.toContain('disk-slow');
   });
 
@@ -711,6 +730,257 @@ describe('the list of problems', () => {
     await listProblems(t);
     expect(stats).not.toHaveBeenCalled();
     expect(group.machine.appliedIndex).toBe(appliedIndex);
+  });
+});
+
+/** Lets time pass, and returns the problems of one kind. */
+async function listAfter(
+  t: JobCalls,
+  kind: ClusterProblem['kind'],
+  ms = 15_000,
+): Promise<ClusterProblem[]> {
+  await t.advance(ms);
+  return (await listProblems(t)).filter((problem) => problem.kind === kind);
+}
+
+const setAlerts = (t: JobCalls, alerts: object | null) =>
+  t.ok('PATCH', 'topics/orders', { alerts });
+
+describe('the setting alerts', () => {
+  it('is merged, turns a rule off with null, and is omitted while it has its defaults', async () => {
+    await using t = await JobCalls.start({ alerts: { maxDeadShare: 0 } });
+    const alerts = {
+      maxDeadShare: 0,
+      maxFailedShare: 0.667,
+      maxWaitMs: null,
+      maxSkippedMs: HOUR_MS,
+    };
+    expect(await setAlerts(t, { maxWaitMs: null })).toMatchObject({ settings: { alerts } });
+    const byEarlierCli = await t.ok('PUT', 'topics/orders', {}, { 'User-Agent': 'rrmq-client/2' });
+    expect(byEarlierCli).toMatchObject({ settings: { alerts } });
+    expect(await setAlerts(t, null)).not.toHaveProperty('settings.alerts');
+  });
+
+  it.each([{ maxDeadShare: 10 }, { maxWaitMs: 0 }, { maxWait: null }])(
+    'rejects %j',
+    async (alerts) => {
+      await using t = await JobCalls.start();
+      expect(await t.send('PATCH', 'topics/orders', { alerts })).toMatchObject({
+        code: 'invalid-body',
+      });
+    },
+  );
+});
+
+describe('jobs-dying', () => {
+  const run = (t: JobCalls, died: number, jobs: number) =>
+    publish(t, jobs).then(() => work(t, (_, index) => index < died));
+  const counts = async (t: JobCalls) =>
+    (await listAfter(t, 'jobs-dying'))[0]?.summary.split(' jobs')[0];
+  const PARKS = { deadLetterTo: { topic: 'failed' } };
+
+  it.each([
+    [2, 2, 0.1, undefined],
+    [10, 100, 0.1, undefined],
+    [11, 100, 0.1, 'warning'],
+    [50, 100, 0.1, 'critical'],
+    [3, 200, 0, 'warning'],
+    [50, 100, 0.5, undefined],
+    [9, 9, null, undefined],
+  ])('with %i of %i jobs and the limit %s is %s', async (died, jobs, maxDeadShare, severity) => {
+    await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxDeadShare } });
+    await run(t, died, jobs);
+    expect((await listAfter(t, 'jobs-dying'))[0]?.severity).toBe(severity);
+  });
+
+  it('counts five minutes of jobs, or the last 100 if those are more', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await run(t, 150, 150).then(() => run(t, 0, 50));
+    await t.advance(HOUR_MS);
+    expect(await counts(t)).toBe('150 of the last 200');
+    await run(t, 0, 1);
+    expect(await counts(t)).toBe('49 of the last 100');
+  });
+
+  it('counts a job once, however often it has waited', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await publish(t, 4);
+    for (const name of ['a', 'b', 'c']) {
+      await suspendAll(t, () => [{ ...SLEEP, name, sleepMs: 1000 }]);
+      await t.advance(1000);
+    }
+    await work(t, (_, index) => index < 3);
+    expect(await counts(t)).toBe('3 of the last 4');
+  });
+
+  it.each([
+    { ttlMs: 1000 },
+    { ttlMs: 1000, onExpiry: 'discard' },
+    { limits: { maxMessages: 5, overflow: 'dead-letter' } },
+  ])('counts jobs that never ran (%j), except in a topic that only fans out', async (settings) => {
+    await using t = await JobCalls.start(settings);
+    await t.ok('PUT', 'topics/events', settings);
+    await t.ok('PUT', 'topics/mails/subscriptions/events', {});
+    for (const topic of ['orders', 'orders', 'events', 'events']) await publish(t, 5, {}, topic);
+    await t.advance(1000);
+    expect(await listAfter(t, 'jobs-dying')).toMatchObject([{ topic: 'orders' }]);
+  });
+
+  it.each([{ deadRetention: { maxAgeMs: 1000 } }, PARKS])(
+    'outlasts retention until a purge (%j)',
+    async (settings) => {
+      await using t = await JobCalls.start({ maxFailures: 1, ...settings });
+      await t.ok('PATCH', 'topics/failed', { ttlMs: 1000, onExpiry: 'discard' });
+      await run(t, 5, 10);
+      await t.advance(2000);
+      expect(await listAfter(t, 'jobs-dying')).toMatchObject([{ topic: 'orders' }]);
+      await t.ok('POST', 'topics/orders/purge', { state: 'dead' });
+      expect(await counts(t)).toBeUndefined();
+    },
+  );
+
+  it.each([{}, PARKS, { deadRetention: { maxMessages: 2 } }])(
+    'stops counting the jobs that an operator deletes or redrives (%j)',
+    async (settings) => {
+      await using t = await JobCalls.start({ maxFailures: 1, ...settings });
+      await run(t, 10, 10);
+      await t.advance(HOUR_MS);
+      await t.ok(
+        'DELETE',
+        settings === PARKS ? 'topics/failed/messages/3-10' : 'topics/orders/messages/1-10',
+      );
+      expect(await counts(t)).toBe('9 of the last 9');
+      await t.ok('POST', 'topics/orders/bulk', { action: 'redrive', state: 'dead' });
+      expect(await counts(t)).toBeUndefined();
+    },
+  );
+
+  it('survives a failover, and is jobs-failing to a released SDK', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await run(t, 5, 10);
+    await using next = await failOver(t);
+    expect(await counts(next)).toBe('5 of the last 10');
+    const released = { 'User-Agent': 'rrmq-client/4', Prefer: 'problems=all' };
+    expect(await listProblems(next, released)).toMatchObject([{ kind: 'jobs-failing' }]);
+  });
+});
+
+describe('jobs-failing', () => {
+  it('follows the threshold of its topic, and lasts while a retry waits', async () => {
+    await using t = await JobCalls.start({ backoff: { initialMs: 2 * HOUR_MS } });
+    await publish(t, 200).then(() => work(t, (_, index) => index < 50));
+    expect(await listAfter(t, 'jobs-failing')).toEqual([]);
+    await setAlerts(t, { maxFailedShare: 0.2 });
+    expect(await listAfter(t, 'jobs-failing', HOUR_MS)).toMatchObject([
+      { threshold: { limit: 0.2, value: 0.25 } },
+    ]);
+    await setAlerts(t, { maxFailedShare: null });
+    expect(await listAfter(t, 'jobs-failing')).toEqual([]);
+  });
+
+  it('ignores two jobs that fail again and again', async () => {
+    await using t = await JobCalls.start();
+    await publish(t, 2);
+    expect((await observe(t, MINUTE_MS, failAll)).flat()).toEqual([]);
+  });
+
+  it.each<[string, object[], 'ack' | 'nack', number]>([
+    ['escapes', [{}], 'nack', 1],
+    ['escapes after a cleanup', [{}, { caught: true }, { caught: false }], 'nack', 1],
+    ['is caught at once, as in a race', [{ caught: true }], 'nack', 0],
+    ['is caught later', [{}, { caught: true }], 'nack', 0],
+    ['is caught by a handler that returns', [{}], 'ack', 0],
+    ['is caught after its retries', [{ retryInMs: 0 }, { exhausted: true }], 'ack', 0],
+  ])(
+    'counts a step failure only if the handler does not catch it: one that %s',
+    async (_, updates, action, count) => {
+      await using t = await JobCalls.start(SLOW_RETRIES);
+      await publish(t, 20).then(() => work(t));
+      await publish(t, 4);
+      for (const { token } of await receive(t)) {
+        for (const update of updates)
+          expect(await t.record(token, [charge(update)])).not.toHaveProperty('code');
+        await t.settle(action, token);
+      }
+      expect(await listAfter(t, 'jobs-failing')).toHaveLength(count);
+    },
+  );
+
+  it('keeps a failing name among many names that never recur', async () => {
+    await using t = await JobCalls.start(SLOW_RETRIES);
+    await publish(t, 3, named('invoice')).then(() => failAll(t));
+    const messages = Array.from({ length: 400 }, (_, body) => ({ body, ...named(`n${body}`) }));
+    await t.ok('POST', 'topics/orders/messages', { messages });
+    await failAll(t).then(() => failAll(t));
+    await publish(t, 20).then(() => work(t));
+    expect(await listAfter(t, 'jobs-failing')).toMatchObject([{ name: 'invoice' }]);
+  });
+});
+
+describe('backlog-growing', () => {
+  const rate = { limit: 1, periodMs: HOUR_MS };
+
+  it.each([
+    [{ keys: { concurrency: 3 } }, '2 ready jobs and 1 job in flight'],
+    [{ keys: { concurrency: 3 }, concurrency: 1 }, 'limit of 1 job in flight'],
+    [{ keys: { concurrency: 3 }, rate }, "topic's rate limit of 1/1h"],
+    [{ keys: { concurrency: 3, rate } }, 'Key "acme" is at its rate limit'],
+    [{}, 'Key "acme" runs only 1 job at a time'],
+  ])('names what holds the job with %j', async (settings, text) => {
+    await using t = await JobCalls.start({ leaseMs: HOUR_MS, ...settings });
+    await publish(t, 3, { key: 'acme' });
+    await new TopicCalls(t.node, 'orders').receive({ max: 1 });
+    expect(await listAfter(t, 'backlog-growing', 10 * MINUTE_MS)).toEqual([]);
+    expect(await listAfter(t, 'backlog-growing')).toMatchObject([
+      { severity: 'warning', messageId: '1-2', summary: expect.stringContaining(text) },
+    ]);
+    const writer = await bearerOf(t.node, 'publish:orders');
+    expect(JSON.stringify(await listProblems(t, writer))).not.toContain('acme');
+    await setAlerts(t, { maxWaitMs: null });
+    expect(await listAfter(t, 'backlog-growing')).toEqual([]);
+  });
+
+  it('counts neither a delay nor a sleep, even after a restart', async () => {
+    await using t = await JobCalls.start();
+    await publish(t, 1).then(() => suspendAll(t, () => [{ ...SLEEP, sleepMs: HOUR_MS }]));
+    await publish(t, 1, { key: 'acme', delayMs: HOUR_MS });
+    expect(await listAfter(t, 'backlog-growing', HOUR_MS)).toEqual([]);
+    await using next = await restart(t);
+    expect(await listAfter(next, 'backlog-growing', 9 * MINUTE_MS)).toEqual([]);
+    expect(await listAfter(next, 'backlog-growing', 2 * MINUTE_MS)).toHaveLength(1);
+  });
+
+  it('ignores dead-letter topics and topics that only fan out', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1, deadLetterTo: { topic: 'failed' } });
+    await t.ok('PUT', 'topics/orders/subscriptions/mails', {});
+    await publish(t, 1, {}, 'mails').then(() => failAll(t));
+    expect(await listAfter(t, 'backlog-growing', HOUR_MS)).toEqual([]);
+  });
+});
+
+describe('a schedule that skips its runs', () => {
+  it.each([
+    [24 * HOUR_MS, 3],
+    [5 * MINUTE_MS, 14],
+  ])('every %i ms is listed after %i of them, until it runs again', async (everyMs, skips) => {
+    await using t = await JobCalls.start();
+    await t.ok('PUT', 'schedules/tick', { topic: 'orders', everyMs, overlap: 'skip' });
+    const tick = async () => {
+      await t.advance(everyMs);
+      const { group } = t.node;
+      const times = { dueAt: group.nowMs, nextAt: group.nowMs + everyMs };
+      const due = [{ name: 'tick', version: 1, isMissed: false, ...times }];
+      await group.run({ kind: 'advance-schedules', due });
+      return listAfter(t, 'schedule-failing', 0);
+    };
+    for (let run = 0; run < skips; run += 1) expect(await tick()).toEqual([]);
+    const threshold = { limit: HOUR_MS, value: (skips - 1) * everyMs };
+    expect(await tick()).toMatchObject([{ severity: 'warning', messageId: '1-1', threshold }]);
+    await setAlerts(t, { maxSkippedMs: null });
+    expect(await tick()).toEqual([]);
+    await setAlerts(t, null);
+    await work(t);
+    expect(await tick()).toEqual([]);
   });
 });
 

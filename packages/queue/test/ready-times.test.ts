@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import type { PeekedMessage, QueueResult } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { RETURN_TIMES_MAX, SEARCH_READS_MAX } from '../src/state/messages/ready-times.ts';
+import {
+  RETURN_TIMES_MAX,
+  RETURN_TIMES_RESERVED,
+  SEARCH_READS_MAX,
+} from '../src/state/messages/ready-times.ts';
 import { type Step, newMemory, runStep } from './support/history.ts';
 import { Life } from './support/life.ts';
 import { type MachineTarget, openMachineTarget } from './support/machine-target.ts';
@@ -101,14 +105,22 @@ describe('the time at which the oldest ready message became ready', () => {
     expect(oldest()).toBe(t.at);
   });
 
-  it('is the publish time after a restart', async () => {
+  it('is still the publish time of a plain message after a restart', async () => {
     const { life, t, oldest } = await start();
     const publishedAt = t.at;
-    t.publish({ text: 'due', delayMs: 1000 }, { text: 'tomorrow', delayMs: 86_400_000 });
+    t.publish('first');
+    t.pass(1000).publish('second');
+    await life.meet('reopen');
+    expect(oldest()).toBe(publishedAt);
+  });
+
+  it.each([{}, { key: 'k' }])('does not include a delay after a restart (%j)', async (fields) => {
+    const { life, t, oldest } = await start();
+    t.publish({ text: 'due', delayMs: 1000, ...fields }, { text: 'tomorrow', delayMs: 86_400_000 });
     t.pass(1000).advance();
     expect(oldest()).toBe(t.at);
     await life.meet('reopen');
-    expect(oldest()).toBe(publishedAt);
+    expect(oldest()).toBe(t.at);
     expect(t.receive()).toEqual(['due']);
     expect(oldest()).toBeUndefined();
   });
@@ -122,19 +134,22 @@ describe('the time at which the oldest ready message became ready', () => {
     expect([oldest(), oldest(), oldest(), oldest()]).toEqual([undefined, undefined, t.at, t.at]);
   });
 
-  it('counts from the start of the backlog while too many times are tracked', async () => {
+  it('does not include a delay while too many times are tracked', async () => {
     const { t, oldest } = await start();
     publishMany(t, RETURN_TIMES_MAX, { text: 'm', delayMs: 1000 });
     t.pass(1000);
     while (t.advance() > 0);
     t.create('u');
-    const backlogAt = t.pass(10).at;
-    t.publishTo('u', 'first', { text: 'second', key: 'k', delayMs: 100 });
-    t.pass(100).advance();
-    t.run({ kind: 'pop', topic: 'u' });
-    expect(oldest('u')).toBe(backlogAt);
+    for (let each = 0; each < RETURN_TIMES_RESERVED; each += 1)
+      t.publishTo('u', { text: 'first', delayMs: 10 });
+    t.publishTo('u', { text: 'second', key: 'k', priority: 0, delayMs: 100 });
+    t.pass(10).advance();
+    t.pass(90).advance();
+    expect(oldest('u')).toBe(t.at - 90);
+    for (let each = 0; each < RETURN_TIMES_RESERVED; each += 1) t.run({ kind: 'pop', topic: 'u' });
+    expect(oldest('u')).toBe(t.at);
     t.run({ kind: 'delete-topic', topic: 't' });
-    t.publishTo('u', { text: 'third', delayMs: 100 });
+    t.publishTo('u', { text: 'third', priority: 0, delayMs: 100 });
     t.pass(100).advance();
     t.run({ kind: 'pop', topic: 'u' });
     expect(oldest('u')).toBe(t.at);

@@ -35,6 +35,10 @@ const historyPointSchema = object({
   acked: integer,
   failed: integer,
   deadLettered: integer,
+  failedSteps: [
+    integer.exactOptional(),
+    'Failed runs of step functions, including those that were retried or caught.',
+  ],
   ready: [integer, 'Ready messages. This field and the next three count at the end of the step.'],
   leased: integer,
   delayed: integer,
@@ -110,14 +114,14 @@ export const PROBLEM_KINDS = [
   'backlog-growing',
 ] as const;
 
-const clusterProblemSchema = object({
+export const clusterProblemSchema = object({
   id: [anyString, 'Opaque ID that stays the same while the problem lasts.'],
   kind: [
     z.enum(PROBLEM_KINDS),
     'See [Problems](../operate/monitoring.md#problems). Later releases can add kinds.',
   ],
   severity: z.enum(['critical', 'warning']),
-  summary: [anyString, 'One sentence that says what is failing.'],
+  summary: [anyString, 'What is failing, in one or two sentences.'],
   since: [timeSchema, 'Earliest time at which the problem is known to have existed.'],
   error: [anyString.exactOptional(), 'Root cause of the failures, on one line.'],
   advice: [anyString, 'What would help.'],

@@ -54,6 +54,7 @@ function pop(state: QueueState, topic: Topic): QueueResult {
     unwatchExpiry(state, topic, meta);
     topic.counters.delivered += 1;
     topic.counters.acked += 1;
+    topic.deathCounts.succeed(state.at, sequence, 1);
     if (topic.jobs !== undefined) {
       const ack = { startedAt: state.at, worker: undefined, result: undefined };
       recordCompletion(state, topic, { sequence: meta.sequence, history }, ack);

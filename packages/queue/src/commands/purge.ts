@@ -1,4 +1,5 @@
 import { U64, oneOf, optional } from '../bytes/layout.ts';
+import { dismissDeadLetter, dismissJob, dismissRemoved } from '../lifecycle/attempt-outcomes.ts';
 import { charge, sizeOf, sizeOfRun } from '../lifecycle/budget.ts';
 import { removeCompleted } from '../lifecycle/completion.ts';
 import { discardDeadLetter } from '../lifecycle/dead-letter.ts';
@@ -53,6 +54,7 @@ function purge(state: QueueState, topic: Topic, command: Purge): QueueResult {
   if (isJobState(command.state)) ensureJobCounters(topic);
   const isFull = command.state === 'all' && olderThanMs === 0;
   if (isFull && topic.settings.dedupStrict) topic.dedupAfter = topic.lastSequence;
+  if (isFull || (command.state === 'dead' && olderThanMs === 0)) dismissRemoved(state, topic);
   const before = purgedCountOf(topic);
   topic.purgedBefore = before;
   purgeStep(state, topic);
@@ -136,7 +138,11 @@ function matches(topic: Topic, task: PurgeTask, { sequence, publishedAt }: Candi
 function discard(state: QueueState, topic: Topic, task: PurgeTask, message: MessageMeta): void {
   topic.counters.discardedPurged += 1;
   hashEffect(state, Effect.discarded, topic, message);
-  if (task.phase === 'dead') return discardDeadLetter(state, topic, message, 'purged');
+  if (task.phase === 'dead') {
+    dismissDeadLetter(state, topic, message.sequence);
+    return discardDeadLetter(state, topic, message, 'purged');
+  }
   leaveState(state, topic, message);
+  dismissJob(state, topic, message.sequence);
   removeMessage(state, topic, message, 'purged');
 }

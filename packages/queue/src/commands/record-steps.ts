@@ -481,6 +481,7 @@ function suspend(state: QueueState, { topic, sequence, flow }: Owner, lease: Lea
   if (row?.job === undefined || pendingStepsOf(row) === 0) return false;
   const { meta, history } = lease;
   countSuccess(state, topic, lease);
+  topic.deathCounts.noteWait(state.at, sequence);
   state.flows.update(flow, row, { ...row, job: { ...row.job, isSuspended: true } });
   saveFirstDelivery(state, topic, lease);
   topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs.release);

@@ -1,11 +1,14 @@
-// Passes the outcomes of attempts and steps to `AttemptCounts`. Nothing here changes the replicated state or the budget.
+// Passes outcomes to `AttemptCounts` and `DeathCounts`. Nothing here changes the replicated state
+// or the budget.
 import { ByteReader } from '../bytes/byte-reader.ts';
-import { hasFailed } from '../message/delivery-history.ts';
-import { readStored } from '../message/message-encoding.ts';
+import type { DeliveryHistory } from '../message/delivery-history.ts';
+import { isParked } from '../message/job-fields.ts';
+import { jobFieldsIn, readStored } from '../message/message-encoding.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { FailedAttempt } from '../views/failure-view.ts';
+import type { DeathReason } from '../views/queue-view.ts';
 import { hasDeadChildren } from './job-outcomes.ts';
 
 /**
@@ -14,9 +17,6 @@ import { hasDeadChildren } from './job-outcomes.ts';
  */
 const NAMES_PER_SECOND = 100;
 const SAMPLE_INTERVAL = 31;
-
-/** The later steps of a long job share one count. */
-const POSITION_MAX = 16;
 
 const UNNAMED = { name: '', copiedFrom: undefined };
 
@@ -28,79 +28,116 @@ function identify({ live }: Topic, sequence: number): Pick<FailedAttempt, 'name'
   return { name, copiedFrom: job?.deadCopy?.topic };
 }
 
-type Failure = Omit<FailedAttempt, 'at' | 'name' | 'copiedFrom' | 'totals'>;
-
-function describe({ at }: QueueState, topic: Topic, failure: Failure): FailedAttempt {
-  const { deadLettered, discardedPurged: purged } = topic.counters;
-  return { at, totals: { deadLettered, purged }, ...identify(topic, failure.sequence), ...failure };
-}
-
 /** Counts consecutive messages as successes. Call this before the messages are removed. */
-export function countSuccesses({ at }: QueueState, topic: Topic, first: number, count = 1): void {
+export function countSuccesses(state: QueueState, topic: Topic, first: number, count = 1): void {
+  const { at, index } = state;
   const counts = topic.attemptCounts;
-  counts.succeed('topic', '', at, count);
-  counts.succeed('expiries', '', at, count);
-  const isExact = counts.hasStreaks || counts.countNames(at, count) <= NAMES_PER_SECOND;
+  counts.succeed(index, first, count);
+  topic.deathCounts.succeed(at, first, count);
+  const isExact = counts.hasFailingNames || counts.countNames(at, count) <= NAMES_PER_SECOND;
   const interval = isExact ? 1 : SAMPLE_INTERVAL;
   for (let each = Math.ceil(first / interval) * interval; each < first + count; each += interval)
-    counts.succeed('name', identify(topic, each).name, at, interval);
+    counts.succeedName(index, identify(topic, each).name, interval);
 }
 
 /** Counts an attempt that has ended with an ack or a suspension. */
 export function countSuccess(state: QueueState, topic: Topic, lease: Lease): void {
-  const { deliveries } = lease.history;
   countSuccesses(state, topic, lease.sequence);
-  if (deliveries > 1) topic.attemptCounts.succeed('resumed', '', state.at);
-  if (deliveries > 2 && state.allLeases.expiries.count(lease) > 1)
-    topic.attemptCounts.succeed('repeated-expiries', '', state.at);
+  if (lease.history.deliveries > 2 && state.allLeases.expiries.count(lease) > 1)
+    topic.attemptCounts.endRepeatedCrashes();
 }
 
-/** Counts a nack or a rejection. A parent that fails because of its child is counted only in the child's topic. */
+/** Counts a nack or a rejection. The failure of a child is counted only in the child's topic. */
 export function countFailure(state: QueueState, topic: Topic, lease: Lease, reason: string): void {
-  const { sequence, history } = lease;
-  const stored = topic.jobs && state.attempts.find(topic, sequence);
-  if (hasDeadChildren(state, stored)) return;
-  const startedAt = findStart(state, lease);
-  const attempt = describe(state, topic, {
-    sequence,
-    startedAt,
-    reason,
-    isRepeat: hasFailed(history),
-  });
-  topic.attemptCounts.fail('topic', '', attempt);
-  topic.attemptCounts.fail('name', attempt.name, attempt);
-  // The suspensions of the same jobs would otherwise hide that they all fail in the end.
-  if (stored?.ownFlow !== undefined && history.deliveries > history.events.length + 1)
-    topic.attemptCounts.fail('resumed', '', attempt);
+  const { sequence } = lease;
+  if (hasDeadChildren(state, topic.jobs && state.attempts.find(topic, sequence))) return;
+  const attempt = { at: state.at, sequence, reason, ...identify(topic, sequence) };
+  topic.attemptCounts.fail(state.index, attempt);
 }
 
-/** Counts a lease that is about to expire. The SDKs start most jobs while they are prefetched, so those count too. */
+/** Counts a lease that is about to expire. The SDKs start prefetched jobs, so those count too. */
 export function countExpiry(state: QueueState, topic: Topic, lease: Lease): void {
-  const { sequence, lengthMs: leaseMs } = lease;
-  const isRepeat = state.allLeases.expiries.count(lease) > 0;
-  const startedAt = findStart(state, lease);
-  const attempt = describe(state, topic, { sequence, startedAt, reason: '', isRepeat, leaseMs });
-  topic.attemptCounts.fail('expiries', '', attempt);
-  if (isRepeat) topic.attemptCounts.fail('repeated-expiries', '', attempt);
+  const { at, attemptStarts, allLeases } = state;
+  const { slot, sequence, lengthMs: leaseMs } = lease;
+  const startedAt = Math.min(attemptStarts.find(slot, sequence)?.at ?? at, at);
+  const expired = { at, sequence, reason: '', startedAt, leaseMs, ...identify(topic, sequence) };
+  topic.attemptCounts.crash(expired, allLeases.expiries.count(lease) > 0);
 }
-
-const findStart = ({ attemptStarts, at }: QueueState, { slot, sequence }: Lease): number =>
-  Math.min(attemptStarts.find(slot, sequence)?.at ?? at, at);
 
 /** Counts one run of a step function. Without `failure`, the run has succeeded. */
 export function countStep(
+  { at, index }: QueueState,
+  topic: Topic,
+  step: { readonly sequence: number; readonly step: string; readonly position: number },
+  failure?: { readonly reason: string; readonly isCaught: boolean; readonly isRetried: boolean },
+): void {
+  const counts = topic.attemptCounts;
+  const run = { ...step, ...identify(topic, step.sequence) };
+  if (failure === undefined) return counts.succeedStep(index, run);
+  counts.failedSteps += 1;
+  const failed = { ...run, at, reason: failure.reason };
+  if (failure.isRetried) return counts.failStep(index, failed);
+  counts.holdStep(failed);
+  return counts.markStep(step.sequence, step.step, failure.isCaught);
+}
+
+/** Counts a job that dies or expires. Call this before its message is removed. */
+export function countDeath(
   state: QueueState,
   topic: Topic,
-  { sequence, step, position }: { sequence: number; step: string; position: number },
-  failure?: Omit<Failure, 'sequence'>,
+  { sequence, history }: { readonly sequence: number; readonly history?: DeliveryHistory },
+  death: DeathReason,
 ): void {
-  const attempt = failure && describe(state, topic, { sequence, step, ...failure });
-  const { name } = attempt ?? identify(topic, sequence);
-  for (const [scope, key] of [
-    ['step', step],
-    ['position', `${Math.min(position, POSITION_MAX)}\n${name}`],
-  ] as const) {
-    if (attempt === undefined) topic.attemptCounts.succeed(scope, key, state.at);
-    else topic.attemptCounts.fail(scope, key, attempt);
-  }
+  const isUnhandled = death === 'expired' || death === 'overflow';
+  if (isUnhandled && !needsWorker(topic, sequence)) return;
+  const failure = isUnhandled ? undefined : history?.events.at(-1);
+  const reason = failure === undefined ? death : failure.reason || failure.kind;
+  topic.deathCounts.die({ at: state.at, sequence, reason });
 }
+
+/** Returns false for a job in a dead-letter topic, or in a topic that only fans out. */
+export function needsWorker(topic: Topic, sequence: number): boolean {
+  if (topic.counters.delivered === 0 && topic.subscribers.length > 0) return false;
+  return findParked(topic, sequence) === undefined;
+}
+
+/** Returns where and when a live job has died, if its topic holds it as a dead-letter topic. */
+function findParked(topic: Topic, sequence: number): { source: string; at: number } | undefined {
+  const run = topic.jobs && topic.live.find(sequence);
+  if (run === undefined || run.isPlain) return undefined;
+  const job = jobFieldsIn(run.head());
+  if (job?.origin === undefined || !isParked(topic.number, job)) return undefined;
+  return { source: job.origin.topic, at: run.publishedAt };
+}
+
+/** Stops counting a dead letter that an operator is about to redrive or delete. */
+export function dismissDeadLetter(state: QueueState, topic: Topic, sequence: number): void {
+  const { attemptCounts, deathCounts, dead } = topic;
+  attemptCounts.dismissedAt = state.at;
+  if (!deathCounts.hasDeaths) return;
+  // The operator cannot act on the dead letters that retention has removed.
+  if (dead.count === 1 && countParked(state, topic) === 0) deathCounts.dismissAll();
+  else deathCounts.dismiss(dead.find(sequence)?.death.at ?? 0);
+}
+
+/** Notes that an operator is about to move or delete a detached job, which may be a parked one. */
+export function dismissJob(state: QueueState, topic: Topic, sequence: number): void {
+  topic.attemptCounts.dismissedAt = state.at;
+  const parked = findParked(topic, sequence);
+  const source = parked && state.topics.get(parked.source);
+  if (parked === undefined || source?.settings.deadLetterTo?.topic !== topic.name) return;
+  source.attemptCounts.dismissedAt = state.at;
+  source.deathCounts.dismiss(parked.at);
+  dismissRemoved(state, source);
+}
+
+/** Stops counting the deaths of a topic if none of those jobs is left to redrive or delete. */
+export function dismissRemoved(state: QueueState, topic: Topic): void {
+  state.dirty.changed.note(topic);
+  if (topic.dead.count + countParked(state, topic) > 0) return;
+  topic.attemptCounts.dismissedAt = state.at;
+  topic.deathCounts.dismissAll();
+}
+
+const countParked = ({ topics }: QueueState, { settings }: Topic): number =>
+  topics.get(settings.deadLetterTo?.topic ?? '')?.ready.count ?? 0;

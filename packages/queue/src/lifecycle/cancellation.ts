@@ -7,6 +7,7 @@ import { Effect, hashEffect } from '../results/state-hash.ts';
 import { SettledAs } from '../state/leases/settlements.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, stateOf } from '../state/topics/topic.ts';
+import { dismissDeadLetter, dismissJob } from './attempt-outcomes.ts';
 import { chargeMessage, findLive } from './budget.ts';
 import { discardDeadLetter } from './dead-letter.ts';
 import { heldLease } from './held-lease.ts';
@@ -39,8 +40,12 @@ export function discardOpen(state: QueueState, topic: Topic, { meta, state: was 
   topic.counters.discardedPurged += 1;
   hashEffect(state, Effect.discarded, topic, meta);
   state.dirty.touched(topic);
-  if (was === 'dead') return discardDeadLetter(state, topic, meta, 'cancelled');
+  if (was === 'dead') {
+    dismissDeadLetter(state, topic, meta.sequence);
+    return discardDeadLetter(state, topic, meta, 'cancelled');
+  }
   detachAndCancel(state, topic, meta);
+  dismissJob(state, topic, meta.sequence);
   return removeMessage(state, topic, meta, 'cancelled');
 }
 

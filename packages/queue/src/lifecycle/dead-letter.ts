@@ -16,6 +16,7 @@ import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { countDeath, dismissDeadLetter } from './attempt-outcomes.ts';
 import { charge, readLive, sizeOfHistory, sizeOfIncoming, sizeOfRun } from './budget.ts';
 import { leaveKey } from './held-keys.ts';
 import { hasDeadChildren, noteDeath, ownStepOf, removeStep } from './job-outcomes.ts';
@@ -44,6 +45,7 @@ export function deadLetter(
     topic.leases.set({ ...lease, deadline: SETTLED, lengthMs: 0, gapMsBefore });
     return;
   }
+  countDeath(state, topic, lease, reason);
   if (!moveToDeadLetterTopic(state, topic, lease, reason))
     addDeadLetter(state, topic, lease, reason);
   topic.ready.unblock(lease.meta);
@@ -106,6 +108,7 @@ export function addAsDeadLetter(
   const size = sizeOfIncoming(state, message);
   charge(state, topic, { sequence: topic.lastSequence, size }, reason.length);
   state.budget.deadBytes += size;
+  countDeath(state, topic, { sequence: topic.lastSequence }, 'overflow');
   storeDeadLetter(state, topic, {
     sequence: topic.lastSequence,
     head: encode((to) => writeHead(to, message, lifetime)),
@@ -137,6 +140,7 @@ function storeDeadLetter(state: QueueState, topic: Topic, letter: EncodedDeadLet
 
 /** Discards or dead-letters an expired message, depending on the topic's `onExpiry` setting. */
 export function expire(state: QueueState, topic: Topic, message: DetachedMessage): void {
+  countDeath(state, topic, message.meta, 'expired');
   if (topic.settings.onExpiry === 'dead-letter')
     return addDeadLetter(state, topic, message, 'expired');
   topic.counters.discardedExpired += 1;
@@ -168,6 +172,7 @@ export function republishDeadLetter(
   { message, timing, lifetime }: DeadLetter & { readonly lifetime?: Lifetime },
 ): void {
   const attempt = state.attempts.find(topic, message.sequence);
+  dismissDeadLetter(state, topic, message.sequence);
   removeDeadLetter(state, topic, metaOf(message));
   topic.counters.redriven += 1;
   state.dirty.touched(topic);

@@ -5,6 +5,7 @@ import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
+import { countDeath } from './attempt-outcomes.ts';
 import { chargeReady } from './budget.ts';
 import {
   type Capacity,
@@ -93,6 +94,7 @@ function evictNext(state: QueueState, topic: Topic): boolean {
   topic.ready.serve(meta, false);
   unwatchExpiry(state, topic, meta);
   if (topic.settings.limits.overflow === 'dead-letter') {
+    countDeath(state, topic, meta, 'overflow');
     addDeadLetter(state, topic, { meta, history: found.history }, 'overflow');
   } else {
     topic.counters.discardedOverflow += 1;

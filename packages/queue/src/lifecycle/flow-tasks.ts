@@ -6,6 +6,7 @@ import { type FlowTask, type StepRow, hasMessage } from '../state/jobs/flow-rows
 import type { StepId } from '../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { countDeath } from './attempt-outcomes.ts';
 import { chargeMessage, readLive, sizeOf } from './budget.ts';
 import { addDeadLetter, republishDeadLetter } from './dead-letter.ts';
 import { runDurableTask } from './durable-tasks.ts';
@@ -99,6 +100,7 @@ function failWaiting(state: QueueState, topic: Topic, sequence: number, reason: 
   const timing = pendingTimingOf(state, topic, sequence);
   const before = leaveState(state, topic, meta);
   const history = withEvent(before, { at: state.at, kind: 'rejected', reason }, 0);
+  countDeath(state, topic, { sequence, history }, 'rejected');
   addDeadLetter(state, topic, { meta, history, timing }, 'dependency');
 }
 

@@ -6,6 +6,7 @@ import type { Message, MessageMeta } from '../message/message.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { dismissJob } from './attempt-outcomes.ts';
 import { chargeMessage, sizeOf } from './budget.ts';
 import { checkAdmission } from './capacity.ts';
 import { hasDeadChildren } from './job-outcomes.ts';
@@ -34,6 +35,7 @@ export function moveMessage(state: QueueState, topic: Topic, target: Topic, move
   state.outcomes?.message(topic.number, meta.sequence);
   topic.counters.redriven += 1;
   hashEffect(state, Effect.moved, topic, meta);
+  if (origin === undefined) dismissJob(state, topic, meta.sequence);
   removeMessage(state, topic, meta, 'moved');
   target.rates.note(state.at, target.counters);
   const lifetime =

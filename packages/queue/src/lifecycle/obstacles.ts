@@ -9,7 +9,13 @@ import { deliverableIn } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { hasKeyedReady } from '../state/topics/sequence-search.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
-import type { BlockedKey, ObstaclesView, RefusingSubscriber } from '../views/queue-view.ts';
+import type {
+  BlockedKey,
+  LongestWait,
+  ObstaclesView,
+  RefusingSubscriber,
+} from '../views/queue-view.ts';
+import { needsWorker } from './attempt-outcomes.ts';
 import { refusalOf } from './capacity.ts';
 
 /** Number of messages in a sample. Each can cost a read from the disk. */
@@ -40,11 +46,10 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
     blockedKey: (name, key) =>
       inTopic(name, (topic) => describeKey(topic, key ?? findLargestBlockedKey(topic))),
     retrying: (name) => inTopic(name, (topic) => sampleRetries(topic)[0]),
-    failures: (name) =>
-      inTopic(name, ({ attemptCounts }) => ({
-        streaks: attemptCounts.streaks(),
-        succeededAt: attemptCounts.succeededAt,
-      })),
+    failures: (name) => state.topics.get(name)?.attemptCounts.read(),
+    failedSteps: (name) => state.topics.get(name)?.attemptCounts.failedSteps ?? 0,
+    deaths: (name, now) => state.topics.get(name)?.deathCounts.read(now),
+    longestWait: (name) => inTopic(name, findLongestWait),
     refusingSubscriber: (name) => inTopic(name, (topic) => findRefusingSubscriber(state, topic)),
   };
 }
@@ -69,6 +74,13 @@ const sampleRetries = (topic: Topic): number[] =>
 
 const keyAt = ({ live }: Topic, sequence: number): string | undefined =>
   live.find(sequence)?.readHead().key;
+
+function findLongestWait(topic: Topic): LongestWait | undefined {
+  const oldest = topic.ready.findOldest(topic);
+  if (oldest === undefined) return undefined;
+  const { sequence } = oldest;
+  return { ...oldest, key: keyAt(topic, sequence), needsWorker: needsWorker(topic, sequence) };
+}
 
 function findLargestBlockedKey(topic: Topic): string | undefined {
   const { live, leases, ready, lastSequence } = topic;

@@ -78,7 +78,10 @@ export function recordRun(
   const isFinal = phase === 'failed' || phase === 'exhausted';
   // A late copy of the request that exhausted the retries must not undo a later `caught`.
   const mayUncatch = phase === 'caught' && (retry?.inMs ?? retry?.exhausted) === undefined;
-  if (mayUncatch || (isFinal && failure.isCaught)) markFailure(state, id, step, failure);
+  if (!mayUncatch && !(isFinal && failure.isCaught)) return;
+  markFailure(state, id, step, failure);
+  const counts = topicByNumber(state, job.topicNumber)?.attemptCounts;
+  counts?.markStep(job.sequence, step.name, failure.isCaught);
 }
 
 /** Returns the number of times that a function has failed since its job was published, redriven or moved. */
@@ -114,8 +117,8 @@ function recordOutcome(
   const topic = topicByNumber(state, job.topicNumber);
   if (topic !== undefined && (failure === undefined || failures > earlier)) {
     const run = { sequence: job.sequence, step: step.name, position: id.position };
-    const details = { startedAt, isRepeat: earlier > 0, isFinal: retry.inMs === undefined };
-    countStep(state, topic, run, failure && { reason: failure.reason, ...details });
+    countStep(state, topic, run, failure && { ...failure, isRetried: retry.inMs !== undefined });
+    state.dirty.changed.note(topic);
   }
   const history = failure &&
     failures > earlier &&

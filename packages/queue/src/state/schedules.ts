@@ -38,6 +38,7 @@ import {
   type ScheduleRun,
   type ScheduleTiming,
   type SchedulesView,
+  type SkippedRuns,
 } from '../views/schedule-view.ts';
 import { RowKind, nameText, u8Text } from '../store/keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
@@ -64,6 +65,8 @@ export class Schedules implements SchedulesView {
   readonly #handled = { published: 0, missed: 0, refused: 0, skipped: 0 };
   /** Caches ETags, because computing one reads and hashes the schedule's message. */
   readonly #etags = new Map<string, string>();
+  /** Not replicated. A frequent schedule stores too few runs to show how long it has skipped. */
+  readonly #skipped = new Map<string, SkippedRuns>();
   readonly #isAwaited: () => boolean;
   readonly failed: Partial<Record<ScheduleRun['outcome'], number>> = {};
   readonly unchecked = new Set<string>();
@@ -95,6 +98,10 @@ export class Schedules implements SchedulesView {
 
   find(name: string): Schedule | undefined {
     return this.#byName.get(name);
+  }
+
+  skippedRuns(name: string): SkippedRuns | undefined {
+    return this.#skipped.get(name);
   }
 
   after(name: string): Iterable<Schedule> {
@@ -153,6 +160,7 @@ export class Schedules implements SchedulesView {
   load(schedule: Schedule): void {
     if (this.#byName.get(schedule.name)?.version !== schedule.version)
       this.unchecked.add(schedule.name);
+    this.#countSkips(schedule);
     this.#forget(schedule.name);
     this.#byName.set(schedule.name, schedule);
     this.#names.add(schedule.name);
@@ -165,6 +173,7 @@ export class Schedules implements SchedulesView {
     this.#rows.delete(keyOf(name));
     this.#etags.delete(name);
     this.unchecked.delete(name);
+    this.#skipped.delete(name);
     this.#forget(name);
   }
 
@@ -174,6 +183,16 @@ export class Schedules implements SchedulesView {
 
   clear(): void {
     for (const name of this.#byName.keys()) this.delete(name);
+  }
+
+  #countSkips({ name, runs }: Schedule): void {
+    const known = this.#byName.get(name)?.runs ?? [];
+    for (const run of runs.filter((each) => !known.includes(each))) {
+      const { count = 0, firstAt = run.at } = this.#skipped.get(name) ?? {};
+      if (run.outcome === 'skipped')
+        this.#skipped.set(name, { count: count + 1, firstAt, last: run });
+      else if (run.outcome !== 'missed') this.#skipped.delete(name);
+    }
   }
 
   #forget(name: string): void {

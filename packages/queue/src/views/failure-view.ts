@@ -1,60 +1,67 @@
 /**
- * The attempts that are counted together. They are those of a `topic`, of one job `name`, or of the durable jobs that
- * have `resumed`. Steps count by their name, and by their `position` in the jobs of one name. `expiries` are
- * expired leases, and `repeated-expiries` those that follow another one of the same job.
+ * The attempts that are counted together. They are those of a `topic`, of one job `name` or of one
+ * `step`. A step also counts by its `position` in the jobs of one name, because a step name that
+ * contains an ID never recurs.
  */
-export type FailureScope =
-  | 'topic'
-  | 'name'
-  | 'resumed'
-  | 'step'
-  | 'position'
-  | 'expiries'
-  | 'repeated-expiries';
+export type FailureScope = 'topic' | 'name' | 'step' | 'position';
 
 /** A failed attempt of a job or a step. Times are log times. */
 export interface FailedAttempt {
   readonly at: number;
-  readonly startedAt: number;
   readonly sequence: number;
   /** The job's `name` attribute, which is empty if it has none. */
   readonly name: string;
   readonly step?: string;
   readonly reason: string;
-  /** Whether the same job or step has failed before. */
-  readonly isRepeat: boolean;
-  /** Whether a step has failed its last attempt. */
-  readonly isFinal?: boolean;
-  /** The duration of a lease that has expired. */
-  readonly leaseMs?: number;
   /** For the copy of a dead letter, the topic that the job died in. */
   readonly copiedFrom: string | undefined;
-  /** The topic's totals before the attempt ended. */
-  readonly totals: { readonly deadLettered: number; readonly purged: number };
 }
 
-/** The failures since they began to outnumber the recent successes by two to one. */
-export interface FailureStreak {
+/** The last attempts of one scope. */
+export interface RecentAttempts {
   readonly scope: FailureScope;
+  readonly count: number;
+  /** The attempts that failed, oldest first. */
+  readonly failures: readonly FailedAttempt[];
+}
+
+export interface ExpiredLease extends FailedAttempt {
+  readonly startedAt: number;
+  readonly leaseMs: number;
+}
+
+/** Leases that have expired without a success in between. */
+export interface Crashes {
   readonly since: number;
-  readonly last: FailedAttempt;
-  /** The job name and the step name, if all of the failures have the same one. */
-  readonly name: string | undefined;
-  readonly step?: string | undefined;
-  readonly attempts: number;
-  /** Number of jobs that have failed, and of those that had not failed before the streak. */
+  /** The latest few of those leases, oldest first. */
+  readonly leases: readonly ExpiredLease[];
+}
+
+export interface Death {
+  readonly at: number;
+  readonly sequence: number;
+  /** The reason for the last failure, or else the kind of death, such as `expired`. */
+  readonly reason: string;
+}
+
+/** The deaths among the recent jobs of a topic. */
+export interface RecentDeaths {
   readonly jobs: number;
-  readonly newJobs: number;
-  /** The sequences of the latest few of those jobs, latest first. */
-  readonly examples: readonly number[];
-  /** How many jobs have succeeded and failed in the last hours, outside of outages. */
-  readonly usual: { readonly succeeded: number; readonly failed: number };
-  /** Whether failures also outnumber the successes of the last hours by two to one. */
-  readonly isProlonged: boolean;
+  readonly died: number;
+  readonly firstAt: number;
+  /** The latest few deaths, oldest first. An operator may have removed these jobs since. */
+  readonly examples: readonly Death[];
 }
 
 export interface TopicFailures {
-  readonly streaks: readonly FailureStreak[];
-  /** Log time of the latest successful attempt, or 0. */
-  readonly succeededAt: number;
+  /** The scopes whose last attempts include failures of at least `FAILED_JOBS_MIN` jobs. */
+  readonly attempts: readonly RecentAttempts[];
+  /** All expired leases, and those that followed another one of the same job. */
+  readonly crashes: Crashes | undefined;
+  readonly repeatedCrashes: Crashes | undefined;
+  /** Log time at which an operator last redrove or deleted a job, or 0. */
+  readonly dismissedAt: number;
 }
+
+/** Fewer failed or dead jobs than this are not a problem of their topic. */
+export const FAILED_JOBS_MIN = 3;

@@ -1,6 +1,6 @@
 import type { JobId } from '../message/job-fields.ts';
 import type { Completion, FlowStep, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
-import type { TopicFailures } from './failure-view.ts';
+import type { RecentDeaths, TopicFailures } from './failure-view.ts';
 import type { OutputsView } from './output-view.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, MessageState } from '../message/message.ts';
@@ -515,8 +515,14 @@ export interface ObstaclesView {
   blockedKey(topic: string, key?: string): BlockedKey | undefined;
   /** Returns the sequence of a message that waits for a retry, if a sample of the delayed messages has one. */
   retrying(topic: string): number | undefined;
-  /** Returns the attempts of a topic that keep failing, as far as this process has applied them. */
+  /** Returns the recent failures of a topic, as far as this process has applied them. */
   failures(topic: string): TopicFailures | undefined;
+  /** Returns how many runs of step functions this process has seen fail in a topic. */
+  failedSteps(topic: string): number;
+  /** Returns the deaths among a topic's recent jobs at log time `now`, from `FAILED_JOBS_MIN` on. */
+  deaths(topic: string, now: number): RecentDeaths | undefined;
+  /** Returns the message that `TopicActivity.oldestReadyAt` describes. */
+  longestWait(topic: string): LongestWait | undefined;
   /** Returns a direct or indirect subscriber that makes publishes to a topic fail. */
   refusingSubscriber(topic: string): RefusingSubscriber | undefined;
 }
@@ -536,4 +542,13 @@ export interface BlockedKey {
 export interface RefusingSubscriber {
   readonly topic: string;
   readonly isPaused: boolean;
+}
+
+/** The ready message that has waited longest. */
+export interface LongestWait {
+  readonly sequence: number;
+  readonly readyAt: number;
+  readonly key: string | undefined;
+  /** False in a dead-letter topic, and in a topic that only fans out. */
+  readonly needsWorker: boolean;
 }

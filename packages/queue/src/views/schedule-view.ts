@@ -74,6 +74,13 @@ export interface ScheduleRun {
   readonly sequence: number;
 }
 
+/** Consecutive skipped runs. After a restart, the count starts with those in `Schedule.runs`. */
+export interface SkippedRuns {
+  readonly count: number;
+  readonly firstAt: number;
+  readonly last: ScheduleRun;
+}
+
 /** Read-only access to the schedules. Finish using an iterable before another entry is applied. */
 export interface SchedulesView {
   readonly size: number;
@@ -93,6 +100,8 @@ export interface SchedulesView {
    */
   readonly unchecked: Set<string>;
   find(name: string): Schedule | undefined;
+  /** Returns the runs that a schedule has skipped since it last tried to publish, if any. */
+  skippedRuns(name: string): SkippedRuns | undefined;
   /** Returns the message that a schedule publishes. The schedule must exist. */
   messageOf(name: string): DecodedMessage;
   /** Returns the ETag of a schedule's definition, or `undefined` if the schedule does not exist. */

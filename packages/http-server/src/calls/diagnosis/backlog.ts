@@ -20,7 +20,12 @@ export interface Subject {
   readonly stats: TopicStats;
 }
 
-const setCommand = ({ topic }: Subject, options: string): string =>
+/** The part of a subject that the explanations read. The list of problems has no request. */
+interface Backlog extends Omit<Subject, 'call'> {
+  readonly call: Pick<Call, 'node'> & { readonly grant: Pick<Call['grant'], 'may'> };
+}
+
+const setCommand = ({ topic }: Backlog, options: string): string =>
   `rrmq topic set ${shellWord(topic.name)} ${options}`;
 
 const doubled = (concurrency: number): number => Math.min(concurrency * 2, IN_FLIGHT_MAX);
@@ -41,7 +46,7 @@ export function explainPause(
   };
 }
 
-export function explainTopicLimit(subject: Subject): Diagnosis | undefined {
+export function explainTopicLimit(subject: Backlog): Diagnosis | undefined {
   const {
     call: { node },
     topic,
@@ -82,7 +87,7 @@ export function explainTopicLimit(subject: Subject): Diagnosis | undefined {
   };
 }
 
-export function explainConsumers({ call: { node }, topic: { name }, stats }: Subject): Diagnosis {
+export function explainConsumers({ call: { node }, topic: { name }, stats }: Backlog): Diagnosis {
   const backlog = formatCount(stats.ready, 'ready job');
   if (node.receives.waitingFor(name) > 0)
     return { cause: 'none', summary: 'A consumer is about to receive the ready jobs.' };
@@ -106,7 +111,7 @@ export function explainConsumers({ call: { node }, topic: { name }, stats }: Sub
 
 /** Returns the fields that point at a message, if the client may read the message. */
 export function pointAt(
-  { call: { grant, node }, topic }: Subject,
+  { call: { grant, node }, topic }: Backlog,
   sequence: number | undefined,
 ): Pick<Diagnosis, 'messageId' | 'until'> {
   if (sequence === undefined || !grant.may('receive', topic.name)) return {};
@@ -122,7 +127,7 @@ export const runNowCommand = ({ topic }: Pick<Subject, 'topic'>, id = '<id>'): s
 
 /** Explains a key that is at a limit. `heldBack` is the number of messages to explain, which can include other keys. */
 export function explainKey(
-  subject: Subject,
+  subject: Backlog,
   blocked: BlockedKey,
   heldBack = blocked.ready,
 ): Diagnosis {

@@ -1,4 +1,5 @@
 // Finds the problems of nodes and schedules.
+import { durationText } from '@rrmq/contract';
 import { type QueueView, type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
 import { isQuorum } from '@rrmq/raft';
@@ -8,8 +9,9 @@ import { quote } from '../../replies/error-text.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import type { Scan } from '../selecting/scanning.ts';
 import { measureDiskUsage } from '../cluster/disk-usage.ts';
+import { getAlerts } from '../topics/topic-alerts.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
-import { formatBytes, shellWord } from './wording.ts';
+import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
 
 /** How long the advice for a low disk mentions that history was deleted. */
 const PURGE_MS = 86_400_000;
@@ -115,7 +117,50 @@ const REFUSALS: Readonly<Record<string, readonly [error: string, fix: string]>> 
   'message-too-large': ['The job is too large.', "Raise the topic's size limit"],
 };
 
-export function findScheduleFault(node: ServingNode, schedule: Schedule): Finding | undefined {
+export const findScheduleFault = (node: ServingNode, schedule: Schedule): Finding | undefined =>
+  findFailedRuns(node, schedule) ?? findSkippedRuns(node, schedule);
+
+/** A job that sometimes outlasts its interval skips a run or two. */
+const SKIPPED_RUNS_MIN = 3;
+
+function findSkippedRuns({ queue }: ServingNode, schedule: Schedule): Finding | undefined {
+  const { name, topic, paused } = schedule;
+  const skipped = queue.schedules.skippedRuns(name);
+  if (paused || skipped === undefined || skipped.count < SKIPPED_RUNS_MIN) return undefined;
+  const { count, firstAt, last } = skipped;
+  const limit = getAlerts(queue.topic(topic)?.settings).maxSkippedMs;
+  const skippedMs = last.at - firstAt;
+  if (limit === null || skippedMs <= limit) return undefined;
+  const holder = queue.jobs.find(last)?.topic;
+  const id = messageId(last.topicNumber, last.sequence);
+  return {
+    fields: {
+      kind: 'schedule-failing',
+      severity: 'warning',
+      summary: `Schedule ${quote(name)} skipped its last ${formatNumber(count)} runs over ${formatElapsed(skippedMs)}, because an earlier job was unfinished; the limit is ${durationText(limit)}.`,
+      advice:
+        'Check what that job is waiting for. The schedule runs again after the job has ended.',
+      command: `rrmq schedule show ${shellWord(name, 'name')}`,
+      topic,
+      schedule: name,
+      threshold: { setting: 'alerts.maxSkippedMs', limit, value: skippedMs },
+    },
+    ...(holder !== undefined && {
+      details: {
+        topics: [topic, holder],
+        fields: {
+          command: `rrmq show ${shellWord(holder)} ${id}`,
+          ...(holder === topic && { messageId: id }),
+        },
+      },
+    }),
+    variant: name,
+    since: toLogTime(queue, last.at),
+    graceMs: 0,
+  };
+}
+
+function findFailedRuns(node: ServingNode, schedule: Schedule): Finding | undefined {
   const failures = node.scheduledJobs.findFailures(schedule);
   const [latest] = failures;
   if (latest === undefined) return undefined;

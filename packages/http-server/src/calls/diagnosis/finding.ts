@@ -34,3 +34,13 @@ export const BRIEF_MS = 10_000;
 
 /** Outlasts a deploy of the workers, or a pause during one. */
 export const DEPLOY_MS = 30_000;
+
+/** Dates a finding by its latest failure, and holds it back while its first failure is very new. */
+export const dateFailures = (
+  { now }: Examined,
+  firstAt: number,
+  lastAt: number,
+): Pick<Finding, 'since' | 'graceMs'> => ({
+  since: lastAt,
+  graceMs: now - firstAt >= BRIEF_MS ? 0 : BRIEF_MS,
+});

@@ -6,6 +6,7 @@ import { schedulesAfter } from '../../observations/scheduled-jobs.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { type Scan, topicsFrom } from '../selecting/scanning.ts';
 import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
+import { findDyingJobs } from './dying-jobs.ts';
 import { findFailingJobs } from './failing-jobs.ts';
 import { DEPLOY_MS, type Finding } from './finding.ts';
 import { findStalls } from './stalled-topics.ts';
@@ -32,6 +33,7 @@ const SYMPTOMS = new Set<Finding['fields']['kind']>([
   'workers-crashing',
   'jobs-failing',
   'dead-hook-failing',
+  'jobs-dying',
   'job-stuck',
   'key-blocked',
   'backlog-growing',
@@ -42,6 +44,9 @@ export interface Problem extends Finding {
   readonly id: string;
   readonly since: number;
 }
+
+/** Receives the result of every check. `term` is 0 on a node that is not the leader. */
+type CheckListener = (check: { term: number; now: number; problems: readonly Problem[] }) => void;
 
 /** What the latest check has left of a topic. */
 interface Watched {
@@ -66,6 +71,7 @@ const UNSEEN = {
  */
 export class Problems {
   readonly #node: ServingNode;
+  readonly #onCheck: CheckListener | undefined;
   readonly #timer: NodeJS.Timeout;
   readonly #topics = new Map<number, Watched>();
   /** The numbers of the topics that the next check must read. */
@@ -80,8 +86,9 @@ export class Problems {
   #checking: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(node: ServingNode) {
+  constructor(node: ServingNode, onCheck?: CheckListener) {
     this.#node = node;
+    this.#onCheck = onCheck;
     this.#timer = setInterval(() => {
       this.list().catch((error: unknown) => {
         // A follower cannot read messages while it installs a snapshot.
@@ -137,6 +144,7 @@ export class Problems {
       (scheduledJobs.lookups - lookups) * REUSE_MS_PER_LOOKUP;
     const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
     this.#reuse = { term, from: now, until };
+    this.#onCheck?.({ term, now, problems: this.#listed });
   }
 
   *#scan(isLeader: boolean, now: number, findings: Finding[]): Scan<void> {
@@ -189,8 +197,8 @@ export class Problems {
     }
     const examined = { node, topic, stats, now, leadsSince: this.#leadsSince };
     if (watched.hasChanged || stats.leased > 0) watched.changedAt = now;
-    const failing = findFailingJobs(examined);
-    const stalls = findStalls(examined, failing.length > 0);
+    const failing = [...findFailingJobs(examined), ...findDyingJobs(examined)];
+    const stalls = findStalls(examined);
     if (stats.ready + stats.leased + failing.length + stalls.length === 0) this.#due.delete(number);
     Object.assign(watched, { hasChanged: false, readAt: now, findings: [...failing, ...stalls] });
     return watched.findings;

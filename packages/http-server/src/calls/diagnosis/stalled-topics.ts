@@ -1,5 +1,4 @@
 // Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
-import { hasDeliveryLimits } from '@rrmq/contract';
 import { messageId } from '@rrmq/queue';
 import { quote } from '../../replies/error-text.ts';
 import { nameOf } from '../../observations/workers.ts';
@@ -7,6 +6,7 @@ import { parkedFrom } from '../selecting/parked-jobs.ts';
 import { findCause } from '../../reasons/reason-groups.ts';
 import { explainPause, runNowCommand } from './backlog.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
+import { findLongWait } from './long-waits.ts';
 import { formatCount, formatNumber, shellWord } from './wording.ts';
 
 /** How many jobs are read at a time. */
@@ -19,21 +19,16 @@ const STUCK_RUNS = 5;
 /** How long a worker that does not check its leases may be silent while it runs a job. */
 const BUSY_SILENCE_MS = 5 * 60_000;
 
-/** A backlog is growing if publishes exceed acks by this factor for longer than one batch stays in the rates. */
-const GROWTH_MIN = 1.25;
-const GROWTH_MS = 90_000;
-
-/** Returns what holds a topic up. A growing backlog is reported only if nothing else explains it. */
-export function findStalls(examined: Examined, isFailing: boolean): Finding[] {
+/** Returns what holds a topic up. */
+export function findStalls(examined: Examined): Finding[] {
   const stall = findPause(examined, 'receiving') ?? findMissingWorker(examined);
-  const findings = [
+  return [
     findFullTopic(examined),
     findPause(examined, 'publishing'),
     stall ?? findBlockedKey(examined),
     stall?.fields.kind === 'no-worker' ? undefined : findStuckJob(examined),
+    findLongWait(examined),
   ].flatMap((each) => each ?? []);
-  const growth = isFailing || findings.length > 0 ? undefined : findGrowth(examined);
-  return growth === undefined ? findings : [growth];
 }
 
 const readyJobs = ({ topic }: Examined, state: 'ready' | 'all' = 'ready') => ({
@@ -222,25 +217,4 @@ function longestRunMs({ node, topic }: Examined, name: string): number {
     completion && nameOf(message) === name ? completion.at - completion.startedAt : 0,
   );
   return Math.max(0, ...runs);
-}
-
-function findGrowth(examined: Examined): Finding | undefined {
-  const { node, topic, stats, now } = examined;
-  if (stats.ready === 0 || hasDeliveryLimits(topic.settings)) return undefined;
-  const { rates, available = 0 } = node.queue.activity(topic.name, now) ?? {};
-  if (rates === undefined || available === 0 || rates.deliveredPerSecond === 0) return undefined;
-  if (rates.publishedPerSecond <= rates.ackedPerSecond * GROWTH_MIN) return undefined;
-  return {
-    fields: {
-      kind: 'backlog-growing',
-      severity: 'warning',
-      summary: `Jobs arrive faster than they complete in topic ${quote(topic.name)}, which has ${formatCount(stats.ready, 'ready job')}.`,
-      advice: 'Start more workers, or raise their concurrency.',
-      command: `rrmq workers --topic ${shellWord(topic.name)}`,
-      topic: topic.name,
-    },
-    details: readyJobs(examined),
-    since: now,
-    graceMs: GROWTH_MS,
-  };
 }

@@ -13,6 +13,11 @@ export const formatNumber = (count: number): string =>
 export const formatCount = (count: number, noun: string): string =>
   `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 
+export const formatShare = (share: number): string => `${Math.round(share * 1000) / 10}%`;
+
+/** Rounds up to seconds, so that a time above a limit never reads as equal to that limit. */
+export const formatElapsed = (ms: number): string => durationText(Math.ceil(ms / 1000) * 1000);
+
 export const formatBytes = (bytes: number): string => `${formatNumber(Math.floor(bytes / 1e6))} MB`;
 
 export const formatRate = ({ limit, periodMs }: Rate): string =>

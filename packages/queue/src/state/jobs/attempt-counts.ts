@@ -1,146 +1,186 @@
 /*
- * Counts how attempts and steps have ended. Every node counts the entries that it applies, so a new leader has the same
- * numbers. The counts are not replicated or stored, and no rule may read them. See `docs/decisions/0043-monitoring.md`.
+ * Counts how attempts and steps have ended. Every node counts the entries that it applies, so a new
+ * leader has the same numbers. The counts are not replicated or stored, and no command may read
+ * them. See `docs/decisions/0043-monitoring.md`.
  */
-import type { FailedAttempt, FailureScope, FailureStreak } from '../../views/failure-view.ts';
+import {
+  type Crashes,
+  type ExpiredLease,
+  FAILED_JOBS_MIN,
+  type FailedAttempt,
+  type FailureScope,
+  type RecentAttempts,
+  type TopicFailures,
+} from '../../views/failure-view.ts';
+import { AttemptWindow } from './attempt-window.ts';
 
-/** An outcome counts half as much after these times. The short one starts and ends a streak. */
-const HALF_LIFE_MS = { short: 5000, long: 3_600_000 };
+/** Applications have a few dozen names of jobs and steps per topic. */
+const WINDOWS_MAX = 200;
 
-/** A streak lasts while failures outweigh successes by this factor. */
-const FAILURE_RATIO_MIN = 2;
+/** Bounds the search for a window to drop. It is more than the problems that a topic can list. */
+const SPARED_MAX = 32;
 
-/** This many failures of a finished streak count as usual. The others were an outage. */
-const USUAL_STREAK_MAX = 3;
+/** Number of expired leases that are remembered as examples. */
+const CRASHES_MAX = 5;
 
-/** Applications have a few dozen names of jobs and steps per topic. A tally without a streak takes about 200 bytes. */
-const TALLIES_MAX = 200;
+/** A step failure is held only while its job runs, so these bounds are rarely reached. */
+const HELD_JOBS_MAX = 1000;
+const HELD_STEPS_MAX = 16;
 
-/** Number of failed jobs that a streak remembers. */
-const EXAMPLES_MAX = 16;
+/** The later steps of a long job share one window. */
+const POSITION_MAX = 16;
 
-/** The outcomes of one kind of attempt. All weights are as of the log time `#at`. */
-class Tally {
-  streak: FailureStreak | undefined;
-  succeededAt = 0;
-  #at = 0;
-  readonly #short = { succeeded: 0, failed: 0 };
-  readonly #long = { succeeded: 0, failed: 0, failedJobs: 0 };
+export interface StepRun {
+  /** The name of the job. */
+  readonly name: string;
+  readonly step: string;
+  readonly position: number;
+}
 
-  succeed(at: number, count: number): void {
-    this.#age(at);
-    const { streak } = this;
-    const long = this.#long;
-    this.succeededAt = at;
-    this.#short.succeeded += count;
-    long.succeeded += count;
-    if (streak === undefined || isFailing(this.#short)) return;
-    this.streak = undefined;
-    long.failed = Math.max(long.failed - Math.max(streak.attempts - USUAL_STREAK_MAX, 0), 0);
-    long.failedJobs += Math.min(streak.newJobs, USUAL_STREAK_MAX);
+type FailedRun = FailedAttempt & StepRun;
+
+const listScopes = ({ name, step, position }: StepRun): [FailureScope, string][] => [
+  ['step', step],
+  ['position', `${Math.min(position, POSITION_MAX)} ${name}`],
+];
+
+const hasSeveralJobs = ({ failures }: RecentAttempts): boolean =>
+  new Set(failures.map(({ sequence }) => sequence)).size >= FAILED_JOBS_MIN;
+
+const addCrash = (crashes: Crashes | undefined, lease: ExpiredLease): Crashes => ({
+  since: crashes?.since ?? lease.at,
+  leases: [...(crashes?.leases ?? []), lease].slice(-CRASHES_MAX),
+});
+
+/** The recent attempts of one topic. `index` is that of the log entry that is being applied. */
+export class AttemptCounts {
+  /** Number of failed runs of step functions, including those that were caught. */
+  failedSteps = 0;
+  /** See `TopicFailures.dismissedAt`. */
+  dismissedAt = 0;
+  readonly #all = new AttemptWindow('topic');
+  readonly #windows = new Map<string, AttemptWindow>();
+  readonly #failingNames = new Set<AttemptWindow>();
+  /** The step failures that a handler has received and may yet catch, by job. */
+  readonly #held = new Map<number, { readonly run: FailedRun; isCaught: boolean }[]>();
+  #crashes: Crashes | undefined;
+  #repeatedCrashes: Crashes | undefined;
+  #namesRead = { second: 0, count: 0 };
+
+  /** Whether a job name has a recent failure, so that none of its successes may be missed. */
+  get hasFailingNames(): boolean {
+    return this.#failingNames.size > 0;
   }
 
-  fail(scope: FailureScope, last: FailedAttempt): void {
-    const { at, startedAt, sequence, name, step, isRepeat } = last;
-    const long = this.#long;
-    this.#age(at);
-    // A slow failure, such as a timeout, is compared with the attempts that started with it.
-    const ageMs = last.leaseMs === undefined ? at - startedAt : 0;
-    this.#short.failed += 2 ** (-ageMs / HALF_LIFE_MS.short);
-    long.failed += 1;
-    if (!isFailing(this.#short)) return void (long.failedJobs += Number(!isRepeat));
-    const { since = at, attempts = 0, newJobs = 0, jobs = 0, examples = [] } = this.streak ?? {};
-    const shared = this.streak ?? last;
-    const others = examples.filter((each) => each !== sequence);
-    const isOtherJob = !isRepeat || (others.length === examples.length && jobs < EXAMPLES_MAX);
-    this.streak = {
-      scope,
-      since,
-      last,
-      name: shared.name === name ? name : undefined,
-      step: shared.step === step ? step : undefined,
-      attempts: attempts + 1,
-      jobs: jobs + Number(isOtherJob),
-      newJobs: newJobs + Number(!isRepeat),
-      examples: [sequence, ...others.slice(0, EXAMPLES_MAX - 1)],
-      usual: { succeeded: long.succeeded, failed: long.failedJobs },
-      isProlonged: isFailing(long),
+  read(): TopicFailures {
+    const attempts = [this.#all, ...this.#windows.values()]
+      .filter((window) => window.hasFailures)
+      .map((window) => window.read())
+      .filter(hasSeveralJobs);
+    return {
+      attempts,
+      crashes: this.#crashes,
+      repeatedCrashes: this.#repeatedCrashes,
+      dismissedAt: this.dismissedAt,
     };
   }
 
-  #age(at: number): void {
-    if (at <= this.#at) return;
-    const short = 2 ** ((this.#at - at) / HALF_LIFE_MS.short);
-    const long = 2 ** ((this.#at - at) / HALF_LIFE_MS.long);
-    this.#at = at;
-    this.#short.succeeded *= short;
-    this.#short.failed *= short;
-    this.#long.succeeded *= long;
-    this.#long.failed *= long;
-    this.#long.failedJobs *= long;
-  }
-}
-
-const isFailing = (weights: { readonly succeeded: number; readonly failed: number }): boolean =>
-  weights.failed >= FAILURE_RATIO_MIN * weights.succeeded;
-
-/** The tallies of one topic. */
-export class AttemptCounts {
-  readonly #all = new Tally();
-  readonly #tallies = new Map<string, Tally>();
-  readonly #failing = new Set<Tally>();
-  #namesRead = { second: 0, count: 0 };
-
-  get succeededAt(): number {
-    return this.#all.succeededAt;
-  }
-
-  /** Whether any attempts are failing, so that no success may be missed. */
-  get hasStreaks(): boolean {
-    return this.#failing.size > 0;
-  }
-
-  streaks(): FailureStreak[] {
-    return [...this.#failing].flatMap(({ streak }) => streak ?? []);
-  }
-
-  /** Adds to the number of job names that were asked for in the current second, and returns that number. */
+  /** Adds to the number of job names that were asked for in the current second, and returns it. */
   countNames(at: number, count: number): number {
     const second = Math.floor(at / 1000);
     if (second !== this.#namesRead.second) this.#namesRead = { second, count: 0 };
     return (this.#namesRead.count += count);
   }
 
-  succeed(scope: FailureScope, key: string, at: number, count = 1): void {
-    const tally = this.#find(scope, key, false);
-    if (tally === undefined) return;
-    tally.succeed(at, count);
-    if (tally.streak === undefined && this.hasStreaks) this.#failing.delete(tally);
-  }
-
-  fail(scope: FailureScope, key: string, attempt: FailedAttempt): void {
-    const tally = this.#find(scope, key, true);
-    tally?.fail(scope, attempt);
-    if (tally?.streak !== undefined) this.#failing.add(tally);
-  }
-
-  #find(scope: FailureScope, key: string, mayEvict: boolean): Tally | undefined {
-    if (scope === 'topic') return this.#all;
-    const id = key === '' ? scope : `${scope} ${key}`;
-    const known = this.#tallies.get(id);
-    if (known !== undefined) return known;
-    if (this.#tallies.size >= TALLIES_MAX) {
-      if (!mayEvict) return undefined;
-      // Names that contain an ID never recur, so the tally with the oldest outcome makes room.
-      const lastAt = ({ streak, succeededAt }: Tally): number => streak?.last.at ?? succeededAt;
-      const [oldId, old] = [...this.#tallies].reduce((a, b) =>
-        lastAt(b[1]) < lastAt(a[1]) ? b : a,
-      );
-      this.#tallies.delete(oldId);
-      this.#failing.delete(old);
+  /** Counts successful attempts of consecutive jobs, which have caught any failed steps. */
+  succeed(index: number, first: number, count: number): void {
+    this.#all.succeed(index, count);
+    this.#crashes = undefined;
+    for (let each = first; each < first + count && this.#held.size > 0; each += 1) {
+      for (const { run } of this.#held.get(each) ?? []) this.#retract(run);
+      this.#held.delete(each);
     }
-    const tally = new Tally();
-    this.#tallies.set(id, tally);
-    return tally;
+  }
+
+  succeedName(index: number, name: string, count: number): void {
+    const window = this.#findIfRoom('name', name);
+    window?.succeed(index, count);
+    if (this.hasFailingNames && window?.hasFailures === false) this.#failingNames.delete(window);
+  }
+
+  /** Counts a failed attempt of a job, and the step failures that have escaped from its handler. */
+  fail(index: number, attempt: FailedAttempt): void {
+    this.#all.fail(index, attempt);
+    const window = this.#open('name', attempt.name);
+    window.fail(index, attempt);
+    this.#failingNames.add(window);
+    for (const { run, isCaught } of this.#held.get(attempt.sequence) ?? [])
+      if (!isCaught) this.failStep(index, run);
+    this.#held.delete(attempt.sequence);
+  }
+
+  succeedStep(index: number, run: StepRun): void {
+    for (const [scope, key] of listScopes(run)) this.#findIfRoom(scope, key)?.succeed(index, 1);
+  }
+
+  failStep(index: number, run: FailedRun): void {
+    for (const [scope, key] of listScopes(run)) this.#open(scope, key).fail(index, run);
+  }
+
+  /** Keeps a step failure that the handler receives, until the attempt of the job has ended. */
+  holdStep(run: FailedRun): void {
+    const others = this.#held.get(run.sequence)?.filter((each) => each.run.step !== run.step) ?? [];
+    this.#held.set(run.sequence, [...others, { run, isCaught: false }].slice(-HELD_STEPS_MAX));
+    if (this.#held.size > HELD_JOBS_MAX) this.#held.delete(this.#held.keys().next().value ?? 0);
+  }
+
+  /** Notes whether a held failure is caught. If it is, the step's retries no longer count. */
+  markStep(sequence: number, step: string, isCaught: boolean): void {
+    const held = this.#held.get(sequence)?.find(({ run }) => run.step === step);
+    if (held === undefined) return;
+    held.isCaught = isCaught;
+    if (isCaught) this.#retract(held.run);
+  }
+
+  crash(lease: ExpiredLease, isRepeat: boolean): void {
+    this.#crashes = addCrash(this.#crashes, lease);
+    if (isRepeat) this.#repeatedCrashes = addCrash(this.#repeatedCrashes, lease);
+  }
+
+  endRepeatedCrashes(): void {
+    this.#repeatedCrashes = undefined;
+  }
+
+  #retract(run: FailedRun): void {
+    for (const [scope, key] of listScopes(run)) this.#windows.get(`${scope} ${key}`)?.retract(run);
+  }
+
+  #findIfRoom(scope: FailureScope, key: string): AttemptWindow | undefined {
+    const hasRoom = this.#windows.size < WINDOWS_MAX;
+    return hasRoom ? this.#open(scope, key) : this.#windows.get(`${scope} ${key}`);
+  }
+
+  #open(scope: FailureScope, key: string): AttemptWindow {
+    const id = `${scope} ${key}`;
+    const known = this.#windows.get(id);
+    if (known !== undefined) return known;
+    if (this.#windows.size >= WINDOWS_MAX) this.#evict();
+    const window = new AttemptWindow(scope);
+    this.#windows.set(id, window);
+    return window;
+  }
+
+  /** Drops the oldest window. One that may be listed as a problem moves to the end instead. */
+  #evict(): void {
+    let spared = 0;
+    for (const [id, window] of this.#windows) {
+      this.#windows.delete(id);
+      if (spared === SPARED_MAX || !hasSeveralJobs(window.read())) {
+        this.#failingNames.delete(window);
+        return;
+      }
+      this.#windows.set(id, window);
+      spared += 1;
+    }
   }
 }

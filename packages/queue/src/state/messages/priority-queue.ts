@@ -132,15 +132,17 @@ export class PriorityQueue {
     return row && new ReadMessage(this.#live.get(sequence), fromBytes(HISTORY, row.value));
   }
 
-  /** Returns the sequences of the first fresh and the first returned message. Unlike `first`, this changes no range. */
-  firstSequences(): number[] {
+  firstReturnedSequence(): number | undefined {
     const returned = this.#returned.first;
-    const sequences = returned === undefined ? [] : [lastU64Of(returned.key)];
-    if (this.#freshCount === 0) return sequences;
+    return returned && lastU64Of(returned.key);
+  }
+
+  /** Returns the sequence of the first fresh message. Unlike `first`, this changes no range. */
+  firstFreshSequence(): number | undefined {
+    if (this.#freshCount === 0) return undefined;
     const firstIn = ({ from, to }: Range) => this.#live.first(from, to)?.sequence;
     const middle = this.#middle.first;
-    const fresh = firstIn(this.#head) ?? (middle ? lastU64Of(middle.key) : firstIn(this.#tail));
-    return fresh === undefined ? sequences : [fresh, ...sequences];
+    return firstIn(this.#head) ?? (middle ? lastU64Of(middle.key) : firstIn(this.#tail));
   }
 
   /** Returns a lower bound for the next sequence in this queue. `sequence` must be a live message that is not ready. */

@@ -7,6 +7,9 @@ import type { LiveMessages } from './live-messages.ts';
 /** Maximum number of return times across all topics, which limits their memory to a few MB. */
 export const RETURN_TIMES_MAX = 100_000;
 
+/** A topic may have this many times beyond that limit, so that its backlog is still noticed. */
+export const RETURN_TIMES_RESERVED = 16;
+
 /** Number of store reads after which a search pauses until the next call. This many take a few ms. */
 export const SEARCH_READS_MAX = 1000;
 
@@ -30,8 +33,8 @@ export class ReturnTimes {
 
   /** Records that a message returned now. Returns false if `RETURN_TIMES_MAX` is reached. */
   add(slot: number, sequence: number): boolean {
-    if (this.#count >= RETURN_TIMES_MAX) return false;
     const times = this.#bySlot.get(slot) ?? new Map<number, number>();
+    if (this.#count >= RETURN_TIMES_MAX && times.size >= RETURN_TIMES_RESERVED) return false;
     if (times.size === 0) this.#bySlot.set(slot, times);
     times.set(sequence, this.now());
     this.#count += 1;
@@ -72,10 +75,13 @@ export class ReadyTimes {
   #backlogSince = 0;
   /** No ready message with a key and without a return time has a lower sequence. */
   #searchFrom = 1;
+  /** Every ready message whose return time is missing had returned by this log time. */
+  #missingUntil: number;
 
   constructor(returns: ReturnTimes, slot: number) {
     this.#returns = returns;
     this.#slot = slot;
+    this.#missingUntil = returns.now();
   }
 
   /** Notes that the topic, which has no ready message, is getting one. */
@@ -90,6 +96,7 @@ export class ReadyTimes {
 
   returned(sequence: number): void {
     if (this.#returns.add(this.#slot, sequence)) return;
+    this.#missingUntil = this.#returns.now();
     this.#searchFrom = Math.min(this.#searchFrom, sequence);
   }
 
@@ -102,9 +109,14 @@ export class ReadyTimes {
     return this.#returns.of(this.#slot)?.get(sequence) ?? this.#backlogSince;
   }
 
-  /** Returns the earliest return time. */
-  firstReturn(): number | undefined {
-    return this.#returns.of(this.#slot)?.values().next().value;
+  /** Works like `since` for a message that may have returned, but never includes its delay. */
+  sinceReturn(sequence: number): number {
+    return this.#returns.of(this.#slot)?.get(sequence) ?? this.#missingUntil;
+  }
+
+  /** Returns the sequence with the earliest return time. */
+  firstReturned(): number | undefined {
+    return this.#returns.of(this.#slot)?.keys().next().value;
   }
 
   /**

@@ -77,16 +77,20 @@ export class Ready {
     return this.#times.since(sequence);
   }
 
-  /** Returns when the longest-waiting message became ready, for metrics. See `TopicActivity.oldestReadyAt`. */
-  oldestAt(topic: SearchedTopic): number | undefined {
-    const sequences = this.#queues.flatMap((queue) => queue?.firstSequences() ?? []);
-    const keyed = this.keys.counts.count > 0 ? this.#times.search(topic) : undefined;
-    if (keyed !== undefined) sequences.push(keyed);
-    const oldest = Math.min(
-      this.#times.firstReturn() ?? Infinity,
-      ...sequences.map((each) => Math.max(topic.live.get(each).publishedAt, this.since(each))),
-    );
-    return oldest === Infinity ? undefined : oldest;
+  /** Returns the message that has been ready longest. See `TopicActivity.oldestReadyAt`. */
+  findOldest(topic: SearchedTopic): { sequence: number; readyAt: number } | undefined {
+    const times = this.#times;
+    const fresh = this.#queues.map((queue) => queue?.firstFreshSequence());
+    const returned = this.#queues.map((queue) => queue?.firstReturnedSequence());
+    // The queue of a key does not record which of its messages have returned.
+    const keyed = this.keys.counts.count > 0 ? times.search(topic) : undefined;
+    const candidates = [...fresh, ...returned, keyed, times.firstReturned()]
+      .filter((sequence) => sequence !== undefined)
+      .map((sequence) => {
+        const since = fresh.includes(sequence) ? 0 : times.sinceReturn(sequence);
+        return { sequence, readyAt: Math.max(topic.live.get(sequence).publishedAt, since) };
+      });
+    return candidates.toSorted((a, b) => a.readyAt - b.readyAt)[0];
   }
 
   /** Works like `PriorityQueue.boundAfter` for all messages without a key. Returns `Infinity` if none follows. */

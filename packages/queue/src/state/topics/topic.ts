@@ -1,6 +1,7 @@
 import type { MessageState } from '../../message/message.ts';
 import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../../views/queue-view.ts';
 import { AttemptCounts } from '../jobs/attempt-counts.ts';
+import { DeathCounts } from '../jobs/death-counts.ts';
 import { type Counting, NO_JOB_DATA } from '../jobs/job-data.ts';
 import { DeadLetters } from '../messages/dead-letter-table.ts';
 import { Delayed } from '../timers.ts';
@@ -33,8 +34,9 @@ export interface Topic extends TopicFields {
   readonly keyRates: KeyRates;
   /** The topic's recent throughput. It is not replicated, and resets when the process restarts. */
   readonly rates: Rates;
-  /** How recent attempts have ended. The counts are not replicated either. */
+  /** How recent attempts and jobs have ended. The counts are not replicated either. */
   readonly attemptCounts: AttemptCounts;
+  readonly deathCounts: DeathCounts;
   /** Number of copies that this process has made for the topic's subscribers. It is not replicated. */
   copiesMade: number;
   /**
@@ -89,6 +91,7 @@ export function topicOf(
     keyRates: new KeyRates(rows, slot, record.keyRates),
     rates: new Rates(),
     attemptCounts: new AttemptCounts(),
+    deathCounts: new DeathCounts(),
     copiesMade: 0,
     purgedBefore: undefined,
   };
@@ -187,7 +190,7 @@ export function activityOf(
     copiesMade: topic.copiesMade,
     oldestCompletedAt: topic.jobs?.oldestAt || undefined,
     oldestPublishedAt: live.oldest()?.publishedAt,
-    oldestReadyAt: withOldestReady ? ready.oldestAt(topic) : undefined,
+    oldestReadyAt: withOldestReady ? ready.findOldest(topic)?.readyAt : undefined,
     rates: rates.at(now, counters),
   };
 }

@@ -1,0 +1,48 @@
+// Applies the rule for jobs that die or expire. See `docs/operate/monitoring.md`.
+import { quote } from '../../replies/error-text.ts';
+import { getAlerts } from '../topics/topic-alerts.ts';
+import { findError, findStored, listTopics } from './failed-examples.ts';
+import { type Examined, type Finding, dateFailures } from './finding.ts';
+import { formatNumber, formatShare, shellWord } from './wording.ts';
+
+const CRITICAL_SHARE = 0.5;
+
+export function findDyingJobs(examined: Examined): Finding[] {
+  const { node, topic, stats, now } = examined;
+  const limit = getAlerts(topic.settings).maxDeadShare;
+  const deaths = node.queue.obstacles.deaths(topic.name, now);
+  const last = deaths?.examples.at(-1);
+  if (limit === null || deaths === undefined || last === undefined) return [];
+  const { jobs, died, firstAt, examples } = deaths;
+  const share = died / jobs;
+  if (share <= limit) return [];
+  const stored = findStored(examined, examples);
+  const canRedrive = stored.length > 0 || stats.dead > 0;
+  const haveExpired = examples.some(({ reason }) => reason === 'expired');
+  const fix = haveExpired
+    ? 'Add workers or raise the time to live'
+    : 'Fix the cause of the failures';
+  const finding: Finding = {
+    fields: {
+      kind: 'jobs-dying',
+      severity: share >= CRITICAL_SHARE ? 'critical' : 'warning',
+      summary: `${formatNumber(died)} of the last ${formatNumber(jobs)} jobs died${haveExpired ? ' or expired' : ''} in topic ${quote(topic.name)}; the limit is ${formatShare(limit)}.`,
+      advice: canRedrive
+        ? `${fix}, and then redrive the dead letters.`
+        : `${fix}. The topic has no dead letters left to redrive.`,
+      topic: topic.name,
+      threshold: { setting: 'alerts.maxDeadShare', limit, value: share },
+    },
+    details: {
+      topics: listTopics(examined, stored),
+      fields: {
+        error: findError(examined, last, stored),
+        command: `rrmq ${canRedrive ? 'dead causes' : 'topic show'} ${shellWord(topic.name)}`,
+        ...(canRedrive && { action: 'redrive', jobs: { topic: topic.name, state: 'dead' } }),
+        ...(stored[0] && { messageId: stored[0].id }),
+      },
+    },
+    ...dateFailures(examined, firstAt, last.at),
+  };
+  return [finding];
+}

@@ -1,0 +1,83 @@
+// Looks up the jobs behind counted failures, to name their error and an action that helps.
+import { type FoundJob, isParked, messageId } from '@rrmq/queue';
+import type { FailedAttempt } from '@rrmq/queue/internal';
+import { findCause, summarizeCause } from '../../reasons/reason-groups.ts';
+import { withStepFailures } from '../selecting/filters.ts';
+import { asParked } from '../selecting/parked-jobs.ts';
+import type { Examined } from './finding.ts';
+import { shellWord } from './wording.ts';
+
+/** A failed job that has not completed. The state is the filter that selects the job. */
+export interface Stored extends FoundJob {
+  readonly id: string;
+  readonly state: 'retrying' | 'step-retrying' | 'dead' | 'all';
+}
+
+type Failure = Pick<FailedAttempt, 'sequence' | 'reason'>;
+
+/** Returns the jobs of some failures, latest first, unless they are completed, redriven or gone. */
+export function findStored(
+  { node: { queue }, topic }: Examined,
+  failures: readonly Failure[],
+): Stored[] {
+  const sequences = new Set(failures.map(({ sequence }) => sequence).toReversed());
+  return [...sequences].flatMap((sequence): Stored | [] => {
+    const job = queue.jobs.find({ topicNumber: topic.number, sequence });
+    if (job === undefined || job.peeked.state === 'completed') return [];
+    const found = { ...job, id: messageId(topic.number, sequence) };
+    const peeked = withStepFailures(queue, found.peeked);
+    const hasMoved = found.topic !== topic.name && isParked(found.topicNumber, peeked.message.job);
+    if (hasMoved)
+      return peeked.state === 'ready' ? { ...found, peeked: asParked(peeked), state: 'dead' } : [];
+    if (found.topic !== topic.name || peeked.message.sequence !== sequence) return [];
+    if (peeked.state === 'dead') return { ...found, state: 'dead' };
+    if (peeked.state === 'waiting')
+      return peeked === found.peeked ? [] : { ...found, peeked, state: 'step-retrying' };
+    return { ...found, state: peeked.state === 'delayed' ? 'retrying' : 'all' };
+  });
+}
+
+/** Returns the topics that a token needs access to in order to see the stored jobs. */
+export const listTopics = ({ topic }: Examined, stored: readonly Stored[]): string[] => [
+  ...new Set([topic.name, ...stored.map((job) => job.topic)]),
+];
+
+/** Returns the most frequent cause among the stored jobs, or else the cause of the last failure. */
+export function findError({ node }: Examined, last: Failure, stored: readonly Stored[]): string {
+  const causes = stored.map(({ peeked }) => findCause(peeked, node.queue));
+  const countOf = (pattern: string): number =>
+    causes.filter((each) => each.pattern === pattern).length;
+  const main = causes.find(({ pattern }) => pattern !== '' && 2 * countOf(pattern) > causes.length);
+  return (main ?? summarizeCause(last.reason || 'nack')).line;
+}
+
+interface Remedy {
+  readonly state: Stored['state'];
+  readonly advice: string;
+  readonly command: string;
+  readonly action?: 'redrive' | 'run-now';
+}
+
+/** Chooses the jobs to show and the action that helps. No advice runs a job before its cause is fixed. */
+export function findRemedy({ topic }: Examined, stored: readonly Stored[]): Remedy {
+  const word = shellWord(topic.name);
+  const state = (['step-retrying', 'retrying', 'dead'] as const).find((each) =>
+    stored.some((job) => job.state === each),
+  );
+  if (state === 'dead') {
+    const advice = 'Fix the cause of the failures, and then redrive the dead letters.';
+    return { state, advice, action: 'redrive', command: `rrmq dead causes ${word}` };
+  }
+  if (state !== undefined) {
+    const advice =
+      'Fix the cause of the failures. Then run the retrying jobs now, or let them wait.';
+    const command = `rrmq jobs run-now ${word} --state ${state}`;
+    return { state, advice, action: 'run-now', command };
+  }
+  const outlook =
+    stored.length > 0
+      ? 'The jobs are retried automatically.'
+      : 'The topic has no failed jobs left to retry or redrive.';
+  const advice = `Fix the cause of the failures. ${outlook}`;
+  return { state: 'all', advice, command: `rrmq topic show ${word}` };
+}
