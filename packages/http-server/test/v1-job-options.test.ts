@@ -149,6 +149,17 @@ describe('a unique job', () => {
       expect(await send(t, { dedupId: 'order-8' })).toMatchObject(ADDED);
     });
 
+    it('is refused if the subscriber has filtered out the waiting job, or has lost its copy', async () => {
+      await using t = await JobCalls.start();
+      await t.ok('PUT', SUBSCRIPTION, { filter: { type: ['paid'] } });
+      const event = (type: string, dedupId: string) => send(t, { dedupId, attributes: { type } });
+      expect([await event('paid', '1'), await event('created', '2')]).toMatchObject([ADDED, ADDED]);
+      expect(await event('paid', '1')).toMatchObject(DROPPED);
+      expect(await event('paid', '2')).toMatchObject(refused('from subscriber "mails"'));
+      await t.ok('POST', 'topics/mails/purge', { state: 'all' });
+      expect(await event('paid', '1')).toMatchObject(refused('from subscriber "mails"'));
+    });
+
     it('follows the job of the topic if the topic has its own worker', async () => {
       await using t = await JobCalls.start();
       await t.ok('PUT', SUBSCRIPTION, {});

@@ -15,6 +15,7 @@ import {
   withResumes,
 } from './support/some-durable-jobs.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
+import { someFilteredFollowUps } from './support/some-filtered-follow-ups.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
@@ -150,6 +151,10 @@ describe('the machine', () => {
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
     ['any history with jobs that emit output and read signal queues', someConversationHistories],
     ['any history with jobs that hold their keys', someHeldKeyHistories],
+    [
+      'any history with unique follow-ups for a filtered subscriber',
+      someFilteredFollowUps.map((steps) => [RAISE, ...steps]),
+    ],
     [
       'any history with jobs that close their waits',
       fc.oneof(

@@ -25,6 +25,7 @@ import {
   goldenVersion20Commands,
   goldenVersion21Commands,
   goldenVersion22Commands,
+  goldenVersion23Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -91,6 +92,7 @@ describe('the cluster version', () => {
     [20, goldenVersion20Commands],
     [21, goldenVersion21Commands],
     [22, goldenVersion22Commands],
+    [23, goldenVersion23Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

@@ -1,4 +1,5 @@
 // Decides whether a job holds its dedup ID against a new message, and applies what a duplicate does to that job.
+import { has } from '@rrmq/contract/features';
 import { type IncomingMessage, decodedOf } from '../message/incoming-message.ts';
 import { type JobFields, hasJobFields, needsJobRules } from '../message/job-fields.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
@@ -7,7 +8,7 @@ import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts'
 import type { Holder } from '../state/jobs/job-lookup.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { type Topic, stateOf } from '../state/topics/topic.ts';
+import { type Topic, liveCount, stateOf } from '../state/topics/topic.ts';
 import { detach, reattach, rewriteMessage } from './edits.ts';
 import { saveFirstDelivery } from './extend-lease.ts';
 import { makeReadyAgain } from './retry.ts';
@@ -41,13 +42,21 @@ export function absorbs(
 
 /**
  * Returns whether a job may hold its dedup ID forever while subscribers miss the later jobs. That is the case if it is
- * ready in a topic that has never had a consumer, and a subscriber has never been sent a copy or may have run its copy.
+ * ready in a topic that has never had a consumer, and a subscriber may lack a copy or may have run it.
  */
 export function isStranded(state: QueueState, topic: Topic, { run }: Holder): boolean {
   if (topic.counters.delivered > 0 || stateOf(topic, run.sequence) !== 'ready') return false;
   return topic.subscribers.some(({ topic: name, copied }) => {
     const subscriber = state.topics.get(name);
-    return subscriber !== undefined && (copied === 0 || subscriber.counters.delivered > 0);
+    if (subscriber === undefined) return false;
+    if (copied === 0 || subscriber.counters.delivered > 0) return true;
+    if (!has(state, 'filteredFollowUps')) return false;
+    // A copy does not record its original, so only a complete set of copies proves that it exists.
+    const hasAllCopies =
+      copied === topic.counters.published &&
+      liveCount(subscriber) === subscriber.counters.published &&
+      liveCount(subscriber) >= copied;
+    return !hasAllCopies || subscriber.subscribers.length > 0;
   });
 }
 

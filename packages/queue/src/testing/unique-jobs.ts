@@ -78,10 +78,22 @@ function mayDropFollowUp(
 ): boolean {
   if (!has(state, 'uniqueFanOut')) return true;
   if (holder.status.state !== 'ready' || source.hasHadConsumer) return true;
+  if (has(state, 'filteredFollowUps') && mayLackCopy(state, source)) return false;
   const { subscribers } = subscriptionsOf(state, source.name);
   return state.topics
     .filter(({ name }) => subscribers.some(({ topic }) => topic === name))
     .every(({ name, hasHadConsumer }) => source.servedSubscribers.has(name) && !hasHadConsumer);
+}
+
+/** Returns whether a subscriber may lack a copy of some message, or passes its copies on. */
+function mayLackCopy(state: ReferenceState, source: ReferenceTopic): boolean {
+  return subscriptionsOf(state, source.name).subscribers.some(({ topic: name, copied }) => {
+    const subscriber = state.topics.find((each) => each.name === name);
+    if (subscriber === undefined) return false;
+    if (state.subscriptions.some((each) => each.source === name)) return true;
+    const sent = source.counts.published;
+    return copied < sent || subscriber.live().length < Math.max(sent, subscriber.counts.published);
+  });
 }
 
 /** Returns the original sequence of the job that reserves a dedup ID without `dedupUntil`. */

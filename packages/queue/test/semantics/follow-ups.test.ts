@@ -103,8 +103,15 @@ describeRules('an ack with follow-ups', (start) => {
       'that has only a copy of another job',
       false,
       (t) => [subscribe(t, 'v', 'u'), t.publishTo('u', 'other')],
-      false,
+      true,
     ],
+    [
+      'whose copy was purged',
+      true,
+      (t) => t.run({ kind: 'purge', topic: 'v', state: 'all' }),
+      true,
+    ],
+    ['that has its own subscriber', true, (t) => [t.create('w'), subscribe(t, 'w', 'v')], true],
     [
       'beside one whose filter has never matched',
       true,
@@ -133,6 +140,24 @@ describeRules('an ack with follow-ups', (start) => {
     t.ack('a', { publish: [to('u', 'second', unique)] });
     expect('second' in t.states('v')).toBe(isSent);
   });
+
+  it.each([
+    [22, ['paid 1']],
+    [23, ['paid 1', 'paid 2']],
+  ])(
+    'at version %i gives %j to a subscriber that filtered out the holder',
+    async (version, sent) => {
+      const t = await leased((settings) => start(settings, version));
+      const filter = [{ name: 'type', values: ['paid'] }];
+      t.run({ kind: 'subscribe', topic: 'v', source: 'u', filter, whenFull: 'refuse' });
+      const event = (type: string, dedupId: string) =>
+        ({ dedupId, attributes: [['type', type]], job: { dedupUntil: 'finished' } }) as const;
+      t.publishTo('u', { text: 'paid 1', ...event('paid', '1') });
+      t.publishTo('u', { text: 'created 2', ...event('created', '2') });
+      t.ack('a', { publish: [to('u', 'paid 2', event('paid', '2'))] });
+      expect(Object.keys(t.states('v'))).toEqual(sent);
+    },
+  );
 
   it('deduplicates and fans out like a publish', async () => {
     const t = await leased(start);

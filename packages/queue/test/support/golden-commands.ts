@@ -22,6 +22,7 @@ import {
   goldenVersion20Commands,
   goldenVersion21Commands,
   goldenVersion22Commands,
+  goldenVersion23Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -564,6 +565,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion20Commands,
   ...goldenVersion21Commands,
   ...goldenVersion22Commands,
+  ...goldenVersion23Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -561,3 +561,14 @@ export const goldenVersion22Commands: Row[] = [
     },
   ],
 ];
+
+/** The settings of cluster version 23. Add rows but never change one. */
+export const goldenVersion23Commands: Row[] = [
+  createWith(
+    'alerts',
+    `00004000 30750000 0a000000 ${DEFAULTS} 01 fa000000 00 01 e803000000000000 00`,
+    {
+      alerts: { maxDeadShare: 0.25, maxFailedShare: null, maxWaitMs: 1000, maxSkippedMs: null },
+    },
+  ),
+];

@@ -114,16 +114,22 @@ export function checkUniqueJobs(
     );
   if (queue.stats(topic)?.delivered !== 0 || node.workers.hasWorker(topic)) return undefined;
   // Without a consumer, the first job with an ID never ends. Dropping a duplicate is right only while the copies wait too.
-  const duplicates = unique.filter(({ dedupId = '' }) => {
-    const id = queue.jobs.idOf(topic, dedupId);
-    const holder = id && queue.jobs.find(id);
-    return holder?.topic === topic && holder.peeked.state === 'ready';
+  const duplicates = unique.flatMap((message) => {
+    const id = queue.jobs.idOf(topic, message.dedupId ?? '');
+    const found = id && queue.jobs.find(id);
+    const isWaiting = found?.topic === topic && found.peeked.state === 'ready';
+    return isWaiting ? { message, holder: found.peeked.message } : [];
   });
-  const missed = subscriptions.find(
-    (each) =>
-      (each.copied === 0 || queue.stats(each.topic)?.delivered !== 0) &&
-      copiesAny(each, duplicates),
-  );
+  if (duplicates.length === 0) return undefined;
+  const missed = subscriptions.find((each) => {
+    const hasWaitingCopies = each.copied > 0 && queue.stats(each.topic)?.delivered === 0;
+    const { oldestPublishedAt = Infinity } = queue.activity(each.topic, queue.time) ?? {};
+    return duplicates.some(({ message, holder }) => {
+      const mayHaveCopy =
+        hasWaitingCopies && oldestPublishedAt <= holder.publishedAt && copiesAny(each, [holder]);
+      return !mayHaveCopy && copiesAny(each, [message]);
+    });
+  });
   return (
     missed &&
     invalidField(

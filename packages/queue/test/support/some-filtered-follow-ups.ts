@@ -1,0 +1,47 @@
+// Histories that use the features of cluster version 23.
+import { type NewMessage, defaultTopicSettings } from '@rrmq/queue';
+import * as fc from 'fast-check';
+import type { Act, Step } from './history.ts';
+import { publishOf } from './script.ts';
+import { run, stepsOf } from './some-jobs.ts';
+import { createStep, someWait } from './some-steps.ts';
+
+const alerts = { maxDeadShare: 0.25, maxFailedShare: null, maxWaitMs: 1000, maxSkippedMs: null };
+
+/** A worker of topic `t` publishes a unique follow-up to topic `u`, which has no worker. */
+function followUp([type, dedupId]: [string, string]): Act[] {
+  const message: NewMessage = {
+    contentType: 'text/plain',
+    body: type,
+    dedupId,
+    attributes: [['type', type]],
+    job: { dedupUntil: 'finished' },
+  };
+  const job = { publish: [{ topic: 'u', message }] };
+  return [
+    run(publishOf('t', ['work'])),
+    { kind: 'receive', take: { topic: 't', max: 1, settle: [] } },
+    { kind: 'settle', topic: 't', settle: [{ action: 'ack', delivery: 0, anywhere: false, job }] },
+  ];
+}
+
+const someSubscription: fc.Arbitrary<Act[]> = fc.boolean().map((isFiltered) => {
+  const filter = isFiltered ? [{ name: 'type', values: ['paid'] }] : [];
+  return [run({ kind: 'subscribe', topic: 'v', source: 'u', filter, whenFull: 'refuse' })];
+});
+
+const someEvent = fc.tuple(fc.constantFrom('paid', 'created'), fc.constantFrom('1', '2'));
+
+const someActs: fc.Arbitrary<Act[]> = fc.oneof(
+  { weight: 12, arbitrary: someEvent.map(followUp) },
+  { weight: 4, arbitrary: someSubscription },
+  fc.constant([run({ kind: 'purge', topic: 'v', state: 'all' })]),
+  fc.constant([run({ kind: 'pop', topic: 'v' })]),
+);
+
+export const someFilteredFollowUps: fc.Arbitrary<Step[]> = fc
+  .array(fc.tuple(someWait, someActs), { maxLength: 20, size: 'max' })
+  .map((groups) => [
+    ...['t', 'u', 'v'].map((name) => createStep(name, { ...defaultTopicSettings, alerts })),
+    ...stepsOf(groups),
+  ]);
