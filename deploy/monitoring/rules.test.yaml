@@ -53,9 +53,9 @@ tests:
       - series: rrmq_http_requests_total{job="q",instance="b",status="401"}
         values: 0+1x30
       # The restarted node reports an earlier state until it has caught up.
-      - series: rrmq_topic_dead_lettered_total{job="q",instance="a",topic="t"}
+      - series: rrmq_topic_dead_copies_lost_total{job="q",instance="a",topic="t"}
         values: 7x9 stale 5 7x20
-      - series: rrmq_topic_dead_lettered_total{job="q",instance="b",topic="t"}
+      - series: rrmq_topic_dead_copies_lost_total{job="q",instance="b",topic="t"}
         values: 7x30
       - series: rrmq_schedule_runs_failed_total{job="q",instance="a",reason="paused"}
         values: 2x9 stale 0x20
@@ -114,7 +114,7 @@ tests:
         values: 5x30
     promql_expr_test: [*silent]
 
-  - name: a backlog that drains at its rate limit is silent
+  - name: a backlog that drains at its rate limit is silent unless the leader lists it
     interval: 1m
     input_series:
       - series: rrmq_raft_ready{job="q",instance="a"}
@@ -262,7 +262,7 @@ tests:
           - labels: '{alertname="RRMQNoConsumers",job="q",topic="t"}'
             value: 1
 
-  - name: consumers fall behind, or are stuck on a message
+  - name: of two old backlogs, only the one that the leader lists fires
     interval: 1m
     input_series:
       - series: rrmq_raft_ready{job="q",instance="a"}
@@ -283,27 +283,37 @@ tests:
         values: 1x30
       - series: rrmq_topic_delivered_total{job="q",instance="a",topic="stuck"}
         values: 5x30
+      - series: rrmq_problems{job="q",instance="a",kind="backlog-growing",severity="warning",topic="stuck"}
+        values: 1x30
     promql_expr_test:
       - expr: *firing
         eval_time: 25m
         exp_samples:
-          - labels: '{alertname="RRMQBacklogOld",job="q",topic="t"}'
-            value: 1
-          - labels: '{alertname="RRMQBacklogOld",job="q",topic="stuck"}'
+          - labels: '{alertname="RRMQBacklogOld",job="q",kind="backlog-growing",topic="stuck"}'
             value: 1
 
-  - name: a message is dead-lettered
-    interval: 1m
+  - name: dying jobs and failing schedules are critical only if the list says so
+    interval: 30s
     input_series:
-      - series: rrmq_raft_ready{job="q",instance="a"}
+      - series: rrmq_problems{job="q",instance="a",kind="jobs-dying",severity="warning",topic="some"}
         values: 1x30
-      - series: rrmq_topic_dead_lettered_total{job="q",instance="a",topic="t"}
-        values: 7x15 8x15
+      - series: rrmq_problems{job="q",instance="a",kind="jobs-dying",severity="critical",topic="most"}
+        values: 1x30
+      - series: rrmq_problems{job="q",instance="a",kind="schedule-failing",severity="critical",topic="t"}
+        values: 1x30
     promql_expr_test:
       - expr: *firing
-        eval_time: 20m
+        eval_time: 5m
         exp_samples:
-          - labels: '{alertname="RRMQDeadLetters",job="q",topic="t"}'
+          - labels: '{alertname="RRMQJobsDying",job="q",kind="jobs-dying",topic="some"}'
+            value: 1
+          - labels: '{alertname="RRMQJobsDying",job="q",kind="jobs-dying",topic="most"}'
+            value: 1
+          - labels: '{alertname="RRMQMostJobsDying",job="q",kind="jobs-dying",topic="most"}'
+            value: 1
+          - labels: '{alertname="RRMQScheduleFailing",job="q",kind="schedule-failing",topic="t"}'
+            value: 1
+          - labels: '{alertname="RRMQScheduleKeepsFailing",job="q",kind="schedule-failing",topic="t"}'
             value: 1
 
   - name: the target of copyDeadTo is missing

@@ -170,24 +170,7 @@ groups:
           summary: No consumer is receiving from topic {{ $labels.topic }}, where a message has been ready for {{ $value | humanizeDuration }}.
           description: Run `rrmq workers` and start the topic's workers. If the wait is intended, silence this alert.
 
-      - alert: RRMQBacklogOld
-        expr: |
-          job_topic:rrmq_topic_backlog_age_seconds:min > 900 and job_topic:rrmq_topic_consumer_activity:max > 0
-          unless on (job, topic) rrmq_topic_limited == 1
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: The consumers of topic {{ $labels.topic }} are {{ $value | humanizeDuration }} behind.
-          description: Add workers or raise their concurrency. Use `rrmq workers` to find a worker that is stuck on a message.
-
       # This counter is replicated, so it dips while a restarted node catches up. `increase` would take that for a reset.
-      - alert: RRMQDeadLetters
-        expr: min by (job, topic) (delta(rrmq_topic_dead_lettered_total[15m]) and on (job, instance) rrmq_raft_ready == 1) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: Messages of topic {{ $labels.topic }} were dead-lettered in the last 15 minutes.
-          description: Read the failure reasons with `rrmq dead ls`, or in the `deadLetterTo` topic. Fix the cause, then redrive the messages.
-
       - alert: RRMQDeadCopiesLost
         expr: min by (job, topic) (delta(rrmq_topic_dead_copies_lost_total[15m]) and on (job, instance) rrmq_raft_ready == 1) > 0
         labels: { severity: warning }
@@ -208,7 +191,7 @@ groups:
           description: Find the schedule with `rrmq schedule ls`. Create, resume or drain its topic if necessary, then repeat the run with `rrmq schedule run`.
 
   # The leader decides what is a problem, so these alerts agree with `rrmq problems` and the dashboard. The rules above
-  # cover nodes, disks and missing consumers, even without a leader.
+  # cover nodes, disks and missing consumers, even without a leader. To change a threshold, set the topic's `alerts`.
   - name: rrmq-problems
     rules:
       # The range keeps an alert active while a new leader takes over.
@@ -222,6 +205,30 @@ groups:
         annotations:
           summary: Jobs of topic {{ $labels.topic }} keep failing.
           description: Run `rrmq problems` to see the error. Fix its cause, then run the retrying jobs now or redrive the dead letters.
+
+      - alert: RRMQJobsDying
+        expr: job_topic_kind:rrmq_problems:max{kind="jobs-dying"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: More jobs of topic {{ $labels.topic }} have died or expired than its `alerts.maxDeadShare` allows.
+          description: Run `rrmq problems` to see the error. Fix its cause, then redrive the dead letters.
+
+      - alert: RRMQMostJobsDying
+        expr: max by (job, topic, kind) (max_over_time(rrmq_problems{kind="jobs-dying",severity="critical"}[1m]))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: At least half of the recent jobs of topic {{ $labels.topic }} have died or expired.
+          description: Run `rrmq problems` to see the error. Fix its cause, then redrive the dead letters.
+
+      - alert: RRMQBacklogOld
+        expr: job_topic_kind:rrmq_problems:max{kind="backlog-growing"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A job of topic {{ $labels.topic }} has been ready for longer than its `alerts.maxWaitMs` allows.
+          description: Run `rrmq problems` to see what holds the job. If the wait is intended, raise the threshold.
 
       - alert: RRMQWorkersCrashing
         expr: job_topic_kind:rrmq_problems:max{kind="workers-crashing"}
@@ -243,7 +250,7 @@ groups:
       - alert: RRMQDeadHookFailing
         expr: job_topic_kind:rrmq_problems:max{kind="dead-hook-failing"}
         for: 2m
-        labels: { severity: warning }
+        labels: { severity: critical }
         annotations:
           summary: The `onDead` hook that reads topic {{ $labels.topic }} keeps failing.
           description: Run `rrmq problems` to see the error, and fix its cause.
@@ -253,8 +260,16 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: A schedule of topic {{ $labels.topic }} failed its last run.
+          summary: A schedule of topic {{ $labels.topic }} failed its last run, or keeps skipping its runs.
           description: Run `rrmq problems` to see the schedule and its error. Fix the cause, then redrive the job or wait for the next run.
+
+      - alert: RRMQScheduleKeepsFailing
+        expr: max by (job, topic, kind) (max_over_time(rrmq_problems{kind="schedule-failing",severity="critical"}[1m]))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: A schedule of topic {{ $labels.topic }} failed several runs in a row.
+          description: Run `rrmq problems` to see the schedule and its error, and fix the cause.
 
       - alert: RRMQTopicFull
         expr: job_topic_kind:rrmq_problems:max{kind="topic-full"}

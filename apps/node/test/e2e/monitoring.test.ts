@@ -131,10 +131,10 @@ const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metr
     expect(await labelsOf(idle, 'topic')).toEqual(['abandoned']);
   });
 
-  it('alerts on dead letters, and on a failed schedule run that the cluster counts once', async () => {
+  it('alerts on a failed schedule run that the cluster counts once', async () => {
     // The alerts on problems have a `kind`, and fire only if this test takes minutes.
-    const firing = await labelsOf('ALERTS{alertstate="firing",kind=""}', 'alertname', 2);
-    expect(firing).toEqual(['RRMQDeadLetters', 'RRMQScheduleRunsFailed']);
+    const firing = await labelsOf('ALERTS{alertstate="firing",kind=""}', 'alertname');
+    expect(firing).toEqual(['RRMQScheduleRunsFailed']);
     await seriesOf('rrmq_schedule_runs_handled_total > 0', 4);
     const [failures] = await seriesOf('sum(rrmq_schedule_runs_failed_total)');
     expect(failures?.value[1]).toBe('1');
@@ -143,6 +143,7 @@ const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metr
   it('raises an alert for a problem that the leader reports', async () => {
     const alert = 'ALERTS{alertname="RRMQScheduleFailing"}';
     expect(await labelsOf(alert, 'topic')).toEqual(['paused']);
+    expect(await labelsOf('ALERTS{alertname="RRMQJobsDying"}', 'topic')).toEqual(['orders']);
   });
 
   it('has a dashboard whose variables and panels all return data', async () => {
