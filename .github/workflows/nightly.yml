@@ -44,6 +44,8 @@ jobs:
           - name: Generated handlers
             node: 26
             run: pnpm test:long handlers --seed "$SEED"
+          - name: Generated workloads
+            run: RRMQ_SEED=$SEED pnpm test:long problems
           - name: Mixed workload
             run: pnpm test:long mixed --seed "$SEED" --minutes 60
           - name: Leader kills

@@ -7,6 +7,7 @@ import { Isolation } from '../../../src/consuming/running/isolation.ts';
 import { type Delivery, Reject } from '../../../src/index.ts';
 import { Process, type Simulation } from '../../e2e/simulator/simulation.ts';
 import { SimulatedTransport } from '../../e2e/simulator/transport.ts';
+import { Ledger } from './ledger.ts';
 import type { Workload } from './workload.ts';
 
 /** An address that is reserved for documentation. Nothing connects to it. */
@@ -14,6 +15,15 @@ const URL = 'http://192.0.2.1:7001';
 
 const RESTART_MS = 3000;
 const TIMEOUT_MS = 15_000;
+
+/** The one of three tenants that a partial outage affects. */
+export const UNLUCKY_TENANT = 'tenant-0';
+
+const ERRORS = {
+  outage: 'The provider is unavailable',
+  declined: 'The card was declined',
+  flaky: 'Try again',
+};
 
 export interface Order {
   readonly isDeclined: boolean;
@@ -32,6 +42,7 @@ export class Application {
   /** The charges of the jobs that the outage concerns. */
   readonly charges: Charge[] = [];
   isBroken = false;
+  readonly ledger: Ledger;
   readonly #simulation: Simulation;
   readonly #node: ReplaceableNode;
   readonly #workload: Workload;
@@ -41,6 +52,7 @@ export class Application {
 
   constructor(simulation: Simulation, node: ReplaceableNode, workload: Workload) {
     [this.#simulation, this.#node, this.#workload] = [simulation, node, workload];
+    this.ledger = new Ledger(simulation, workload);
   }
 
   /** When the current worker starts or has started, if there is one. */
@@ -62,17 +74,21 @@ export class Application {
     let stop = (): Promise<void> => Promise.resolve();
     this.#worker = { process, startsAtMs: this.#simulation.nowMs + afterMs, stop: () => stop() };
     process.after(afterMs, () => {
-      const topic = this.connect(process, `worker-${this.#simulation.nowMs}`).topic<Order>(
-        'orders',
+      const workers = this.#workload.outage === 'one-worker-fails' ? [0, 1, 2] : [0];
+      const consumers = workers.map((worker) =>
+        this.connect(process, `worker-${this.#simulation.nowMs}-${worker}`)
+          .topic<Order>('orders')
+          .consume((job) => this.#handle(job, () => this.#charge(job, process, worker)), options),
       );
-      const consumer = topic.consume((job) => this.#handle(job, process), options);
-      consumer.done.catch(ignore);
-      stop = () => consumer.stop({ timeoutMs: 200_000 });
+      for (const consumer of consumers) consumer.done.catch(ignore);
+      stop = () =>
+        Promise.all(consumers.map((each) => each.stop({ timeoutMs: 200_000 }))).then(ignore);
     });
   }
 
   killWorker(): void {
     this.#worker?.process.exit();
+    this.ledger.killWorker();
     this.#worker = undefined;
   }
 
@@ -90,22 +106,53 @@ export class Application {
     this.startWorker(RESTART_MS);
   }
 
-  async #handle(job: Delivery<Order>, process: Process): Promise<void> {
+  async #handle(job: Delivery<Order>, charge: () => Promise<void>): Promise<void> {
+    this.ledger.start(job.id);
+    try {
+      await this.#fulfill(job, charge);
+      this.ledger.end(job.id, false);
+    } catch (error) {
+      const { message } = error as Error;
+      const isFinal =
+        job.isLastAttempt ||
+        message === ERRORS.declined ||
+        this.#workload.handler === 'step-policy';
+      if (isFinal && Object.values(ERRORS).includes(message)) this.ledger.end(job.id, true);
+      throw error;
+    }
+  }
+
+  async #fulfill(job: Delivery<Order>, charge: () => Promise<void>): Promise<void> {
     const { handler, sleepMs, maxFailures, backoffMs } = this.#workload;
-    const charge = (): Promise<void> => this.#charge(job, process);
     if (handler === 'plain') return charge();
     await job.step('reserve', () => 'reserved');
     const backoff = { initialMs: backoffMs, maxMs: 2 * backoffMs };
     await (handler === 'steps'
       ? job.step('charge', charge)
       : job.step('charge', charge, { maxFailures, backoff }));
-    if (sleepMs > 0) await job.sleep('delivery', sleepMs);
-    return undefined;
+    if (sleepMs === 0) return undefined;
+    this.ledger.wait(job.id, sleepMs);
+    return job.sleep('delivery', sleepMs);
   }
 
-  async #charge(job: Delivery<Order>, process: Process): Promise<void> {
-    const { outage, runMs, reportsProgress, flaky } = this.#workload;
-    const isConcerned = outage !== 'name-fails' || job.name === 'checkout';
+  #isConcerned(job: Delivery<Order>, worker: number): boolean {
+    const { outage, failingShare } = this.#workload;
+    if (outage === 'name-fails') return job.name === 'checkout';
+    if (outage === 'tenant-fails') return job.key === UNLUCKY_TENANT;
+    if (outage === 'one-worker-fails') return worker === 0;
+    if (outage === 'share-fails') return this.#simulation.random.chance(failingShare);
+    return outage !== 'tenant-expires' && outage !== 'slow-growth';
+  }
+
+  async #charge(job: Delivery<Order>, process: Process, worker: number): Promise<void> {
+    const { outage, runMs, reportsProgress, flaky, handler, pauseMs } = this.#workload;
+    const isConcerned = this.#isConcerned(job, worker);
+    const fail = (error: Error): never => {
+      this.ledger.attempt(job, true);
+      if (handler === 'step-policy') this.ledger.wait(job.id, 0);
+      throw error;
+    };
+    if (this.isBroken && outage === 'slow-growth') await process.sleep(1.2 * pauseMs + 1000);
     const note = (outcome: Charge['outcome']): void => {
       if (isConcerned) this.charges.push({ id: job.id, atMs: this.#simulation.nowMs, outcome });
     };
@@ -113,18 +160,18 @@ export class Application {
       if (outage === 'all-time-out') await process.sleep(TIMEOUT_MS);
       note('outage');
       if (outage === 'worker-crashes') this.crash();
-      if (outage !== 'worker-crashes' && outage !== 'handler-hangs')
-        throw new Error('The provider is unavailable');
+      if (outage !== 'worker-crashes' && outage !== 'handler-hangs') fail(new Error(ERRORS.outage));
       while (this.isBroken) await process.sleep(1000);
     }
     if (job.body.isDeclined || this.#simulation.random.chance(flaky)) {
       note('failed');
-      throw job.body.isDeclined ? new Reject('The card was declined') : new Error('Try again');
+      fail(job.body.isDeclined ? new Reject(ERRORS.declined) : new Error(ERRORS.flaky));
     }
     for (const part of [0, 50]) {
       if (reportsProgress) await job.progress(part);
       await process.sleep(runMs / 2);
     }
     note('succeeded');
+    this.ledger.attempt(job, false);
   }
 }

@@ -2,34 +2,37 @@
 import { ReplaceableNode } from '@rrmq/test-support/replaceable-node';
 import type { RrmqClient } from '../../../src/client.ts';
 import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
-import { Application, type Order } from './application.ts';
+import { Application, type Order, UNLUCKY_TENANT } from './application.ts';
+import { RULES, type Rule } from './ledger.ts';
 import { OUTAGES, type Workload, generateWorkload } from './workload.ts';
 
-/** How soon an outage must be listed after there is evidence of it, and be gone after the first success. */
+/** How soon an outage without a threshold must be listed after there is evidence of it, and be gone after the first success. */
 const LISTED_MS_MAX = 60_000;
 const CLEARED_MS_MAX = 60_000;
 
-/** Evidence of failing jobs is this many of them, or three failed attempts on a day without a success. */
-const FAILED_JOBS = 12;
+/** How long a threshold may be exceeded before its problem is listed. */
+const GRACE_MS = 15_000;
 
+const TTL_MS = 20_000;
 const POLL_MS = 5000;
 const DAY_MS = 86_400_000;
 
 export interface Verdict {
   readonly seed: number;
   readonly workload: Workload;
-  /** The problems that were listed although nothing of their kind was wrong. */
+  /** The problems that were listed or missing by mistake. */
   readonly wrong: readonly string[];
-  /** The times from the evidence to the listing, which can be negative, and from the first success to an empty list. */
-  readonly listedAfterMs?: number;
-  readonly clearedAfterMs?: number;
+  /** How often the ledger required a problem, forbade it, or could not decide. */
+  readonly checks: { required: number; forbidden: number; undecided: number };
 }
 
 export async function simulate(seed: number): Promise<Verdict> {
   const simulation = new Simulation(seed);
-  const workload = generateWorkload(simulation.random.fork(), seed % 2 === 1);
+  const workload = generateWorkload(simulation.random.fork(), seed);
   return { seed, workload, ...(await simulation.run(() => new Run(simulation, workload).play())) };
 }
+
+const isRule = (kind: string): kind is Rule => RULES.some((rule) => rule === kind);
 
 class Run {
   readonly #simulation: Simulation;
@@ -44,7 +47,9 @@ class Run {
   #published = 0;
   #publishedAtMs = 0;
   #nextRoundMs = 0;
-  #skippedAtMs = -1;
+  readonly #checks = { required: 0, forbidden: 0, undecided: 0 };
+  /** Since when each threshold has been exceeded for certain. */
+  readonly #exceededAtMs = new Map<Rule, number>();
 
   constructor(simulation: Simulation, workload: Workload) {
     [this.#simulation, this.#workload] = [simulation, workload];
@@ -61,7 +66,10 @@ class Run {
     const before = this.#disturb(rounds);
     await this.#runUntil(() => this.#published >= rounds * this.#workload.size);
     await before;
-    const times = outage === undefined ? {} : await this.#playOutage(outage);
+    if (outage !== undefined) {
+      const kind = OUTAGES[outage];
+      await (isRule(kind) ? this.#exceedThreshold(kind) : this.#playOutage(outage));
+    }
     // A restart or a failover must not revive the outage.
     const after = this.#disturb(rounds);
     const total = this.#published + rounds * this.#workload.size;
@@ -70,13 +78,15 @@ class Run {
     const endMs = this.#simulation.nowMs + this.#workload.runMs + 45_000;
     await this.#runUntil(() => this.#simulation.nowMs >= endMs, false);
     await this.#node.stop();
-    return { wrong: [...this.#wrong], ...times };
+    return { wrong: [...this.#wrong], checks: this.#checks };
   }
 
   async #createTopics(): Promise<void> {
     const { leaseMs, maxFailures, backoffMs, hasRetention, deadLetters } = this.#workload;
     await this.#client.topics.create('failed');
     await this.#client.topics.create('orders', {
+      alerts: this.#workload.alerts,
+      ...(this.#workload.hasKeys && { keys: { concurrency: 1000 } }),
       leaseMs,
       maxFailures,
       backoff: { initialMs: backoffMs, maxMs: 2 * backoffMs },
@@ -121,14 +131,65 @@ class Run {
   async #replaceNode(isFailover: boolean): Promise<void> {
     const { random, main } = this.#simulation;
     const gapMs = isFailover ? random.between(100, 1000) : random.between(1000, 5000);
-    await this.#node.stop(random.chance(0.7));
+    const { ledger } = this.#app;
+    const flushes = random.chance(0.7);
+    ledger.stopNode(gapMs);
+    await this.#node.stop(flushes);
     await main.sleep(gapMs);
     await this.#node.start(gapMs, isFailover);
+    // A follower has applied the whole log, but a restarted node only what it had not flushed.
+    if (isFailover) ledger.countedFromMs = 0;
+    else if (flushes) ledger.countedFromMs = ledger.nowMs - gapMs;
+    this.#exceededAtMs.clear();
   }
 
-  async #playOutage(
-    outage: keyof typeof OUTAGES,
-  ): Promise<Omit<Verdict, 'seed' | 'workload' | 'wrong'>> {
+  /** Keeps an outage up until the ledger requires its problem, and then lets the topic recover. */
+  async #exceedThreshold(rule: Rule): Promise<void> {
+    const { outage, events, pauseMs } = this.#workload;
+    const limitTenant = (limits: { rate: { limit: number; periodMs: number } } | null) =>
+      this.#client.topics.update('orders', { keys: { exceptions: { [UNLUCKY_TENANT]: limits } } });
+    if (outage === 'tenant-expires') await limitTenant({ rate: { limit: 1, periodMs: DAY_MS } });
+    this.#app.isBroken = true;
+    const failover =
+      events.includes('failover') &&
+      this.#simulation.main.sleep(20_000).then(() => this.#replaceNode(true));
+    await this.#runUntil(() => this.#measureExcess(rule) > GRACE_MS + 2 * POLL_MS);
+    await failover;
+    this.#app.isBroken = false;
+    if (outage === 'tenant-expires') await limitTenant(null);
+    if (rule !== 'jobs-dying') return;
+    const endMs = this.#simulation.nowMs + TTL_MS + pauseMs;
+    await this.#runUntil(() => this.#simulation.nowMs >= endMs, false);
+    if (!(await this.#maySkip())) return;
+    this.#skip(6 * 60_000);
+    await this.#publish(80);
+  }
+
+  #measureExcess(rule: Rule): number {
+    return this.#simulation.nowMs - (this.#exceededAtMs.get(rule) ?? Infinity);
+  }
+
+  #checkRule(rule: Rule, summary: string | undefined): void {
+    const { ledger } = this.#app;
+    const { nowMs } = this.#simulation;
+    if (!ledger.exceeds(rule, 'best')) this.#exceededAtMs.delete(rule);
+    else if (!this.#exceededAtMs.has(rule)) this.#exceededAtMs.set(rule, nowMs);
+    if (this.#measureExcess(rule) > GRACE_MS) {
+      this.#checks.required += 1;
+      if (summary === undefined) this.#wrong.add(`${rule} is missing at ${nowMs} ms`);
+    } else if (ledger.exceeds(rule, 'worst')) this.#checks.undecided += 1;
+    else {
+      this.#checks.forbidden += 1;
+      if (summary !== undefined) this.#wrong.add(`${rule} at ${nowMs} ms: ${summary}`);
+    }
+  }
+
+  #skip(ms: number): void {
+    this.#app.ledger.skippedMs += ms;
+    this.#node.skip(ms);
+  }
+
+  async #playOutage(outage: keyof typeof OUTAGES): Promise<void> {
     const [app, simulation] = [this.#app, this.#simulation];
     // Let the earlier jobs end, because a crash or a success of theirs would blur the evidence.
     const quietMs =
@@ -142,18 +203,14 @@ class Run {
       await simulation.main.sleep(20);
       app.killWorker();
     }
-    const hasFailover =
-      this.#workload.events.includes('failover') && OUTAGES[outage] === 'jobs-failing';
-    const failover =
-      hasFailover && simulation.main.sleep(20_000).then(() => this.#replaceNode(true));
     let [evidenceMs, listedMs] = [Infinity, Infinity];
     await this.#runUntil(() => {
       evidenceMs = Math.min(evidenceMs, this.#findEvidence(outage, startedMs));
       if (this.#isListed) listedMs = Math.min(listedMs, simulation.nowMs);
       return simulation.nowMs >= evidenceMs + (listedMs < Infinity ? 0 : LISTED_MS_MAX);
     });
-    await failover;
-    const [fixedMs, fixedCharges] = [simulation.nowMs, app.charges.length];
+    if (listedMs === Infinity) this.#wrong.add(`${this.#expected} is missing`);
+    const fixedCharges = app.charges.length;
     app.isBroken = false;
     if (outage === 'worker-dies') app.startWorker();
     let successMs = Infinity;
@@ -163,35 +220,22 @@ class Run {
         Infinity;
       return simulation.nowMs >= successMs + (this.#isListed ? CLEARED_MS_MAX : 0);
     });
-    const clearedAfterMs = simulation.nowMs - Math.max(successMs, fixedMs);
-    const isCleared = !this.#isListed;
+    if (this.#isListed) this.#wrong.add(`${this.#expected} has outlasted its outage`);
     // The leases of the last crash expire after the fix.
     if (outage === 'worker-crashes')
       await this.#runUntil(() => simulation.nowMs >= successMs + CLEARED_MS_MAX);
     this.#expected = undefined;
-    return {
-      ...(listedMs < Infinity && { listedAfterMs: listedMs - evidenceMs }),
-      ...(isCleared && { clearedAfterMs }),
-    };
   }
 
   /** Returns when an observer of the application could first tell the outage from bad luck, if that time is known yet. */
   #findEvidence(outage: keyof typeof OUTAGES, startedMs: number): number {
-    const { leaseMs, pauseMs } = this.#workload;
-    const all = this.#app.charges;
-    const failed = all.filter(({ outcome }) => outcome === 'outage');
+    const { leaseMs } = this.#workload;
+    const failed = this.#app.charges.filter(({ outcome }) => outcome === 'outage');
     const firstMs = failed[0]?.atMs ?? Infinity;
     if (outage === 'worker-dies')
       return this.#publishedAtMs > startedMs + 1000 ? this.#publishedAtMs + 30_000 : Infinity;
     if (outage === 'handler-hangs') return firstMs + 40_000;
-    if (outage === 'worker-crashes')
-      return (failed.find(({ atMs }) => atMs >= firstMs + leaseMs)?.atMs ?? Infinity) + leaseMs;
-    const ids = new Set<string>();
-    const enough = failed.find(({ id }) => ids.add(id).size === FAILED_JOBS);
-    const successMs = all.findLast(({ outcome }) => outcome === 'succeeded')?.atMs ?? -1;
-    const isQuiet = pauseMs === DAY_MS && successMs < this.#skippedAtMs;
-    const third = isQuiet ? failed.filter(({ atMs }) => atMs > successMs)[2] : undefined;
-    return Math.min(enough?.atMs ?? Infinity, Math.max(third?.atMs ?? Infinity, this.#skippedAtMs));
+    return (failed.find(({ atMs }) => atMs >= firstMs + leaseMs)?.atMs ?? Infinity) + leaseMs;
   }
 
   /** Publishes at the workload's pace, and reads the list of problems. */
@@ -204,8 +248,7 @@ class Run {
         throw new Error(`The run does not end: ${JSON.stringify(this.#workload)}`);
       const isNightly = pauseMs === DAY_MS;
       if (publishes && nowMs >= this.#nextRoundMs && (!isNightly || (await this.#maySkip()))) {
-        if (isNightly) this.#node.skip(DAY_MS);
-        if (isNightly) this.#skippedAtMs = nowMs;
+        if (isNightly) this.#skip(DAY_MS);
         this.#nextRoundMs =
           nowMs + (isNightly ? runMs + (this.#app.isBroken ? 120_000 : 45_000) : pauseMs);
         await this.#publish();
@@ -214,8 +257,10 @@ class Run {
       pollMs = nowMs + POLL_MS;
       const { problems } = await this.#client.problems();
       this.#isListed = problems.some(({ kind }) => kind === this.#expected);
+      for (const rule of RULES)
+        this.#checkRule(rule, problems.find(({ kind }) => kind === rule)?.summary);
       for (const { kind, summary } of problems)
-        if (kind !== this.#expected)
+        if (kind !== this.#expected && !isRule(kind))
           this.#wrong.add(`${kind}: ${summary.replace(/, which.*/, '')}`);
     }
   }
@@ -229,13 +274,23 @@ class Run {
     return stats.leased + stats.ready === 0 && this.#simulation.nowMs > startsAtMs + 1000;
   }
 
-  async #publish(): Promise<void> {
-    const { size, names, declined } = this.#workload;
-    const orders = Array.from({ length: size }, () => ({
-      body: { isDeclined: this.#simulation.random.chance(declined) },
-      name: names[this.#published++ % Math.max(names.length, 1)],
-    }));
-    await this.#client.topic<Order>('orders').publishMany(orders);
+  async #publish(size = this.#workload.size): Promise<void> {
+    const { names, declined, hasKeys, outage } = this.#workload;
+    const { random } = this.#simulation;
+    const { ledger, isBroken } = this.#app;
+    const orders = Array.from({ length: size }, () => {
+      const key = hasKeys ? `tenant-${random.between(0, 2)}` : undefined;
+      const mayExpire = isBroken && outage === 'tenant-expires' && key === UNLUCKY_TENANT;
+      return {
+        body: { isDeclined: random.chance(declined) },
+        name: names[this.#published++ % Math.max(names.length, 1)],
+        key,
+        ttlMs: mayExpire ? TTL_MS : undefined,
+      };
+    });
+    const sentAtMs = ledger.nowMs;
+    const published = await this.#client.topic<Order>('orders').publishMany(orders);
+    for (const [i, { id }] of published.entries()) ledger.publish(id, sentAtMs, orders[i]?.ttlMs);
     this.#publishedAtMs = this.#simulation.nowMs;
   }
 }
