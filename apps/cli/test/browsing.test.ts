@@ -215,6 +215,14 @@ describe('job names', () => {
   });
 });
 
+it('sets the thresholds of a topic, turns them off and resets them', async () => {
+  await run('topic create alarming --alert-wait none');
+  expect((await run('topic show alarming')).out).toMatch(/alert wait +none\n/);
+  expect((await run('topic set alarming --alert-wait default')).out).toContain('none → 10m');
+  expect((await real.client.topics.get('alarming')).settings.alerts).toBeUndefined();
+  expect((await run('topic set alarming --alert-dead-share 0.25')).out).toContain('0.1 → 0.25');
+});
+
 describe('unique jobs', () => {
   it('are dropped or replaced, counted, and exported with their rule', async () => {
     await run('topic create unique unique-copy');

@@ -50,6 +50,10 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
         key_hold_while_waiting=True,
         key_by_priority=False,
         on_copied="remove",
+        alert_max_dead_share=0.25,
+        alert_max_failed_share="unlimited",
+        alert_max_wait=timedelta(hours=2),
+        alert_max_skipped="unlimited",
         tags={"a": "b"},
     )
     assert settings.keys() == rrmq.TopicSettings.__annotations__.keys()
@@ -85,6 +89,12 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
             "holdWhileWaiting": True,
         },
         "onCopied": "remove",
+        "alerts": {
+            "maxDeadShare": 0.25,
+            "maxFailedShare": None,
+            "maxWaitMs": 7_200_000,
+            "maxSkippedMs": None,
+        },
         "tags": {"a": "b"},
     }
 

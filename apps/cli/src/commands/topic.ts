@@ -269,7 +269,9 @@ Examples:
         output.isInteractive ? createdText(row.topic, row.created, dryRun) : row.topic,
       );
       try {
-        const settings = { ...withoutNulls(buildPatch(options)), ...limits };
+        // A threshold of `null` turns its rule off, so it must stay.
+        const { alerts, ...patch } = buildPatch(options);
+        const settings = { ...withoutNulls(patch), ...(alerts && { alerts }), ...limits };
         for (const name of names) {
           const createOptions = { ...call, ifNotExists, dryRun };
           const { created } = await client.topics.create(name, settings, createOptions);

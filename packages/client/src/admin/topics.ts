@@ -63,7 +63,8 @@ export type TopicSettings = PutTopicBody;
 
 /**
  * Changes to a topic's settings. `null` restores a setting's default. For `concurrency` and `rate` inside `keys`,
- * `null` means no limit instead. To retry forever, set `maxFailures` to `'unlimited'`.
+ * and for the thresholds inside `alerts`, `null` means no limit instead.
+ * To retry forever, set `maxFailures` to `'unlimited'`.
  */
 export type TopicPatch = Patch<TopicSettings>;
 

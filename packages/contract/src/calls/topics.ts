@@ -206,7 +206,7 @@ export const topicEndpoints = {
     title: 'Update a topic',
     summary: 'Changes individual settings of a topic.',
     notes:
-      'The body is a JSON merge patch (RFC 7396) of the topic settings. Omitted settings are unchanged, and `null` resets a setting to its default. For `concurrency` and `rate` inside `keys`, `null` means no limit. To retry forever, set `maxFailures` to `"unlimited"`.',
+      'The body is a JSON merge patch (RFC 7396) of the topic settings. Omitted settings are unchanged, and `null` resets a setting to its default. For `concurrency` and `rate` inside `keys`, and for the thresholds inside `alerts`, `null` means no limit. To retry forever, set `maxFailures` to `"unlimited"`.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'timeoutMs'],
