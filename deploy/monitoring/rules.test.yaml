@@ -305,9 +305,9 @@ tests:
       - expr: *firing
         eval_time: 5m
         exp_samples:
-          - labels: '{alertname="RRMQJobsDying",job="q",kind="jobs-dying",topic="some"}'
+          - labels: '{alertname="RRMQDeadLetters",job="q",kind="jobs-dying",topic="some"}'
             value: 1
-          - labels: '{alertname="RRMQJobsDying",job="q",kind="jobs-dying",topic="most"}'
+          - labels: '{alertname="RRMQDeadLetters",job="q",kind="jobs-dying",topic="most"}'
             value: 1
           - labels: '{alertname="RRMQMostJobsDying",job="q",kind="jobs-dying",topic="most"}'
             value: 1

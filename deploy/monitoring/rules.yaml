@@ -206,7 +206,7 @@ groups:
           summary: Jobs of topic {{ $labels.topic }} keep failing.
           description: Run `rrmq problems` to see the error. Fix its cause, then run the retrying jobs now or redrive the dead letters.
 
-      - alert: RRMQJobsDying
+      - alert: RRMQDeadLetters
         expr: job_topic_kind:rrmq_problems:max{kind="jobs-dying"}
         for: 2m
         labels: { severity: warning }

@@ -143,7 +143,7 @@ const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metr
   it('raises an alert for a problem that the leader reports', async () => {
     const alert = 'ALERTS{alertname="RRMQScheduleFailing"}';
     expect(await labelsOf(alert, 'topic')).toEqual(['paused']);
-    expect(await labelsOf('ALERTS{alertname="RRMQJobsDying"}', 'topic')).toEqual(['orders']);
+    expect(await labelsOf('ALERTS{alertname="RRMQDeadLetters"}', 'topic')).toEqual(['orders']);
   });
 
   it('has a dashboard whose variables and panels all return data', async () => {
