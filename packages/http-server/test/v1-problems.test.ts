@@ -906,6 +906,19 @@ describe('jobs-failing', () => {
     },
   );
 
+  it('does not join the rare failures of a name whose successes a busy topic has not read', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    for (let round = 0; round < 3; round += 1) {
+      await t.advance(HOUR_MS);
+      await publish(t, 2, named('invoice'));
+      await publish(t, 152, named('welcome'));
+      const tokens = (await receive(t)).map(({ token }) => token);
+      await t.ok('POST', 'topics/orders/ack', { tokens: tokens.toReversed() });
+      await publish(t, 1, named('invoice')).then(() => failAll(t));
+    }
+    expect(await listAfter(t, 'jobs-failing')).toEqual([]);
+  });
+
   it('keeps a failing name among many names that never recur', async () => {
     await using t = await JobCalls.start(SLOW_RETRIES);
     await publish(t, 3, named('invoice')).then(() => failAll(t));

@@ -11,11 +11,7 @@ import type { FailedAttempt } from '../views/failure-view.ts';
 import type { DeathReason } from '../views/queue-view.ts';
 import { hasDeadChildren } from './job-outcomes.ts';
 
-/**
- * Reading a name can cost a page from the disk. While nothing fails, a topic reads this many per second, and then only a
- * sample. The interval of the sample is prime, so that names that take turns are all seen.
- */
-const NAMES_PER_SECOND = 100;
+/** The interval is prime, so that names that take turns are all seen. */
 const SAMPLE_INTERVAL = 31;
 
 const UNNAMED = { name: '', copiedFrom: undefined };
@@ -34,8 +30,7 @@ export function countSuccesses(state: QueueState, topic: Topic, first: number, c
   const counts = topic.attemptCounts;
   counts.succeed(index, first, count);
   topic.deathCounts.succeed(at, first, count);
-  const isExact = counts.hasFailingNames || counts.countNames(at, count) <= NAMES_PER_SECOND;
-  const interval = isExact ? 1 : SAMPLE_INTERVAL;
+  const interval = counts.planNames(at, count) === 'all' ? 1 : SAMPLE_INTERVAL;
   for (let each = Math.ceil(first / interval) * interval; each < first + count; each += interval)
     counts.succeedName(index, identify(topic, each).name, interval);
 }

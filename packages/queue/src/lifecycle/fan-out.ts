@@ -348,4 +348,5 @@ function ackNewest(state: QueueState, topic: Topic): void {
   removeMessage(state, topic, meta, 'acked');
   topic.counters.delivered += 1;
   topic.counters.acked += 1;
+  topic.deathCounts.succeed(state.at, meta.sequence, 1);
 }

@@ -27,6 +27,12 @@ const CRASHES_MAX = 5;
 const HELD_JOBS_MAX = 1000;
 const HELD_STEPS_MAX = 16;
 
+/** Reading a name can cost a page from the disk, so a busier topic reads only a sample. */
+const NAMES_PER_SECOND = 100;
+
+/** After a failure, all names are read for this long, or until the failed name has recovered. */
+const EXACT_MS = 15 * 60_000;
+
 /** The later steps of a long job share one window. */
 const POSITION_MAX = 16;
 
@@ -66,11 +72,9 @@ export class AttemptCounts {
   #crashes: Crashes | undefined;
   #repeatedCrashes: Crashes | undefined;
   #namesRead = { second: 0, count: 0 };
-
-  /** Whether a job name has a recent failure, so that none of its successes may be missed. */
-  get hasFailingNames(): boolean {
-    return this.#failingNames.size > 0;
-  }
+  #exactUntil = 0;
+  /** Log time at which the name of a successful job was last left unread. */
+  #sampledAt = 0;
 
   read(): TopicFailures {
     const attempts = [this.#all, ...this.#windows.values()]
@@ -85,11 +89,16 @@ export class AttemptCounts {
     };
   }
 
-  /** Adds to the number of job names that were asked for in the current second, and returns it. */
-  countNames(at: number, count: number): number {
+  /** Decides whether to read the names of all of `count` successful jobs, or only a sample. */
+  planNames(at: number, count: number): 'all' | 'sample' {
+    if (this.#failingNames.size > 0 && at < this.#exactUntil) return 'all';
     const second = Math.floor(at / 1000);
     if (second !== this.#namesRead.second) this.#namesRead = { second, count: 0 };
-    return (this.#namesRead.count += count);
+    this.#namesRead.count += count;
+    if (this.#namesRead.count <= NAMES_PER_SECOND) return 'all';
+    this.#sampledAt = at;
+    if (this.#failingNames.size > 0) this.#failingNames.clear();
+    return 'sample';
   }
 
   /** Counts successful attempts of consecutive jobs, which have caught any failed steps. */
@@ -105,14 +114,18 @@ export class AttemptCounts {
   succeedName(index: number, name: string, count: number): void {
     const window = this.#findIfRoom('name', name);
     window?.succeed(index, count);
-    if (this.hasFailingNames && window?.hasFailures === false) this.#failingNames.delete(window);
+    if (this.#failingNames.size > 0 && window?.hasFailures === false)
+      this.#failingNames.delete(window);
   }
 
   /** Counts a failed attempt of a job, and the step failures that have escaped from its handler. */
   fail(index: number, attempt: FailedAttempt): void {
     this.#all.fail(index, attempt);
     const window = this.#open('name', attempt.name);
+    // Unread successes may lie between this failure and the earlier ones.
+    if (window.failedAt < this.#sampledAt && window.hasFailures) window.clear();
     window.fail(index, attempt);
+    this.#exactUntil = attempt.at + EXACT_MS;
     this.#failingNames.add(window);
     for (const { run, isCaught } of this.#held.get(attempt.sequence) ?? [])
       if (!isCaught) this.failStep(index, run);

@@ -7,6 +7,8 @@ type Outcome = FailedAttempt | 'success';
 /** The last attempts of a topic, a job name or a step. `index` is that of the current log entry. */
 export class AttemptWindow {
   readonly scope: FailureScope;
+  /** Log time of the latest failure. */
+  failedAt = 0;
   /** The outcomes of the entries before `#index`, oldest first. */
   #outcomes: Outcome[] = [];
   #index = 0;
@@ -31,7 +33,13 @@ export class AttemptWindow {
   fail(index: number, attempt: FailedAttempt): void {
     if (index !== this.#index) this.#startEntry(index);
     this.#failed += 1;
+    this.failedAt = attempt.at;
     if (this.#failures.push(attempt) > WINDOW_SIZE) this.#failures.shift();
+  }
+
+  clear(): void {
+    this.#startEntry(this.#index);
+    this.#outcomes = [];
   }
 
   /** Removes the failures of one step of a job. */
