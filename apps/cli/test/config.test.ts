@@ -90,7 +90,7 @@ const withNewerSettings = {
       maxCrashes: 2,
       keys: { holdWhileWaiting: true },
     },
-    b: { keys: { byPriority: true } },
+    b: { keys: { byPriority: true }, alerts: { maxDeadShare: 0.25, maxWaitMs: null } },
     c: { copyDeadTo: { topic: 'a' } },
   },
   subscriptions: [],

@@ -28,7 +28,6 @@ export const sample = {
       onCopied: 'remove',
       retention: { completedMs: 60_000, maxMessages: 5, maxBytes: 5000 },
       deadLetterTo: { topic: 'parked', restartTtl: true },
-      alerts: { maxDeadShare: 0.25, maxFailedShare: null, maxWaitMs: 1000, maxSkippedMs: null },
       lateAcks: true,
       dedupStrict: true,
       delayMs: 1,
