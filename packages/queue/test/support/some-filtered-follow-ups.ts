@@ -35,8 +35,8 @@ const someEvent = fc.tuple(fc.constantFrom('paid', 'created'), fc.constantFrom('
 const someActs: fc.Arbitrary<Act[]> = fc.oneof(
   { weight: 12, arbitrary: someEvent.map(followUp) },
   { weight: 4, arbitrary: someSubscription },
-  fc.constant([run({ kind: 'purge', topic: 'v', state: 'all' })]),
-  fc.constant([run({ kind: 'pop', topic: 'v' })]),
+  fc.constant<Act[]>([run({ kind: 'purge', topic: 'v', state: 'all' })]),
+  fc.constant<Act[]>([run({ kind: 'pop', topic: 'v' })]),
 );
 
 export const someFilteredFollowUps: fc.Arbitrary<Step[]> = fc

@@ -1,6 +1,7 @@
 // Reads the subscriptions that a publish passes through. The queue's state machine makes the copies.
 import {
   type AttributeFilter,
+  type Message,
   type NewMessage,
   PatternMatcher,
   type QueueView,
@@ -59,7 +60,10 @@ function positionsReaching(queue: QueueView, { topic, messages }: Publish, subsc
   return reaching(subscriber);
 }
 
-const matches = (filter: AttributeFilter, message: NewMessage | undefined): boolean =>
+/** A new or a stored message. */
+type Content = NewMessage | Message;
+
+const matches = (filter: AttributeFilter, message: Content | undefined): boolean =>
   filter.every(({ name, values }) =>
     message?.attributes?.some(([given, value]) => given === name && values.includes(value)),
   );
@@ -99,7 +103,7 @@ export function checkUniqueJobs(
     );
   const unique = messages.filter(({ job }) => job?.dedupUntil !== undefined);
   const patterns = new PatternMatcher(queue);
-  const copiesAny = ({ filter, match, topic: name }: Subscription, all: readonly NewMessage[]) => {
+  const copiesAny = ({ filter, match, topic: name }: Subscription, all: readonly Content[]) => {
     const passing = all.filter((message) => matches(filter, message));
     return queue.has(name) && patterns.select(passing, match).length > 0;
   };
