@@ -35,7 +35,6 @@ interface Outcome {
 interface Unfinished {
   /** The earliest time at which the job can have become ready. */
   readonly readyAtMs: number;
-  readonly expiresAtMs?: number | undefined;
   readonly hasStarted: boolean;
 }
 
@@ -49,6 +48,8 @@ export class Ledger {
   readonly #attempts: Outcome[] = [];
   readonly #jobs: Outcome[] = [];
   readonly #unfinished = new Map<string, Unfinished>();
+  readonly #expiresAtMs = new Map<string, number>();
+  readonly #mayExpire = new Set<string>();
   readonly #started = new Set<string>();
   #reconnectedAtMs = 0;
 
@@ -62,9 +63,9 @@ export class Ledger {
   }
 
   publish(id: string, sentAtMs: number, ttlMs: number | undefined): void {
+    if (ttlMs !== undefined) this.#expiresAtMs.set(id, sentAtMs + ttlMs);
     if (this.#started.has(id)) return;
-    const expiresAtMs = ttlMs && sentAtMs + ttlMs;
-    this.#unfinished.set(id, { readyAtMs: sentAtMs, expiresAtMs, hasStarted: false });
+    this.#unfinished.set(id, { readyAtMs: sentAtMs, hasStarted: false });
   }
 
   start(id: string): void {
@@ -78,7 +79,10 @@ export class Ledger {
 
   /** Notes a durable wait. The cluster counts it only if it lasts until the job is suspended. */
   wait(id: string, waitMs: number): void {
-    this.#jobs.push({ ...this.#create(id, false, 10_000), isCertain: waitMs > MINUTE_MS });
+    this.#jobs.push({
+      ...this.#create(id, false, 10_000),
+      isCertain: waitMs > MINUTE_MS && !this.#mayExpire.has(id),
+    });
   }
 
   end(id: string, isDead: boolean): void {
@@ -164,10 +168,16 @@ export class Ledger {
   }
 
   #expire(): void {
-    for (const [id, { expiresAtMs = Infinity }] of this.#unfinished) {
-      if (expiresAtMs > this.nowMs) continue;
-      this.#jobs.push({ ...this.#create(id, true, RECONNECT_MS), fromMs: expiresAtMs });
-      this.#unfinished.delete(id);
+    for (const [id, fromMs] of this.#expiresAtMs) {
+      const job = this.#unfinished.get(id);
+      if (job === undefined || fromMs > this.nowMs) continue;
+      this.#expiresAtMs.delete(id);
+      this.#mayExpire.add(id);
+      // A job that has started expires only while it has no lease, as during a sleep.
+      const isCertain = !job.hasStarted;
+      const delayMs = isCertain ? RECONNECT_MS : 2 * DAY_MS;
+      this.#jobs.push({ ...this.#create(id, true, delayMs), fromMs, isCertain });
+      if (isCertain) this.#unfinished.delete(id);
     }
   }
 
