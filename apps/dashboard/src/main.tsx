@@ -104,7 +104,7 @@ function Header({ page, hasToken }: { page: Route['page'] | undefined; hasToken:
           </>
         )}
       </span>
-      {page !== undefined && may('receive') && <SearchBox />}
+      {page !== undefined && may('read') && <SearchBox />}
       <button class="quiet" onClick={() => chooseTheme(!isDark)}>
         {isDark ? 'Light' : 'Dark'} theme
       </button>

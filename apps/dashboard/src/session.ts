@@ -42,5 +42,6 @@ export function may(kind: ScopeKind, topic?: string): boolean {
     if (topic === undefined) return true;
     return pattern.endsWith('*') ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
   };
+  if (kind === 'read' && may('receive', topic)) return true;
   return isAdmin() || session.value.caller?.scopes.some(allows) === true;
 }

@@ -12,6 +12,8 @@ export type Access =
   /** Any valid token. If the path names a topic, the token must have some scope on that topic. */
   | 'any-token'
   | 'publish'
+  /** Looks at jobs without leasing or changing them. The `receive` scope includes this access. */
+  | 'read'
   | 'receive'
   | 'manage'
   /** Needs admin access. If no admin token is configured, clients on the same machine as the node have admin access. */

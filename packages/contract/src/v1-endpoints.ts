@@ -197,7 +197,7 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     // Any token is sufficient if the path names no topic or schedule.
     ...when(access === 'admin' || /:(?:topic|name)\b/.test(path), 'forbidden'),
     ...when(access === 'admin', 'admin-token-required'),
-    ...when(['publish', 'receive', 'manage'].includes(access), 'page-not-allowed'),
+    ...when(['publish', 'read', 'receive', 'manage'].includes(access), 'page-not-allowed'),
     ...when(
       answeredBy === 'leader' || isRead,
       'not-leader',

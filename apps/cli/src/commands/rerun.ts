@@ -62,6 +62,6 @@ async function showForgotten(
   if (forgottenSteps.length < changed)
     warn(
       io,
-      `The steps of ${formatQuantity(changed - forgottenSteps.length, 'job')} are not listed, because the list is too long or your token lacks the receive scope.`,
+      `The steps of ${formatQuantity(changed - forgottenSteps.length, 'job')} are not listed, because the list is too long or your token lacks the read scope.`,
     );
 }

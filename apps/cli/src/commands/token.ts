@@ -12,7 +12,10 @@ export function addTokenCommands(program: RrmqCommand): void {
     .command('create')
     .description('Create a client token and print it (shown only once)')
     .argument('<name>', 'Name that identifies the client')
-    .argument('<scope...>', 'Permissions: publish:TOPIC, receive:TOPIC, manage:TOPIC or admin')
+    .argument(
+      '<scope...>',
+      'Permissions: publish:TOPIC, read:TOPIC, receive:TOPIC, manage:TOPIC or admin',
+    )
     .option(
       '--ttl <duration>',
       'Time until the token expires, e.g. 90d (default: never)',
@@ -24,8 +27,12 @@ TOPIC may end in * to match a prefix. Clients send the token with every request.
 Use RRMQ_TOKEN or --token-file with this CLI, the token option with the SDK, and
 an Authorization: Bearer header with other HTTP clients.
 
+The read scope shows jobs and problems, but cannot take or change a job. The
+receive scope includes it.
+
 Examples:
   $ rrmq token create billing 'publish:orders.*' receive:invoices --ttl 90d
+  $ rrmq token create support 'read:*'
   $ rrmq token create operator admin > operator.token
   $ rrmq token create celery 'publish:*' 'receive:*' --access-key > celery.env`)
     .runConnected(create);

@@ -61,12 +61,12 @@ async function groupFailures(cache: CauseCache, signal: AbortSignal): Promise<Ca
   // The choice of topics may be a few seconds older than their counts.
   const topics = page.topics.filter(({ stats }) => stats.dead > 0);
   // Jobs in a dead-letter topic have causes too, although no topic counts them as dead.
-  const { value: found } = may('receive')
+  const { value: found } = may('read')
     ? await attempt(fetchCauses(cache, page, signal))
     : { value: undefined };
   const causes = found?.causes.map((cause) => ({ ...cause, isPartial: !found.complete })) ?? [];
   const unexplained = topics
-    .filter(({ name }) => found === undefined || !may('receive', name))
+    .filter(({ name }) => found === undefined || !may('read', name))
     .map(({ name, stats }) => ({ topic: name, count: stats.dead, isPartial: false }));
   return {
     topics: page.total ?? topics.length,

@@ -84,7 +84,7 @@ export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dea
           state="retrying"
           groups={retrying}
           more={<a href={searchHref({ state: 'retrying', only: 'jobs' })}>All retrying jobs</a>}
-          allClear={`No job ${may('receive', '*') ? '' : 'that you can read '}is waiting for a retry.`}
+          allClear={`No job ${may('read', '*') ? '' : 'that you can read '}is waiting for a retry.`}
           action={
             <button onClick={() => onChange({ action: 'run-now', query: { state: 'retrying' } })}>
               Run retrying jobs now
@@ -132,7 +132,7 @@ function Group({
 }: CauseGroup & Pick<PanelProps, 'state'>) {
   const search = { topic, cause: reason, state, only: 'jobs' };
   const href = reason === undefined ? topicHref(topic, { state }) : searchHref(search);
-  const missing = may('receive', topic) ? 'Reasons unavailable' : 'Reasons need the receive scope';
+  const missing = may('read', topic) ? 'Reasons unavailable' : 'Reasons need the read scope';
   return (
     <li>
       <div>

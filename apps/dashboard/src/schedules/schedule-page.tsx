@@ -191,7 +191,7 @@ function Runs({ topic, runs, counts }: Schedule) {
     .filter(([, count]) => count > 0)
     .map(([outcome, count]) => `${formatCount(count)} ${outcome}`);
   const linkTo = (id: string) =>
-    may('receive', topic) ? <a href={messageHref(topic, id)}>{id}</a> : id;
+    may('read', topic) ? <a href={messageHref(topic, id)}>{id}</a> : id;
   return (
     <section class="card flush" aria-labelledby="runs">
       <div class="toolbar">

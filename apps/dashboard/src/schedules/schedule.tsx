@@ -29,7 +29,7 @@ export const maySchedule = (topic?: string): boolean =>
 
 /** Returns whether the user may open the schedules of `topic`, which show their messages. */
 export const mayOpenSchedule = (topic: string): boolean =>
-  maySchedule(topic) || (may('manage', topic) && may('receive', topic));
+  maySchedule(topic) || (may('manage', topic) && may('read', topic));
 
 export function Timing({
   cron,

@@ -72,8 +72,8 @@ export function SearchPage({ query }: { query: Query }) {
         {isEmpty && cursor === null && (
           <Empty title="No jobs or flows match.">
             <p>
-              The search covers the topics that you can receive from. It finds a completed job only
-              within its topic's retention.
+              The search covers the topics that you can read. It finds a completed job only within
+              its topic's retention.
             </p>
           </Empty>
         )}

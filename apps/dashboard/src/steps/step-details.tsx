@@ -83,7 +83,7 @@ function Child({ topic, id, state }: NonNullable<JobStep['child']>) {
       <Name text={topic} /> / {id}
     </>
   );
-  const canOpen = state !== 'removed' && may('receive', topic);
+  const canOpen = state !== 'removed' && may('read', topic);
   return (
     <p class="muted">
       Child job {canOpen ? <a href={messageHref(topic, id)}>{label}</a> : label} is {state}.

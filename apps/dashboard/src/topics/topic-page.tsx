@@ -88,12 +88,10 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
           {topic.history && hasActivity(topic.history) && (
             <Charts history={topic.history} isCompact />
           )}
-          {may('receive', name) ? (
+          {may('read', name) ? (
             <MessageList topic={topic} query={query} />
           ) : (
-            <p class="muted">
-              Viewing jobs requires a token with the receive scope for this topic.
-            </p>
+            <p class="muted">Viewing jobs requires a token with the read scope for this topic.</p>
           )}
           <div class="columns rules">
             <Subscriptions topic={topic} {...topic.subscriptions} />

@@ -104,7 +104,7 @@ function Status(worker: WorkerBody) {
 
 function Held(props: WorkerBody['topics'][number] & { isOneTopic: boolean }) {
   const { topic, held } = props;
-  const [ids, more] = useFirst(may('receive', topic) ? props.ids : [], SHOWN_IDS, 'job');
+  const [ids, more] = useFirst(may('read', topic) ? props.ids : [], SHOWN_IDS, 'job');
   return (
     <div class="held">
       {!props.isOneTopic && (

@@ -177,7 +177,7 @@ withBrowser('The overview, workers and charts in a browser', () => {
     expect(boxes).toEqual([1, 1, 1, 1, 1, 1]);
   });
 
-  it('shows a token only its own topics, and no reasons without the receive scope', async () => {
+  it('shows a token only its own topics, and no reasons without the read scope', async () => {
     await failPayments();
     const { token } = await post<{ token: string }>(
       'tokens',
@@ -185,7 +185,7 @@ withBrowser('The overview, workers and charts in a browser', () => {
       { authorization: `Bearer ${ADMIN}` },
     );
     await using tab = await open('', token);
-    await tab.sees('Reasons need the receive scope');
+    await tab.sees('Reasons need the read scope');
     await tab.sees('4 in 1 topic');
     expect(await figures(tab, 'Backlog')).toEqual(['19', '6', '0']);
     expect(await tab.page.getByRole('main').innerText()).not.toMatch(

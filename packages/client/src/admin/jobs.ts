@@ -23,7 +23,7 @@ import { type TopicTarget, topicName } from '../common/topic-definition.ts';
 import { readPages } from './requests.ts';
 
 export interface CausesOptions extends JobFilter, CallOptions {
-  /** Limits the result to this topic. Default: all topics that the token can receive from. */
+  /** Limits the result to this topic. Default: all topics that the token can read. */
   readonly topic?: TopicTarget | undefined;
 }
 

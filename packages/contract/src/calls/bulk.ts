@@ -194,7 +194,7 @@ export const bulkEndpoints = {
     summary: 'Streams all matching messages as JSON Lines without leasing or changing them.',
     notes:
       'Each line is a message in the format described under [Get a message](#get-a-message). If a JSON body has line breaks or surrounding whitespace, `body` omits them, and the additional field `bodyText` holds the exact body as a string. Messages published after the export starts are not included. If an error occurs partway through, the node aborts the connection, so a response that ends normally is complete.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['state', ...FILTER_PARAMETERS, 'timeoutMs'],
     body: undefined,
@@ -208,7 +208,7 @@ export const bulkEndpoints = {
     summary:
       'Deletes, rejects, redrives, replays or runs all matching messages in steps. Each request runs one step.',
     notes:
-      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\n`run-now` makes messages ready and keeps their failure counts. Pauses, limits and key order still apply. It leaves out the messages that have failed since the first step, so that no job is run twice. A durable job that sleeps or waits for the retry of a step is `waiting`, and is not selected.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `receive` scope.',
+      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\n`run-now` makes messages ready and keeps their failure counts. Pauses, limits and key order still apply. It leaves out the messages that have failed since the first step, so that no job is run twice. A durable job that sleeps or waits for the retry of a step is `waiting`, and is not selected.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `read` scope.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
@@ -235,10 +235,10 @@ export const bulkEndpoints = {
     method: 'GET',
     path: '/v1/export',
     title: 'Export messages from all topics',
-    summary: 'Streams the matching messages of every topic that your token can receive from.',
+    summary: 'Streams the matching messages of every topic that your token can read.',
     notes:
       'This works like [Export messages](#export-messages) for one topic after another. Each line also has the field `topic`.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['state', ...FILTER_PARAMETERS, 'timeoutMs'],
     body: undefined,

@@ -253,8 +253,8 @@ export const flowEndpoints = {
     path: '/v1/flows',
     summary: 'Lists flows, newest first.',
     notes:
-      'A flow is omitted unless your token has the `receive` scope on all of its topics, including those that a step was moved to. A page can be short or even empty, so keep paging until `nextCursor` is `null`.',
-    access: 'receive',
+      'A flow is omitted unless your token has the `read` scope on all of its topics, including those that a step was moved to. A page can be short or even empty, so keep paging until `nextCursor` is `null`.',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: [
       'flowState',
@@ -277,7 +277,7 @@ export const flowEndpoints = {
     summary: 'Returns a flow and the state of each step.',
     notes:
       'With `waitMs`, the request waits until the flow is no longer `running`. If the time runs out first, the response shows the running flow.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['waitMs', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,
@@ -301,7 +301,7 @@ export const flowEndpoints = {
     path: '/v1/flows/:id/steps/:step',
     title: 'Get a step',
     summary: 'Returns one step of a flow with its result.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],
     body: undefined,
@@ -320,8 +320,8 @@ export const flowEndpoints = {
     title: 'Get the dependencies of a step',
     summary: 'Returns the states and results of the steps that a message depends on.',
     notes:
-      'The list is empty for a message that is not part of a flow. A client token needs the `receive` scope on the topic of this message. If a dependency was moved to a topic outside the flow and has a result, the token also needs that scope on that topic.',
-    access: 'receive',
+      'The list is empty for a message that is not part of a flow. A client token needs the `read` scope on the topic of this message. If a dependency was moved to a topic outside the flow and has a result, the token also needs that scope on that topic.',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,

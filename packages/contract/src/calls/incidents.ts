@@ -113,10 +113,10 @@ export const incidentEndpoints = {
     method: 'GET',
     path: '/v1/search',
     title: 'Search all topics',
-    summary: 'Finds messages and flows in every topic that your token can receive from.',
+    summary: 'Finds messages and flows in every topic that your token can read.',
     notes:
       'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, `retrying`, `step-retrying` and `scheduled` select no flows, and any other state selects running flows. A durable job is returned as a message.\n\nWith `cause`, the state `dead` also selects the jobs that `deadLetterTo` has moved to a dead-letter topic.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: [
       ...FILTER_PARAMETERS,
@@ -142,10 +142,10 @@ export const incidentEndpoints = {
     method: 'GET',
     path: '/v1/count',
     title: 'Count messages',
-    summary: 'Counts the matching messages in every topic that your token can receive from.',
+    summary: 'Counts the matching messages in every topic that your token can read.',
     notes:
       'A count by `topic` and `state` alone reads no messages. With any other filter, or with the state `step-retrying`, the request scans at most 200,000 messages for at most two seconds, and sets `complete` to `false` if that was not enough. With `cause`, the state `dead` also counts the jobs that `deadLetterTo` has moved to a dead-letter topic.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: [
       ...FILTER_PARAMETERS,
@@ -167,8 +167,8 @@ export const incidentEndpoints = {
     summary:
       'Groups the dead letters that failed by themselves by topic and reason, and counts the jobs that they block.',
     notes:
-      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can receive from. The scan alternates between topics, and stops after 200,000 dead letters or two seconds. The errors of retrying messages are listed separately in `retrying` and `stepRetrying`, each from a scan of up to 10,000 messages.',
-    access: 'receive',
+      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can read. The scan alternates between topics, and stops after 200,000 dead letters or two seconds. The errors of retrying messages are listed separately in `retrying` and `stepRetrying`, each from a scan of up to 10,000 messages.',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: [...FILTER_PARAMETERS, 'ofTopic', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,
@@ -201,7 +201,7 @@ export const incidentEndpoints = {
     title: 'Diagnose a topic',
     summary: 'Says what holds the backlog of a topic back, and what would help.',
     notes:
-      'The diagnosis describes the moment of the request. Keys and retries are found in a sample of the messages. The response names a key or a message only if your token has the `receive` scope.',
+      'The diagnosis describes the moment of the request. Keys and retries are found in a sample of the messages. The response names a key or a message only if your token has the `read` scope.',
     access: 'any-token',
     answeredBy: 'leader',
     parameters: ['timeoutMs'],
@@ -222,7 +222,7 @@ export const incidentEndpoints = {
     path: '/v1/topics/:topic/messages/:id/diagnosis',
     title: 'Diagnose a message',
     summary: 'Says why a job has not started, and what would help.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'leader',
     parameters: ['timeoutMs'],
     body: undefined,

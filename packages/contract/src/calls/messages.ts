@@ -322,7 +322,7 @@ export const messageEndpoints = {
     summary: 'Lists or searches messages without leasing or changing them.',
     notes:
       'Use `state=dead` to list the dead-letter queue, and `state=completed` to list the history of a topic that has `retention`. A page can be short or even empty, so keep paging until `nextCursor` is `null`. Each request scans the topic for at most half a second. The keys of completed messages are indexed. `since` and `until` shorten the scan, except that `since` does not shorten a scan of dead letters.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: [
       'state',
@@ -363,8 +363,8 @@ export const messageEndpoints = {
     title: 'Get a message',
     summary: 'Returns a message in any state without leasing or changing it.',
     notes:
-      'The request follows the job through redrives and moves. A job that has failed into a dead-letter topic is reported as `dead`. A client token needs the `receive` scope on the topic that holds the job now, except to wait for such a failure.\n\nWith `waitMs`, the request waits until the message is `completed` or `dead`. If the time runs out first, the response shows the current state. Waiting requires a topic with `retention`. It also returns the outcome of a job that retention, expiry or eviction removed within the last minute. It fails with `unknown-message` if the job is cancelled or purged.',
-    access: 'receive',
+      'The request follows the job through redrives and moves. A job that has failed into a dead-letter topic is reported as `dead`. A client token needs the `read` scope on the topic that holds the job now, except to wait for such a failure.\n\nWith `waitMs`, the request waits until the message is `completed` or `dead`. If the time runs out first, the response shows the current state. Waiting requires a topic with `retention`. It also returns the outcome of a job that retention, expiry or eviction removed within the last minute. It fails with `unknown-message` if the job is cancelled or purged.',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['waitMs', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,

@@ -131,7 +131,7 @@ export const outputEndpoints = {
     title: 'Read the output of a job',
     summary: 'Streams the output of a job as server-sent events, until the job finishes.',
     notes: `${EVENTS}\n\nA cursor is also the ID of its event, so an \`EventSource\` continues where it stopped. ${ENDING}`,
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['afterCursor', 'lastEventId', 'follow', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,

@@ -109,7 +109,7 @@ const runJobSchema = object({
   ],
   error: [
     anyString.exactOptional(),
-    'Root cause of the last failure of a job that has not completed, on one line. It needs the `receive` scope.',
+    'Root cause of the last failure of a job that has not completed, on one line. It needs the `read` scope.',
   ],
 });
 
@@ -275,7 +275,7 @@ export const scheduleEndpoints = {
     title: 'Get a schedule',
     summary: 'Returns a schedule with its upcoming run times and recent runs.',
     notes:
-      'The `ETag` response header has the same value as the `etag` field. The response contains the message, so a client token also needs the `receive` or the `publish` scope on the topic.',
+      'The `ETag` response header has the same value as the `etag` field. The response contains the message, so a client token also needs the `read` or the `publish` scope on the topic.',
     access: 'manage',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],

@@ -285,7 +285,7 @@ export const forgottenStepsField = [
       }),
     )
     .exactOptional(),
-  'Returned by a dry run with `fromStep`, if the token has the `receive` scope. The steps that each job would forget. Jobs are left out once the list exceeds 4 MiB.',
+  'Returned by a dry run with `fromStep`, if the token has the `read` scope. The steps that each job would forget. Jobs are left out once the list exceeds 4 MiB.',
 ] as const;
 
 export const lastOrder = [integer, "Highest `order` among the job's steps, or 0."] as const;

@@ -351,8 +351,8 @@ export const stepEndpoints = {
     summary:
       'Returns the durable steps of a job with their results, in the order in which they were recorded.',
     notes:
-      "The steps are kept for as long as the job. A step that is recorded again after a redrive with `fromStep` keeps its place in the list. A client token can read the results of the job's children, but needs the `receive` scope on any other topic that a child was moved to. Steps can finish between two pages, so use the `lastOrder`, `revision` and `history` of the first page.",
-    access: 'receive',
+      "The steps are kept for as long as the job. A step that is recorded again after a redrive with `fromStep` keeps its place in the list. A client token can read the results of the job's children, but needs the `read` scope on any other topic that a child was moved to. Steps can finish between two pages, so use the `lastOrder`, `revision` and `history` of the first page.",
+    access: 'read',
     answeredBy: 'any-node',
     parameters: [
       'afterOrder',

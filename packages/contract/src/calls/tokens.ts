@@ -20,10 +20,10 @@ import {
 } from '../limits.ts';
 
 /**
- * The kinds of access that a token can grant to a topic: publishing messages, receiving or inspecting them, and
- * managing the topic.
+ * The kinds of access that a token can grant to a topic: publishing messages, reading them,
+ * receiving them, which includes reading, and managing the topic.
  */
-export const scopeKinds = ['publish', 'receive', 'manage'] as const;
+export const scopeKinds = ['publish', 'read', 'receive', 'manage'] as const;
 
 export type ScopeKind = (typeof scopeKinds)[number];
 
@@ -55,7 +55,7 @@ const scopeSchema = z
   .string('must be a string')
   .refine(
     (text) => parseScope(text) !== undefined,
-    'must be admin, publish:<topic>, receive:<topic> or manage:<topic> (the topic may end in *)',
+    'must be admin, publish:<topic>, read:<topic>, receive:<topic> or manage:<topic> (the topic may end in *)',
   );
 
 const scopesText = `must be an array of 1 to ${SCOPES_MAX} scopes`;
@@ -77,7 +77,7 @@ export const createTokenBodySchema = strictObject({
   ],
   scopes: [
     scopesSchema,
-    'Each scope is `publish:<topic>`, `receive:<topic>`, `manage:<topic>` or `admin`. End the topic with `*` to match a prefix.',
+    'Each scope is `publish:<topic>`, `read:<topic>`, `receive:<topic>`, `manage:<topic>` or `admin`. End the topic with `*` to match a prefix. `receive` includes `read`.',
   ],
   ttlMs: [
     wholeNumber(1, TOKEN_TTL_MS_MAX).optional(),
@@ -186,7 +186,13 @@ export const tokenEndpoints = {
     parameters: ['timeoutMs'],
     body: createTokenBodySchema,
     replies: { 201: tokenCreatedSchema },
-    errors: ['too-many-tokens', 'restoring', 'not-committed-in-time', 'disk-full'],
+    errors: [
+      'too-many-tokens',
+      'member-outdated',
+      'restoring',
+      'not-committed-in-time',
+      'disk-full',
+    ],
     examples: [
       {
         body: {

@@ -66,7 +66,7 @@ export const ENDING =
 const WATCHING = `The first event has the current state, and changes that follow each other closely are combined. A \`done\` event follows the last change. Close an \`EventSource\` when it arrives.\n\nIf the steps exceed 1 MiB, the event has \`truncated: true\`. The steps then have shortened reasons and neither progress nor attempts, and any that still do not fit are left out.\n\n${ENDING}`;
 
 const stream = {
-  access: 'receive',
+  access: 'read',
   answeredBy: 'any-node',
   parameters: ['consistency', 'minIndex', 'timeoutMs'],
   replies: { 200: 'events' },
@@ -123,7 +123,7 @@ export const watchingEndpoints = {
       'Returns the results of completed jobs, and can wait until the first of the jobs has finished.',
     notes:
       'This is the cheapest way to wait for short jobs. The leader responds from its own state without contacting other nodes. A job appears in neither list if it has failed, is unknown or has moved to a topic that the client may not read. [Get the message](#get-a-message) to learn the reason.',
-    access: 'receive',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['minIndex', 'timeoutMs'],
     body: strictObject({

@@ -79,11 +79,13 @@ export function forbidden(access: Access, topic?: string): ErrorReply {
       'The token lacks the "admin" scope. Use the admin token or a client token with that scope.',
     );
   const name = quote(topic ?? '');
+  const scope = (kind: Access): string => quote(`${kind}:${topic ?? '*'}`);
+  const scopes = access === 'read' ? `${scope('read')} or ${scope('receive')}` : scope(access);
   return accessError(
     'forbidden',
     access === 'any-token'
       ? `The token has no scope for topic ${name}. Use a token that has access to this topic.`
-      : `The token lacks the "${access}" scope for topic ${name}. Use a token that has the scope ${quote(`${access}:${topic ?? '*'}`)}.`,
+      : `The token lacks the "${access}" scope for topic ${name}. Use a token that has the scope ${scopes}.`,
   );
 }
 

@@ -1,5 +1,5 @@
 import { createHash, hkdfSync, randomBytes } from 'node:crypto';
-import { type Access, type Scope, parseScope, scopeKinds } from '@rrmq/contract';
+import { type Access, type Scope, parseScope } from '@rrmq/contract';
 import type { ClientToken } from '@rrmq/queue';
 
 const ID_BYTES = 6;
@@ -68,7 +68,7 @@ export const ANONYMOUS: Grant = {
   hasToken: false,
   identity: 'anonymous',
   expiresAt: Infinity,
-  scopes: scopeKinds.map((kind) => `${kind}:*`),
+  scopes: ['publish:*', 'receive:*', 'manage:*'],
   may: (access) => access !== 'admin',
 };
 
@@ -97,6 +97,7 @@ function allows(scope: Scope, access: Access, topic: string | undefined): boolea
   if (scope.kind === 'admin') return true;
   const isAny = access === 'any-token' || access === 'open';
   if (topic === undefined) return isAny;
-  if (!isAny && scope.kind !== access) return false;
+  const isIncluded = access === 'read' && scope.kind === 'receive';
+  if (!isAny && !isIncluded && scope.kind !== access) return false;
   return scope.isPrefix ? topic.startsWith(scope.topic) : topic === scope.topic;
 }

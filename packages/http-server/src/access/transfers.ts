@@ -1,5 +1,7 @@
-// The access rule for message content: a token reads only what it may receive, and writes only where it may publish.
-// Every request that carries content beyond the scope of its endpoint describes that as a `Transfer`.
+// The access rule for message content: a token takes content only from where it may receive, and
+// writes only where it may publish. Every request that carries content beyond the scope of its
+// endpoint describes that as a `Transfer`. The `read` scope allows no transfer, because even a
+// subscription can block or drain its source.
 import { ErrorReply } from '../replies/reply.ts';
 import { forbidden } from './guard.ts';
 import type { Grant } from './tokens.ts';
@@ -38,6 +40,10 @@ export function checkTransfer(grant: Grant, transfer: Transfer): ErrorReply | un
   if (missing === undefined) return undefined;
   return missing.topic === ANY_TOPIC ? ANY_ORIGIN : forbidden(missing.kind, missing.topic);
 }
+
+/** Returns an error unless the client may see the content of a topic's messages. */
+export const checkReadable = (grant: Grant, topic: string): ErrorReply | undefined =>
+  grant.may('read', topic) ? undefined : forbidden('read', topic);
 
 /** Checks a redrive or a replay. Without a target, the messages stay in their topic, so `manage` is enough. */
 export const checkRepublish = (

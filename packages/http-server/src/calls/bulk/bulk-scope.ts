@@ -44,7 +44,8 @@ export interface BulkRequest {
 /** Returns whether the client has the scopes to select and change the messages of a topic. */
 export const mayChange = ({ grant }: Call, body: BulkBody, topic: string): boolean =>
   grant.may('manage', topic) &&
-  (grant.may('receive', topic) || (body.to === undefined && !readsContent(toFilterFields(body))));
+  (body.to === undefined || grant.may('receive', topic)) &&
+  (!readsContent(toFilterFields(body)) || grant.may('read', topic));
 
 /** Returns the dead-letter topics that an operation visits after `source`. A delete visits them only to delete a cause. */
 export function findHolders(call: Call, body: BulkBody, source: TopicView): TopicView[] {

@@ -3,7 +3,7 @@ import type { BulkBody, BulkStep, V1ReplyOf } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
 import type { QueueRefusal, QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
-import { checkRepublish, checkTransfer } from '../../access/transfers.ts';
+import { checkReadable, checkRepublish } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
 import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
@@ -58,7 +58,7 @@ const reply = (step: object): Reply => jsonReply(200, step);
 export const bulkCalls = {
   changeMessages: (call, { topic, query, body, waitMs }) =>
     checkRepublish(call.grant, topic, body.to) ??
-    (readsContent(toFilterFields(body)) ? checkTransfer(call.grant, { from: topic }) : undefined) ??
+    (readsContent(toFilterFields(body)) ? checkReadable(call.grant, topic) : undefined) ??
     checkIds(body.ids) ??
     checkRerunSupport(call, body) ??
     startStep(call, { query, body, waitMs }, topic),

@@ -104,7 +104,7 @@ export class ForgottenSteps {
 
   /** `holder` is the topic that holds the jobs of `source` now. */
   constructor(call: Call, rerun: Rerun | undefined, source: TopicView, holder: TopicView) {
-    const mayRead = [source, holder].every(({ name }) => call.grant.may('receive', name));
+    const mayRead = [source, holder].every(({ name }) => call.grant.may('read', name));
     this.#call = call;
     this.#rerun = mayRead ? rerun : undefined;
     this.#holder = holder;

@@ -32,7 +32,7 @@ export async function listProblems(
       id,
       ...fields,
       since: timeText(since, node.queue),
-      ...(details?.topics.every((topic) => grant.may('receive', topic)) && details.fields),
+      ...(details?.topics.every((topic) => grant.may('read', topic)) && details.fields),
     }),
   );
   return jsonReply(200, { problems, total: visible.length } satisfies V1ReplyOf<'listProblems'>);

@@ -90,7 +90,7 @@ function* findFailedTopics(
     const { name, number, createdAt } = topic;
     const { dead = 0, delayed = 0, waiting = 0, deadLettered } = queue.stats(name) ?? {};
     if (dead > 0) hash.update(`${number} ${createdAt} ${deadLettered} ${dead},`);
-    if (name === (query.ofTopic ?? name) && grant.may('receive', name)) {
+    if (name === (query.ofTopic ?? name) && grant.may('read', name)) {
       if (dead > 0) places.push({ topic, state: 'dead', filter });
       if (delayed > 0 && queue.countRetrying(name) !== 0)
         retries.push({ topic, state: 'retrying', filter });
@@ -165,7 +165,7 @@ class CauseScan {
     if (isDelayed) return;
     cause.blocked += obstacles
       .blockedBy(letter, cause.seen)
-      .filter((each) => grant.may('receive', each)).length;
+      .filter((each) => grant.may('read', each)).length;
   }
 
   #describe(scanned: number, isScanned: boolean): DeadCauses {

@@ -105,7 +105,7 @@ function sampleOrigins({ call }: Subject, { name, number }: TopicView): (string 
 /** Explains the backlog of a dead-letter topic, which needs a redrive instead of a consumer. */
 function explainHolder(subject: Subject): Diagnosis | undefined {
   const { call, topic, stats } = subject;
-  const origins = call.grant.may('receive', topic.name) ? sampleOrigins(subject, topic) : [];
+  const origins = call.grant.may('read', topic.name) ? sampleOrigins(subject, topic) : [];
   if (origins.length === 0 || origins.includes(undefined)) return undefined;
   return {
     cause: 'no-consumer',

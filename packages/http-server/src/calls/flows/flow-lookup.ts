@@ -13,7 +13,7 @@ import { parseDedupId } from '../selecting/job-lookup.ts';
 import type { Reader, Reading, Watchable } from '../../request/long-polls.ts';
 import { flowText } from './flow-text.ts';
 
-type Scope = 'receive' | 'manage';
+type Scope = 'read' | 'manage';
 
 /** Returns a topic that the flow was published to and for which the client lacks the scope, if there is one. */
 export const deniedOrigin = ({ node, grant }: Call, scope: Scope, flow: Flow): string | undefined =>
@@ -90,9 +90,9 @@ const EAGER_STEPS_MAX = 16;
 /** Finds a flow without reading its steps. Use `findFlow` to learn why there is none. */
 function findSummary(call: Call, id: string): Flow | undefined {
   const { queue } = call.node;
-  const number = queue.restoring() === undefined ? resolve(call, id, 'receive') : undefined;
+  const number = queue.restoring() === undefined ? resolve(call, id, 'read') : undefined;
   const flow = number === undefined ? undefined : queue.flows.find(number);
-  return flow && deniedOrigin(call, 'receive', flow) === undefined ? flow : undefined;
+  return flow && deniedOrigin(call, 'read', flow) === undefined ? flow : undefined;
 }
 
 export function watchableFlow(call: Call, reference: string): Watchable {
@@ -112,7 +112,7 @@ export function flowReader(
 ): Reader {
   let id = reference;
   const readAll = (): Reading | ErrorReply => {
-    const found = findFlow(call, 'receive', id, purpose !== 'get');
+    const found = findFlow(call, 'read', id, purpose !== 'get');
     if (found instanceof ErrorReply) return found;
     const { number, state } = found.flow;
     id = flowId(number);

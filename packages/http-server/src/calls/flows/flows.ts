@@ -1,6 +1,6 @@
 import { type FlowSummary, PAGE_LIMIT_DEFAULT } from '@rrmq/contract';
 import { RECEIVE_BYTES_MAX } from '@rrmq/queue';
-import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
+import { ANY_TOPIC, checkReadable } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
 import { flowId, storedText } from '../../json/job-text.ts';
@@ -73,7 +73,7 @@ function listFlows(call: Call, { query }: Input<'listFlows'>): Reply {
   const { flowState, flowKey, pageCursor, limit = PAGE_LIMIT_DEFAULT } = query;
   const flows: FlowSummary[] = [];
   let [scanned, checkedSteps, last] = [0, 0, Number(pageCursor ?? Infinity)];
-  const seesAll = call.grant.may('receive', ANY_TOPIC);
+  const seesAll = call.grant.may('read', ANY_TOPIC);
   const states = flowState && statesShownAs(call.request, flowState);
   const isEmpty = states?.every((state) => queue.flows.counts[state] === 0) === true;
   const candidates =
@@ -84,9 +84,9 @@ function listFlows(call: Call, { query }: Input<'listFlows'>): Reply {
     scanned += 1;
     last = flow.number;
     if (holdsOnlyOutput(flow)) continue;
-    if (states?.includes(flow.state) === false || deniedOrigin(call, 'receive', flow)) continue;
+    if (states?.includes(flow.state) === false || deniedOrigin(call, 'read', flow)) continue;
     if (!seesAll) checkedSteps += flow.size;
-    if (!deniedLocation(call, 'receive', flow)) flows.push(summaryOf(call, flow));
+    if (!deniedLocation(call, 'read', flow)) flows.push(summaryOf(call, flow));
   }
   return jsonReply(200, { flows, nextCursor: null });
 }
@@ -94,7 +94,7 @@ function listFlows(call: Call, { query }: Input<'listFlows'>): Reply {
 function getFlowStep(call: Call): Reply {
   const { queue } = call.node;
   const { id = '', step: name = '' } = call.params;
-  const found = findFlow(call, 'receive');
+  const found = findFlow(call, 'read');
   if (found instanceof ErrorReply) return found;
   const { flow, steps } = found;
   const index = steps.findIndex((each) => each.name === name);
@@ -130,7 +130,7 @@ function getDependencies(call: Call, { topic, query }: Input<'getDependencies'>)
     const [step, result] = [flows.step(flow, at), flows.result(flow, at)];
     if (step === undefined) continue;
     const isForeign = result !== undefined && !ownTopics.has(step.topic);
-    const denied = isForeign ? checkTransfer(call.grant, { from: step.topic }) : undefined;
+    const denied = isForeign ? checkReadable(call.grant, step.topic) : undefined;
     if (denied !== undefined) return denied;
     texts.push(`${identityText(step)}${storedText('result', result)}}`);
     bytes += result?.length ?? 0;

@@ -28,7 +28,7 @@ const isHidden = (
   { grant }: Call,
   { durable, topic }: FlowStep,
   topics: readonly string[],
-): boolean => durable?.kind === 'call' && !grant.may('receive', topic) && !topics.includes(topic);
+): boolean => durable?.kind === 'call' && !grant.may('read', topic) && !topics.includes(topic);
 
 /** Describes a durable step without its result and error. Returns `undefined` for the job itself. */
 export function describeJobStep(
@@ -120,8 +120,7 @@ export class StepEncoder {
     if (step === undefined || body === undefined) return undefined;
     const result =
       withResult && body.state === 'completed' ? this.#encodeResult(position, step) : '';
-    if (result !== '' && isHidden(call, step, this.#topics))
-      return forbidden('receive', step.topic);
+    if (result !== '' && isHidden(call, step, this.#topics)) return forbidden('read', step.topic);
     const error = step.durable?.error === undefined ? '' : `,"error":${step.durable.error}`;
     return `${JSON.stringify(body).slice(0, -1)}${error}${result}}`;
   }

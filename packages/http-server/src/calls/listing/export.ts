@@ -68,7 +68,7 @@ async function stream(call: Call, lines: AsyncIterable<string>): Promise<void> {
 async function* exportAll(call: Call, input: ExportInput) {
   for (const topic of topicsFrom(call.node.queue, 1)) {
     if (call.response.destroyed) return;
-    if (call.grant.may('receive', topic.name)) yield* exportTopic(call, input, topic);
+    if (call.grant.may('read', topic.name)) yield* exportTopic(call, input, topic);
     else await setImmediate();
   }
 }

@@ -98,8 +98,8 @@ function locateFlow(
   const [found, own] = [queue.flows.find(flow), queue.flows.step(flow, 0)];
   if (found === undefined || own === undefined) return undefined;
   const hasFailedElsewhere = own.topicNumber !== topicNumber && found.state === 'failed';
-  if (!hasFailedElsewhere && !call.grant.may('receive', own.topic))
-    return forbidden('receive', own.topic);
+  if (!hasFailedElsewhere && !call.grant.may('read', own.topic))
+    return forbidden('read', own.topic);
   return {
     id: own.original ?? own,
     topicNumber,
@@ -134,7 +134,7 @@ function locateJob(
   if (queue.flows.recent(peeked.ownFlow ?? 0)?.flow.hasOutput) return outputGone(topic, reference);
   const hasLeft =
     found.topicNumber !== topicNumber && isParked(found.topicNumber, peeked.message.job);
-  if (!hasLeft && !call.grant.may('receive', found.topic)) return forbidden('receive', found.topic);
+  if (!hasLeft && !call.grant.may('read', found.topic)) return forbidden('read', found.topic);
   const target = currentIdOf(found);
   const own = removal ? 'removed' : findFinalState(queue, { ...target, state: peeked.state });
   const state = hasLeft ? 'dead' : own;

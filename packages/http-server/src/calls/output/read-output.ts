@@ -135,6 +135,6 @@ class OutputReader implements Source {
     if (kind === 'truncated' || topicNumber === this.#located.topicNumber) return true;
     const { grant, node } = this.#request.call;
     const own = node.queue.flows.step(this.#located.flow, 0);
-    return own !== undefined && grant.may('receive', own.topic);
+    return own !== undefined && grant.may('read', own.topic);
   }
 }

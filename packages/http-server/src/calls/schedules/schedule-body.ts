@@ -31,7 +31,7 @@ const nextRunOf = ({ paused, nextAt }: Schedule): number | undefined =>
 /** Describes the job that a run published, if there is one. */
 function describeJob({ node, grant }: Call, schedule: Schedule, run: ScheduleRun) {
   const { state, failure } = node.scheduledJobs.jobOf(schedule, run) ?? {};
-  const mayRead = failure !== undefined && grant.may('receive', failure.topic);
+  const mayRead = failure !== undefined && grant.may('read', failure.topic);
   return state && { job: { state, ...(mayRead && { error: failure.error }) } };
 }
 

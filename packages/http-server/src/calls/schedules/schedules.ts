@@ -15,7 +15,7 @@ import {
   typedCostOf,
 } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
-import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
+import { ANY_TOPIC, checkReadable, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { quote } from '../../replies/error-text.ts';
 import { schedulesAfter } from '../../observations/scheduled-jobs.ts';
@@ -74,7 +74,7 @@ const checkWrite = ({ grant }: Call, topic: string): ErrorReply | undefined =>
 
 /** Returns an error unless the client may see a schedule's message. A client that may define the message can. */
 const checkRead = (call: Call, topic: string): ErrorReply | undefined =>
-  checkWrite(call, topic) && checkTransfer(call.grant, { from: topic });
+  checkWrite(call, topic) && checkReadable(call.grant, topic);
 
 /**
  * Returns the error for a schedule that the token's scopes do not cover. The error omits the topic name, because the

@@ -28,7 +28,7 @@ function* countMatches(call: Call, { query, waitMs }: Input<'countMessages'>): S
   let count = 0;
   const only = ofTopic === undefined ? undefined : queue.topic(ofTopic);
   for (const topic of only === undefined ? topicsFrom(queue, 1) : [only]) {
-    for (const state of call.grant.may('receive', topic.name) ? states : []) {
+    for (const state of call.grant.may('read', topic.name) ? states : []) {
       const known = countInState(queue, topic, state);
       if (known === 0 || (known !== undefined && filter.tests.length === 0)) count += known;
       else places.push({ topic, state, filter });

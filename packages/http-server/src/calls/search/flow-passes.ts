@@ -80,7 +80,7 @@ function isSelected(page: SearchPage, flow: Flow): boolean {
     (messageKey === undefined || flow.identity?.key === messageKey) &&
     (attribute === undefined || hasAttribute(flow.identity?.attributes ?? [], attribute)) &&
     (ofTopic === undefined || call.node.queue.flows.topicsOf(flow.number).includes(ofTopic)) &&
-    (deniedOrigin(call, 'receive', flow) ?? deniedLocation(call, 'receive', flow)) === undefined
+    (deniedOrigin(call, 'read', flow) ?? deniedLocation(call, 'read', flow)) === undefined
   );
 }
 

@@ -9,7 +9,7 @@ import { Selection } from '../selecting/selection.ts';
 import type { Pass, Position, SearchPage } from './search-page.ts';
 
 const covers = ({ call, query }: SearchPage, topic: string): boolean =>
-  topic === (query.ofTopic ?? topic) && call.grant.may('receive', topic);
+  topic === (query.ofTopic ?? topic) && call.grant.may('read', topic);
 
 function findById({ call, term = '' }: SearchPage): FoundJob | undefined {
   const id = parseMessageId(term);

@@ -67,7 +67,7 @@ export function findJob(
   if (!queue.has(topic)) return unknownTopic(topic);
   const found = lookUpJob(queue, topic, id);
   if (found === undefined) return unknownMessage(topic, id);
-  return grant.may('receive', found.topic) ? found : forbidden('receive', found.topic);
+  return grant.may('read', found.topic) ? found : forbidden('read', found.topic);
 }
 
 /** The message that a command addresses. */

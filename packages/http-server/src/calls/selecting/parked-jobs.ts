@@ -15,8 +15,8 @@ export function findDeadLetterTopics(queue: QueueView, { name, settings }: Topic
 
 /** Returns the dead-letter topics in which the client may see a topic's parked jobs. It needs access to both topics. */
 export const findReadableHolders = ({ node, grant }: Call, topic: TopicView): TopicView[] =>
-  grant.may('receive', topic.name)
-    ? findDeadLetterTopics(node.queue, topic).filter(({ name }) => grant.may('receive', name))
+  grant.may('read', topic.name)
+    ? findDeadLetterTopics(node.queue, topic).filter(({ name }) => grant.may('read', name))
     : [];
 
 /** Returns a text that changes whenever the parked jobs in a dead-letter topic do. */

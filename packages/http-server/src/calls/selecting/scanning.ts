@@ -74,6 +74,6 @@ export function checkScannedTopic(
   topic: string | undefined,
 ): ErrorReply | undefined {
   if (topic === undefined) return undefined;
-  if (!grant.may('receive', topic)) return forbidden('receive', topic);
+  if (!grant.may('read', topic)) return forbidden('read', topic);
   return node.queue.has(topic) ? undefined : unknownTopic(topic);
 }

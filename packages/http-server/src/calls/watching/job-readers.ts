@@ -71,11 +71,11 @@ function jobFollower(
     const { job } = found.peeked.message;
     const origin =
       found.topicNumber !== number && isParked(found.topicNumber, job) ? job?.origin : undefined;
-    const mayRead = call.grant.may('receive', found.topic);
-    if (!mayRead && !(isWaiting && origin)) return forbidden('receive', found.topic);
+    const mayRead = call.grant.may('read', found.topic);
+    if (!mayRead && !(isWaiting && origin)) return forbidden('read', found.topic);
     const isOutcomeOnly = stored === undefined || !mayRead;
     if (origin === undefined) return { isOutcomeOnly, ...found };
-    const mayKnow = mayRead || call.grant.may('receive', origin.topic);
+    const mayKnow = mayRead || call.grant.may('read', origin.topic);
     const reason = (mayKnow ? explainOrigin({ origin }) : undefined) ?? '';
     const peeked = asFailed(found.peeked, { ...origin, reason }, mayRead);
     return { topic: found.topic, topicNumber: found.topicNumber, peeked, isOutcomeOnly };
@@ -120,7 +120,7 @@ export function jobReader(
   const { queue, workers } = call.node;
   const follow = jobFollower(call, topic, id, isWaiting);
   return () => {
-    if (!call.grant.may('receive', topic)) return forbidden('receive', topic);
+    if (!call.grant.may('read', topic)) return forbidden('read', topic);
     const settings = isWaiting ? queue.topic(topic)?.settings : undefined;
     if (settings !== undefined && settings.retention === undefined) return noRetention(topic);
     const found = follow();

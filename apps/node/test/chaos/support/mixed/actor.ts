@@ -154,8 +154,9 @@ export class Actor {
     if (method !== 'GET' && revokedAt < sentAt)
       history.violate('a revoked token is refused', `Token ${id} was accepted by ${name}.`);
     const topic = params?.['topic'];
-    if (topic === undefined || !['publish', 'receive', 'manage'].includes(access)) return;
-    if (!scopes.includes(`${access}:${topic}`) && !scopes.includes(`${access}:*`))
+    if (topic === undefined || !['publish', 'read', 'receive', 'manage'].includes(access)) return;
+    const kinds = access === 'read' ? ['read', 'receive'] : [access];
+    if (!kinds.some((kind) => scopes.includes(`${kind}:${topic}`) || scopes.includes(`${kind}:*`)))
       history.violate(
         'a token stays in its scopes',
         `${name} on "${topic}" accepted ${brief(scopes)}.`,

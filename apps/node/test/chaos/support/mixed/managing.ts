@@ -160,7 +160,7 @@ async function schedule(actor: Actor): Promise<void> {
 
 async function rotateTokens(actor: Actor): Promise<void> {
   const { tokens, history } = actor.era;
-  const scopes = ['publish', 'receive', 'manage'].flatMap((access) =>
+  const scopes = ['publish', 'read', 'receive', 'manage'].flatMap((access) =>
     actor.random.chance(0.4)
       ? [`${access}:*`]
       : [...new Set(actor.times(1, 3, () => `${access}:${actor.topic()}`))],
