@@ -35,6 +35,12 @@ describe('the scopes of the /v1 endpoints', () => {
     expect(findEndpoints((row) => row.access === 'any-token' && isSensitive(row))).toEqual([]);
   });
 
+  it('let a reader neither write nor see a lease token', () => {
+    const isUnsafe = (row: V1Endpoint) =>
+      (row.method !== 'GET' && row.answeredBy === 'leader') || showsField(row, 'tokens?');
+    expect(findEndpoints((row) => row.access === 'read' && isUnsafe(row))).toEqual([]);
+  });
+
   it('let a producer only publish and signal', () => {
     const allowed = findEndpoints(({ access }) => access === 'publish');
     expect(allowed).toEqual(['publishMessages', 'publishFlow', 'sendSignal']);

@@ -46,7 +46,7 @@ const calls = (topic: string): [scope: string, method: string, path: string, bod
   ['publish', 'PUT', '/message', { topic, message: 'x' }],
   ['receive', 'POST', `/v1/topics/${topic}/receive`, noWait],
   ['receive', 'POST', `/v1/topics/${topic}/ack`, { tokens: ['A'.repeat(38)] }],
-  ['receive', 'GET', `/v1/topics/${topic}/messages`],
+  ['read', 'GET', `/v1/topics/${topic}/messages`],
   ['receive', 'GET', `/message/${topic}`],
   ['manage', 'PATCH', `/v1/topics/${topic}`, { maxFailures: 3 }],
   ['manage', 'POST', `/v1/topics/${topic}/purge`, {}],
@@ -79,14 +79,15 @@ describe('a client token', () => {
     expect(log).not.toContain(secret);
   });
 
-  it.each(['publish', 'receive', 'manage'])(
+  it.each(['publish', 'read', 'receive', 'manage'])(
     'with the %s scope can perform that action on its topics and read them, but nothing else',
     async (scope) => {
       await using node = await startWithTopics();
       const { headers } = await create(node, [`${scope}:orders.*`]);
       for (const [needed, method, path, body] of calls('orders.eu')) {
         const answer = await node.call(method, path, body, headers);
-        const isAllowed = needed === scope || needed === 'any';
+        const isAllowed =
+          needed === scope || needed === 'any' || (needed === 'read' && scope === 'receive');
         const isForbidden = answer.status === 403 && codeOf(answer) === 'forbidden';
         expect([path, isForbidden]).toEqual([path, !isAllowed]);
       }

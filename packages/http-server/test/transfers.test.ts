@@ -30,9 +30,10 @@ async function expectNeeds({ node }: TopicCalls, needed: string[], [method, path
     scopeKinds.map((kind) => `${kind}:${topic}`),
   );
   for (const missing of needed) {
+    const sufficient = new Set([missing, missing.replace(/^read:/, 'receive:')]);
     const head = await bearerOf(
       node,
-      ...[...new Set([...all, ...needed])].filter((each) => each !== missing),
+      ...[...new Set([...all, ...needed])].filter((each) => !sufficient.has(each)),
     );
     node.group.batches.length = 0;
     const { text } = await node.call(method, path, body, head);
@@ -49,9 +50,10 @@ async function expectNeeds({ node }: TopicCalls, needed: string[], [method, path
 }
 
 const MANAGE = ['manage:orders'];
-const READ = ['receive:orders'];
+const READ = ['read:orders'];
+const RECEIVE = ['receive:orders'];
 const WRITE = [...MANAGE, 'publish:orders'];
-const CARRY = [...MANAGE, ...READ, 'publish:mails'];
+const CARRY = [...MANAGE, ...RECEIVE, 'publish:mails'];
 const bulk = (body: object): Request => ['POST', `${ORDERS}/bulk`, body];
 const deadLetterTo = { topic: to };
 
@@ -66,7 +68,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     [['POST', `${ORDERS}/moves`, { to }], CARRY],
     [
       ['POST', `${ORDERS}/moves`, {}],
-      [...MANAGE, ...READ, 'publish:*'],
+      [...MANAGE, ...RECEIVE, 'publish:*'],
     ],
     [['PUT', ORDERS, { deadLetterTo }], CARRY],
     [['PATCH', ORDERS, { deadLetterTo }], CARRY],
@@ -78,7 +80,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     ],
     [
       ['PUT', '/v1/topics/mails/subscriptions/orders', {}],
-      ['manage:mails', ...READ, 'publish:mails'],
+      ['manage:mails', ...RECEIVE, 'publish:mails'],
     ],
     [
       [
@@ -86,7 +88,7 @@ describe('a token reads only what it may receive and writes only where it may pu
         '/v1/topics/new/subscriptions/orders',
         { deadLetterTo: 'mails', keepIfMissing: true },
       ],
-      ['manage:new', ...READ, 'publish:new', 'publish:mails'],
+      ['manage:new', ...RECEIVE, 'publish:new', 'publish:mails'],
     ],
     [['PATCH', `${ORDERS}/messages/1-3`, { body: 1 }], WRITE],
     [['PATCH', `${ORDERS}/messages/1-3`, { bodyBase64: '' }], WRITE],
@@ -104,14 +106,14 @@ describe('a token reads only what it may receive and writes only where it may pu
         `${ORDERS}/ack`,
         { tokens: [`${'x'.repeat(37)}A`], publish: [{ topic: to, body: 1 }] },
       ],
-      [...READ, 'publish:mails'],
+      [...RECEIVE, 'publish:mails'],
     ],
     [bulk({ action: 'delete', state: 'all', search: SECRET }), [...MANAGE, ...READ]],
     [['GET', `${ORDERS}/messages?search=${SECRET}`], READ],
     [['GET', `${ORDERS}/messages/1-1?waitMs=1000`], READ],
     [['GET', `${ORDERS}/messages/1-1/output`], READ],
-    [['GET', `${ORDERS}/messages/1-2/output/checksums`], READ],
-    [['POST', `${ORDERS}/output`, { jobs: [emitSecret(`${'x'.repeat(37)}A`)] }], READ],
+    [['GET', `${ORDERS}/messages/1-2/output/checksums`], RECEIVE],
+    [['POST', `${ORDERS}/output`, { jobs: [emitSecret(`${'x'.repeat(37)}A`)] }], RECEIVE],
     [['POST', `${ORDERS}/messages/1-3/signals`, APPEND], ['publish:orders']],
     [['GET', `${ORDERS}/export`], READ],
     [['GET', `${ORDERS}/dead/reasons`], READ],
@@ -137,7 +139,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     await expectNeeds(t, READ, ['POST', `${ORDERS}/update`, { token, priority: 1 }]);
     await expectNeeds(
       t,
-      [...READ, 'publish:orders'],
+      [...RECEIVE, 'publish:orders'],
       ['POST', `${ORDERS}/update`, { token, body: 1 }],
     );
   });
@@ -148,7 +150,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     const cursor = /^id: (.+)$/m.exec((await t.node.call('GET', `${job}/output`)).text)?.[1];
     await t.post('dead/redrive', { to });
     for (const path of ['?follow=false', `?follow=false&after=${cursor}`, '/checksums'])
-      await expectNeeds(t, [...READ, 'receive:mails'], ['GET', `${job}/output${path}`]);
+      await expectNeeds(t, [...RECEIVE, 'receive:mails'], ['GET', `${job}/output${path}`]);
     await expectNeeds(t, ['publish:orders', 'publish:mails'], ['POST', `${job}/signals`, APPEND]);
   });
 
@@ -156,10 +158,10 @@ describe('a token reads only what it may receive and writes only where it may pu
     await using t = await start();
     await expectNeeds(
       t,
-      ['manage:orders', ...READ, 'publish:mails'],
+      ['manage:orders', ...RECEIVE, 'publish:mails'],
       ['POST', `${ORDERS}/dead/redrive`, { to }],
     );
-    await expectNeeds(t, [...READ, 'receive:mails'], ['GET', `${ORDERS}/messages/1-2/steps`]);
+    await expectNeeds(t, [...RECEIVE, 'receive:mails'], ['GET', `${ORDERS}/messages/1-2/steps`]);
   });
 
   it('refuses the cursor and the lease token of a job in another topic', async () => {
@@ -196,7 +198,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     const body = { filter: { a: 'b' } };
     await t.node.call('PUT', path, body);
     await expectNeeds(t, ['manage:mails', ...READ], ['PUT', path, body]);
-    await expectNeeds(t, ['manage:mails', ...READ, 'publish:mails'], ['PUT', path, {}]);
+    await expectNeeds(t, ['manage:mails', ...RECEIVE, 'publish:mails'], ['PUT', path, {}]);
   });
 
   it('shows the message of a schedule only to a token that may receive or define it', async () => {
@@ -250,7 +252,7 @@ describe('a flow whose step was moved to another topic', () => {
 
   it.each(['redrive', 'move'] as const)('by a %s needs scopes on both topics', async (way) => {
     await using t = await startMoved(way);
-    const both = [...READ, 'receive:review'];
+    const both = [...RECEIVE, 'receive:review'];
     const listed = async (scopes: string[]) => {
       const head = await bearerOf(t.node, ...scopes);
       return json((await t.node.call('GET', '/v1/flows', undefined, head)).text)['flows'];
