@@ -44,3 +44,9 @@ it('a backlog that does not move is not activity', () => {
   expect(hasActivity(historyOf({ ready: 5 }, { ready: 5 }))).toBe(false);
   expect(hasActivity(historyOf({ ready: 5 }, { acked: 1 }))).toBe(true);
 });
+
+it('failed steps count as activity, and have a series only if there are any', () => {
+  expect(seriesOf('Failed steps', { failedSteps: 2 }, {})).toMatchObject({ values: [2, 0] });
+  expect(seriesOf('Failed steps', { failed: 1, failedSteps: 0 })).toBeUndefined();
+  expect(hasActivity(historyOf({ failedSteps: 1 }))).toBe(true);
+});

@@ -40,6 +40,18 @@ describe('GET /v1/history', () => {
     expect(await pointsOf(node)).toEqual(points);
   });
 
+  it('counts a failed step while its job keeps running', async () => {
+    await using calls = await TopicCalls.start({ leaseMs: 60_000 });
+    const [token] = await calls.lease(1);
+    await pass(calls.node);
+    const steps = [{ name: 'charge', kind: 'run', error: { message: 'Declined' }, caught: true }];
+    await calls.post('steps', { token, steps });
+    expect(await pointsOf(calls.node)).toMatchObject([
+      { failedSteps: 0 },
+      { failed: 0, failedSteps: 1 },
+    ]);
+  });
+
   it('keeps one hour, and keeps the backlog of an idle topic', async () => {
     await using node = await startNode();
     await fill(node, 'a', 3);

@@ -62,7 +62,7 @@ function Chart(props: { chart: ChartData; times: readonly number[]; isChosen: bo
           );
         })}
       </dl>
-      <Plot chart={chart} times={times} onSelect={select} />
+      <Plot key={chart.series.length} chart={chart} times={times} onSelect={select} />
     </figure>
   );
 }

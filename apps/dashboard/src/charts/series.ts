@@ -22,17 +22,20 @@ const MINUTE_MS = 60_000;
 
 const sum = (values: readonly number[]): number => values.reduce((all, each) => all + each, 0);
 
-/** Returns whether any message was published or settled during the history. */
+/** Returns whether any message was published or settled, or a step failed, during the history. */
 export const hasActivity = ({ points }: HistoryBody): boolean =>
-  points.some((each) => each.published + each.acked + each.failed + each.deadLettered > 0);
+  points.some(
+    (each) =>
+      each.published + each.acked + each.failed + each.deadLettered + (each.failedSteps ?? 0) > 0,
+  );
 
 export function chartsOf({ stepMs, points }: HistoryBody): ChartData[] {
-  const level = (field: keyof Omit<HistoryPoint, 'at'>) => {
+  const level = (field: keyof Omit<HistoryPoint, 'at' | 'failedSteps'>) => {
     const values = points.map((point) => point[field]);
     return { values, summary: values.findLast((value) => value !== null) ?? null };
   };
-  const total = (field: 'failed' | 'deadLettered') => {
-    const values = points.map((point) => point[field]);
+  const total = (field: 'failed' | 'failedSteps' | 'deadLettered') => {
+    const values = points.map((point) => point[field] ?? 0);
     return { values, summary: sum(values) };
   };
   // The last step is unfinished, so its rate would always look like a drop.
@@ -42,6 +45,7 @@ export function chartsOf({ stepMs, points }: HistoryBody): ChartData[] {
     const summary = recent.length === 0 ? null : sum(recent) / recent.length;
     return { values: [...rates, null], summary };
   };
+  const steps: Series = { label: 'Failed steps', color: 'violet', ...total('failedSteps') };
   const minutes = Math.ceil((points.length * stepMs) / MINUTE_MS);
   return [
     {
@@ -68,6 +72,8 @@ export function chartsOf({ stepMs, points }: HistoryBody): ChartData[] {
       unit: 'events',
       period: minutes >= 60 ? 'last hour' : `last ${minutes} min`,
       series: [
+        // The first series is drawn behind the others.
+        ...(steps.summary === 0 ? [] : [steps]),
         { label: 'Failed', color: 'amber', ...total('failed') },
         { label: 'Dead-lettered', color: 'red', ...total('deadLettered') },
       ],

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { HistoryPoint } from '@rrmq/contract';
-import type { QueueView, TopicStats, TopicView } from '@rrmq/queue';
+import type { QueueView, TopicView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { timeText } from '../json/message-text.ts';
 import { COUNTERS, GAUGES, STEPS, STEP_MS, Series, stepOf } from './series.ts';
@@ -8,7 +8,7 @@ import { COUNTERS, GAUGES, STEPS, STEP_MS, Series, stepOf } from './series.ts';
 /** Delay between an applied entry and the sample that counts it. */
 const SAMPLE_MS = 1000;
 
-/** Maximum number of topics with their own series, which limits the memory to 12 MB. The total covers all topics. */
+/** Maximum number of topics with their own series, which limits the memory to 13 MB. The total covers all topics. */
 export const SERIES_MAX = 500;
 
 /** Number of topics read per event loop iteration. Reading this many takes about 1 ms. */
@@ -23,6 +23,7 @@ const NO_COUNTS: Readonly<Counts> = {
   published: 0,
   acked: 0,
   failed: 0,
+  failedSteps: 0,
   deadLettered: 0,
 };
 
@@ -133,6 +134,7 @@ export class History {
         acked: series.get(step, 'acked'),
         failed: series.get(step, 'failed'),
         deadLettered: series.get(step, 'deadLettered'),
+        failedSteps: series.get(step, 'failedSteps'),
         ready,
         leased,
         delayed,
@@ -172,7 +174,8 @@ export class History {
     let scanned = 0;
     for (const [number, name] of changed ?? this.#allTopics()) {
       const stats = queue.topic(name)?.number === number ? queue.stats(name) : undefined;
-      this.#record({ number, name }, stats, since, kind);
+      const counts = stats && { ...stats, failedSteps: queue.obstacles.failedSteps(name) };
+      this.#record({ number, name }, counts, since, kind);
       scanned += 1;
       if (scanned % BATCH_TOPICS === 0) await setImmediate();
       if (this.#isStopped) return;
@@ -192,7 +195,7 @@ export class History {
   /** Compares a topic with its last sample. `stats` is `undefined` if the topic was deleted. */
   #record(
     { number, name }: Pick<TopicView, 'number' | 'name'>,
-    stats: TopicStats | undefined,
+    stats: Counts | undefined,
     since: number,
     kind: SampleKind,
   ): void {
@@ -252,6 +255,7 @@ const newSampled = (name: string): Sampled => ({
   published: 0,
   acked: 0,
   failed: 0,
+  failedSteps: 0,
   deadLettered: 0,
   ready: 0,
   leased: 0,

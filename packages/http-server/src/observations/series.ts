@@ -6,7 +6,7 @@ export const STEPS = 240;
 
 export const stepOf = (time: number): number => Math.floor(time / STEP_MS);
 
-export const COUNTERS = ['published', 'acked', 'failed', 'deadLettered'] as const;
+export const COUNTERS = ['published', 'acked', 'failed', 'failedSteps', 'deadLettered'] as const;
 export const GAUGES = ['ready', 'leased', 'delayed', 'dead'] as const;
 
 const FIELDS = [...COUNTERS, ...GAUGES, 'waitMs', 'waits', 'runMs', 'runs'] as const;
@@ -18,7 +18,7 @@ const OFFSETS = Object.fromEntries(FIELDS.map((field, i) => [field, i])) as Reco
 const rowOf = (step: number): number => (step % STEPS) * FIELDS.length;
 
 /**
- * A ring buffer of the last hour's changes, which takes 23 KB. Gauges are stored as changes too, so a step without
+ * A ring buffer of the last hour's changes, which takes 25 KB. Gauges are stored as changes too, so a step without
  * activity needs no write, and the series of several topics can be added up.
  */
 export class Series {
