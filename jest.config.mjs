@@ -32,7 +32,7 @@ const SLOW = [
   'packages/*/test/e2e/*',
   'apps/bench/test/{programs,e2e/*}',
   'apps/cli/test/{cascades,completion,config,control-characters,exact-bodies,hints,incidents,job-output}',
-  'apps/cli/test/{many-subscribers,reference,steps,top,topic-losses,work}',
+  'apps/cli/test/{many-subscribers,notices,reference,steps,top,topic-losses,work}',
   'test/{node-range,python-wheels,release,site}',
 
   // Random campaigns

@@ -36,6 +36,15 @@ describe('settings', () => {
     });
   });
 
+  it.each(['hooks.example/secret', 'ftp://hooks.example/secret', 'https://hooks example/secret'])(
+    'the invalid alert URL %s is rejected without being repeated',
+    (url) => {
+      expect(failureOf({ environment: { RRMQ_ALERT_URL: url } }).message).toBe(
+        'Invalid value for RRMQ_ALERT_URL: expected a URL that starts with https:// or http://.',
+      );
+    },
+  );
+
   it.each<Partial<SettingSources>>([
     { flags: { holdVersion: 'current' } },
     { environment: { RRMQ_HOLD_VERSION: 'current' } },

@@ -126,6 +126,18 @@ export const v1Parameters = {
     schema: shortText(TOPIC_NAME_BYTES_MAX),
     summary: 'Restrict the response to this topic.',
   },
+  check: {
+    in: 'query',
+    name: 'check',
+    schema: oneOf(['critical', 'warning']),
+    summary: 'Fail with status 503 if a problem has this severity or a worse one.',
+  },
+  ended: {
+    in: 'query',
+    name: 'ended',
+    schema: wholeNumber(1, 1000),
+    summary: 'Also return up to this many problems that ended in the last day.',
+  },
   topicFilter: {
     in: 'query',
     name: 'filter',

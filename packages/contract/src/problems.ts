@@ -162,6 +162,8 @@ export const problemCodes = {
   restoring: none(503, true, 'Cluster is restoring a backup'),
   /** The node has too many uncommitted commands, is receiving too much data, or has too many receive requests waiting. */
   overloaded: none(503, true, 'Node is overloaded'),
+  /** The list of problems has an entry with the severity in `check`, or a worse one. */
+  'check-failed': none(503, true, 'Cluster has a problem'),
   /** The command was proposed, but this node does not know whether it was committed. */
   'not-committed-in-time': unknown(504, true, 'Request was not committed in time'),
   /** The target did not become the leader in time. This node is still the leader, or a third node took over. */

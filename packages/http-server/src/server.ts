@@ -19,6 +19,8 @@ import { Forwarder } from './forwarding/forwarder.ts';
 import { type HttpLimits, defaultHttpLimits } from './replies/limits.ts';
 import { Metrics } from './routing/metrics-page.ts';
 import { TopicSums } from './metrics/topic-sums.ts';
+import { Notifier, type PostNotice } from './notices/notifier.ts';
+import { ProblemHistory } from './notices/problem-history.ts';
 import { HttpPort, type PortTls } from './wire/port.ts';
 import { jsonReply } from './replies/reply.ts';
 import { Router } from './routing/router.ts';
@@ -72,6 +74,8 @@ export interface HttpServerOptions {
   readonly loadAws?: (() => Promise<AwsDialect>) | undefined;
   /** Resolves the host names of other nodes. Defaults to `dns.lookup`. */
   readonly lookup?: LookupFunction | undefined;
+  /** Delivers notices about problems while this node is the leader. By default, none are sent. */
+  readonly postNotice?: PostNotice | undefined;
   /** Overrides for `defaultHttpLimits`. */
   readonly limits?: Partial<HttpLimits>;
   readonly log: Logger;
@@ -121,11 +125,16 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     new TopicSums(queue),
   ];
   const watch = new ClusterWatch({ node, history, topics, links });
-  const problems = new Problems(node);
+  const problemHistory = new ProblemHistory(log);
+  const notifier = new Notifier(node, options.postNotice);
+  const problems = new Problems(node, (check) => {
+    problemHistory.observe(check);
+    notifier.observe(check);
+  });
   const metrics = new Metrics(node, topics, problems);
   const routes = [
     ...rootRoutes(rootCalls, limits),
-    ...v1Routes(v1Calls({ events, history, watch, problems }), limits),
+    ...v1Routes(v1Calls({ events, history, watch, problems, problemHistory, notifier }), limits),
   ];
   const pipeline = new RequestPipeline(node, forwarder);
   const router = new Router({
@@ -170,7 +179,8 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       const { streams, receives, openCalls } = node;
       for (const part of [streams, events, watch, receives, openCalls, metrics, forwarder])
         part.stop();
-      for (const part of [node.history, node.reports, node.outcomeWaits, problems]) part.stop();
+      for (const part of [node.history, node.reports, node.outcomeWaits, problems, notifier])
+        part.stop();
       await Promise.all([external.stop(), internal.stop()]);
     },
   };

@@ -23,6 +23,7 @@ export function addClusterCommands(program: RrmqCommand): void {
   addPromote(cluster);
   addTransfer(cluster);
   addFinalize(cluster);
+  addTestNotice(cluster);
 }
 
 function addStatus(cluster: RrmqCommand): void {
@@ -156,6 +157,31 @@ Examples:
       const version = await client.cluster.finalizeUpgrade(call);
       if (output.isInteractive) await output.note(`The cluster is at version ${version.current}.`);
       else await output.record(version, [field('current')]);
+    });
+}
+
+function addTestNotice(cluster: RrmqCommand): void {
+  cluster
+    .command('test-notice')
+    .description('Send a test notice to the alert webhook')
+    .details(`
+The leader posts the notice to the URL in its --alert-url or RRMQ_ALERT_URL. The
+command fails unless the webhook accepts the notice. Give every node the same
+URL, because any voter can become the leader.
+
+Examples:
+  $ rrmq cluster test-notice`)
+    .hook('preAction', allowMoreTime)
+    .runConnected(async ({ client, output, call }) => {
+      const result = await client.cluster.sendTestNotice(call);
+      if (!result.delivered) {
+        throw new Failure(
+          `Node ${result.node} could not deliver the test notice. ${result.error}`,
+          'Start every node with the URL of a webhook that it can reach.',
+        );
+      }
+      if (output.isInteractive) await output.note(`Node ${result.node} delivered the test notice.`);
+      else await output.record(result, [field('node'), field('delivered')]);
     });
 }
 

@@ -1,6 +1,8 @@
 // Shows the leader's list of what is wrong now, in full or as part of another command's output.
 import { type ClusterProblem, type ProblemList, RrmqError } from '@rrmq/client';
+import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
+import { Failure } from '../failure.ts';
 import { describeError } from '../hints.ts';
 import type { Io } from '../io.ts';
 import type { Session } from '../session.ts';
@@ -13,31 +15,49 @@ export function addProblemsCommand(program: RrmqCommand): void {
   program
     .command('problems [topic]')
     .description('List what is wrong now, worst first')
+    .addOption(
+      new Option(
+        '--check [severity]',
+        'Exit with code 1 if there is a problem, or one of at least this severity',
+      ).choices(['warning', 'critical']),
+    )
     .details(`
 Each entry says what is failing, since when and with which error, and what would
 help. The dashboard shows the same list. A problem appears within about a
 minute, and disappears when its cause is fixed.
 
 Piped output has the severity, kind, start, topic, summary and error of each
-problem, and is empty if there are none. The exit code is 0 in both cases.
+problem, and is empty if there are none. The exit code is 0 in both cases,
+unless you pass --check. Without a leader, the exit code is 4.
 
 Examples:
   $ rrmq problems
   $ rrmq problems emails
+  $ rrmq problems emails --check critical
   $ rrmq problems -o json | jq '.[] | select(.severity == "critical")'`)
-    .runConnected(async ({ io, client, output, call }, topic: string | undefined) => {
-      const { problems, total } = await client.problems({ ...call, topic });
-      if (total > problems.length)
-        warn(io, `Only the worst ${problems.length} of ${total} problems are listed.`);
-      if (!output.isTable) {
-        const names = ['severity', 'kind', 'since', 'topic', 'summary', 'error'] as const;
-        return output.records(
-          problems,
-          names.map((name) => field(name)),
-        );
-      }
-      return output.text(total === 0 ? 'No problems.\n' : problemsText(io, problems).slice(1));
-    });
+    .runConnected(listProblems);
+}
+
+async function listProblems(
+  { io, client, output, call }: Session,
+  topic: string | undefined,
+  { check }: { readonly check?: ClusterProblem['severity'] | true },
+): Promise<void> {
+  const { problems, total } = await client.problems({ ...call, topic });
+  if (total > problems.length)
+    warn(io, `Only the worst ${problems.length} of ${total} problems are listed.`);
+  if (output.isTable) {
+    await output.text(total === 0 ? 'No problems.\n' : problemsText(io, problems).slice(1));
+  } else {
+    const names = ['severity', 'kind', 'since', 'topic', 'summary', 'error'] as const;
+    await output.records(
+      problems,
+      names.map((name) => field(name)),
+    );
+  }
+  const failed = problems.find(({ severity }) => check !== 'critical' || severity === check);
+  if (check !== undefined && failed !== undefined)
+    throw new Failure(`The check failed. ${failed.summary}`, failed.advice);
 }
 
 const colorOf = (colors: Colors, { severity }: ClusterProblem) =>

@@ -168,6 +168,14 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     ['tlsCert', 'file', 'PEM certificate for this node', 'none'],
     ['tlsCa', 'file', 'PEM certificate of the CA that signs all node certificates', 'none'],
   ],
+  'Monitoring options:': [
+    [
+      'alertUrl',
+      'url',
+      'Webhook to which the leader posts when a problem starts or ends. Prefer the variable, because other users can see flags',
+      'none',
+    ],
+  ],
   'Logging options:': [
     ['logLevel', 'level', `Minimum log level: ${logLevels.join(', ')}`, 'info'],
     [

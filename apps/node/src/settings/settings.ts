@@ -78,6 +78,8 @@ export interface Settings {
   readonly clusterSecret: SecretSource | undefined;
   /** The token that authenticates operators. If `undefined`, admin requests are accepted only from this machine. */
   readonly adminToken: SecretSource | undefined;
+  /** The webhook that receives notices about problems. The URL is a secret. */
+  readonly alertUrl: string | undefined;
   /** Web origins allowed to call this node, or `*` for all. */
   readonly allowOrigin: readonly string[];
   /** If `undefined`, traffic is not encrypted. */
@@ -165,6 +167,12 @@ const prefixSchema = z
 
 const pathSchema = z.string('expected a path').min(1, 'expected a path');
 
+const URL_EXPECTED = 'expected a URL that starts with https:// or http://';
+const urlSchema = z
+  .string(URL_EXPECTED)
+  .trim()
+  .refine((text) => /^https?:\/\/\S+$/i.test(text) && URL.canParse(text), URL_EXPECTED);
+
 const switchSchema = z.union([z.boolean(), z.stringbool()], 'expected true or false');
 
 const HOLD_EXPECTED = `expected "current" or a version from ${FEATURES.base} to ${VERSION_MAX}`;
@@ -200,6 +208,7 @@ const schemas = {
   dropAfterMs: integerSchema(DROP_AFTER_MS.min, DROP_AFTER_MS.max),
   hostNames: listSchema(z.string().regex(/^[\w.-]+$/, 'expected a host name without a port')),
   pathPrefix: prefixSchema,
+  alertUrl: urlSchema,
   clusterSecretFile: pathSchema,
   adminTokenFile: pathSchema,
   tlsKey: pathSchema,
@@ -241,6 +250,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     reclaimAfterMs: findSetting('reclaimAfterMs', sources) ?? RECLAIM_AFTER_MS.default,
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
+    alertUrl: findSetting('alertUrl', sources),
     allowOrigin: findSetting('allowOrigin', sources) ?? [],
     tls: findTls(sources),
   };
@@ -303,7 +313,9 @@ export function findSetting<Name extends SettingName>(
   const parsed = schemas[name].safeParse(given.value);
   if (parsed.success) return parsed.data as z.output<(typeof schemas)[Name]>;
   const why = parsed.error.issues.map(({ message }) => message).join('; ');
-  const message = `Invalid value ${JSON.stringify(given.value)} for ${given.source}: ${why}.`;
+  // Even a mistyped webhook URL contains its secret.
+  const value = name === 'alertUrl' ? 'value' : `value ${JSON.stringify(given.value)}`;
+  const message = `Invalid ${value} for ${given.source}: ${why}.`;
   throw new NodeFailure(message, ExitCode.usage, 'Run "rrmq-node --help" for usage.');
 }
 

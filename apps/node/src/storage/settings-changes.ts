@@ -87,6 +87,7 @@ function describeSettings(start: Start): Record<string, string> {
     TLS: tls && 'set',
     'cluster secret': clusterSecret && 'set',
     'admin token': adminToken && 'set',
+    'alert URL': settings.alertUrl && 'set',
     [OLD_HOLD]: heldVersion < UNRECORDED_VERSION_MAX ? String(heldVersion) : undefined,
     '--advertise': endpointText(address),
     '--listen': listen?.map(endpointText).join(),

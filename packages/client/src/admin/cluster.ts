@@ -1,7 +1,14 @@
-import type { ClusterVersionView, ClusterView, MemberAdded, WatchedMember } from '@rrmq/contract';
+import type {
+  ClusterVersionView,
+  ClusterView,
+  MemberAdded,
+  V1ReplyOf,
+  WatchedMember,
+} from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 import type { CallScope } from '../transport/call-scope.ts';
+import { requestWith } from '../transport/feature-support.ts';
 import type { LeaderLocator } from '../transport/leader-locator.ts';
 import type { TransportPort } from '../transport/transport.ts';
 import { invalidCall } from '../common/error.ts';
@@ -137,6 +144,12 @@ export class ClusterClient {
   async finalizeUpgrade(options: CallOptions = {}): Promise<ClusterVersionView> {
     checkOptions('cluster.finalizeUpgrade()', options, OPTIONS.write);
     return this.#api.request({ name: 'finalizeUpgrade' }, options);
+  }
+
+  /** Makes the leader post a test notice to its `--alert-url`. Check `delivered` in the result. */
+  async sendTestNotice(options: CallOptions = {}): Promise<V1ReplyOf<'sendTestNotice'>> {
+    checkOptions('cluster.sendTestNotice()', options, OPTIONS.write);
+    return requestWith(this.#api, 'notices', { name: 'sendTestNotice' }, options);
   }
 
   async #changeByIds(

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { anyString, integer, object, timeSchema } from '../fields.ts';
+import { anyBoolean, anyString, integer, object, timeSchema } from '../fields.ts';
 import { type ClusterVersionView, type MemberView, clusterViewSchema } from './cluster.ts';
 
 /** An event recorded by a node. Each kind has additional fields, as in `GET /v1/cluster/events`. */
@@ -60,7 +60,14 @@ export interface WatchedMember extends MemberView {
   readonly problem?: string;
 }
 
-/** Endpoints that the dashboard uses to monitor nodes. */
+/** `POST /v1/cluster/test-notice` */
+const testNoticeSchema = object({
+  node: [integer, 'ID of the leader.'],
+  delivered: [anyBoolean, 'Whether the webhook responded with a 2xx status.'],
+  error: [anyString.exactOptional(), 'Why the notice was not delivered.'],
+});
+
+/** Endpoints for monitoring nodes. */
 export const monitoringEndpoints = {
   getNode: {
     method: 'GET',
@@ -88,5 +95,26 @@ export const monitoringEndpoints = {
     body: undefined,
     replies: { 200: 'events' },
     errors: ['overloaded', 'shutting-down'],
+  },
+  sendTestNotice: {
+    method: 'POST',
+    path: '/v1/cluster/test-notice',
+    title: 'Send a test notice',
+    summary: 'Makes the leader post a test notice to its alert URL, and reports the result.',
+    notes: 'The notice is not retried. See [Get notified](../operate/notifications.md).',
+    access: 'admin',
+    answeredBy: 'leader',
+    body: undefined,
+    replies: { 200: testNoticeSchema },
+    errors: [],
+    examples: [
+      {
+        answer: {
+          node: 1,
+          delivered: false,
+          error: 'The node was started without --alert-url or RRMQ_ALERT_URL.',
+        },
+      },
+    ],
   },
 } as const satisfies Record<string, V1Endpoint>;

@@ -114,7 +114,7 @@ export const PROBLEM_KINDS = [
   'backlog-growing',
 ] as const;
 
-export const clusterProblemSchema = object({
+const clusterProblemSchema = object({
   id: [anyString, 'Opaque ID that stays the same while the problem lasts.'],
   kind: [
     z.enum(PROBLEM_KINDS),
@@ -166,6 +166,17 @@ export type ClusterProblem = z.infer<typeof clusterProblemSchema>;
 const problemListSchema = object({
   problems: [z.array(clusterProblemSchema), 'Up to 1,000 problems, worst first.'],
   total: [integer, 'Number of problems, including those that do not fit in the list.'],
+  ended: [
+    object({
+      problems: [
+        z.array(clusterProblemSchema.extend({ endedAt: timeSchema })),
+        'Each problem as it was at its worst, latest end first.',
+      ],
+      total: [integer, 'Number of ended problems that the leader remembers.'],
+      completeSince: [timeSchema, 'Problems that ended before this time may be missing.'],
+    }).exactOptional(),
+    "The problems that ended in the last day, if the request has `ended`. They are kept in the leader's memory.",
+  ],
 });
 
 const at = '2026-12-18T04:57:11.402Z';
@@ -177,13 +188,13 @@ export const observationEndpoints = {
     path: '/v1/problems',
     summary: 'Lists what is wrong now, worst first.',
     notes:
-      'A problem appears within about a minute, and disappears when its cause is fixed. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of nodes and of its own topics. Errors, job names, keys and job IDs need the `receive` scope. With `topic`, the list has only the problems of that topic and its schedules.',
+      'A problem appears within about a minute, and disappears when its cause is fixed. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of nodes and of its own topics. Errors, job names, keys and job IDs need the `read` scope. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/notifications.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
     access: 'any-token',
     answeredBy: 'leader',
-    parameters: ['ofTopic', 'timeoutMs'],
+    parameters: ['ofTopic', 'check', 'ended', 'timeoutMs'],
     body: undefined,
     replies: { 200: problemListSchema },
-    errors: ['unknown-topic', 'forbidden', 'not-committed-in-time'],
+    errors: ['unknown-topic', 'forbidden', 'check-failed', 'unconfirmed', 'not-committed-in-time'],
     examples: [{ query: 'topic=orders', answer: { problems: [], total: 0 } }],
   },
   listWorkers: {
@@ -261,8 +272,8 @@ export const observationEndpoints = {
     title: 'Group dead letters by reason',
     summary: 'Counts the dead letters of a topic by the root cause of their last failure.',
     notes:
-      'Causes that differ only in IDs, numbers or other values form one group, but each status or error code has its own. Jobs in a dead-letter topic are included if your token can receive from it. A failure without a reason is counted under its kind, such as `lease-expired`. Expired and evicted messages are counted under `expired` and `overflow`. The scan starts with the lowest ID and stops after 10,000 dead letters or 32 MiB.',
-    access: 'receive',
+      'Causes that differ only in IDs, numbers or other values form one group, but each status or error code has its own. Jobs in a dead-letter topic are included if your token can read it. A failure without a reason is counted under its kind, such as `lease-expired`. Expired and evicted messages are counted under `expired` and `overflow`. The scan starts with the lowest ID and stops after 10,000 dead letters or 32 MiB.',
+    access: 'read',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],
     body: undefined,

@@ -168,6 +168,7 @@ const sequence: readonly (string | Step)[] = [
   'restoreBackup',
   'resumeRestored',
   'getCluster',
+  'sendTestNotice',
   'addMember',
   'promoteMembers',
   'removeMembers',

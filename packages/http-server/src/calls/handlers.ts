@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto';
+import type { Notifier } from '../notices/notifier.ts';
+import type { ProblemHistory } from '../notices/problem-history.ts';
 import { matchesEtag } from '../request/parameters.ts';
 import { jsonReply, jsonTextReply } from '../replies/reply.ts';
 import type { Handlers } from '../request/handler-types.ts';
@@ -53,10 +55,19 @@ interface Watching {
   readonly history: NodeHistory;
   readonly watch: ClusterWatch;
   readonly problems: Problems;
+  readonly problemHistory: ProblemHistory;
+  readonly notifier: Notifier;
 }
 
 /** Creates the handlers of all `/v1` endpoints for one node. */
-export const v1Calls = ({ events, history, watch, problems }: Watching): Handlers => ({
+export const v1Calls = ({
+  events,
+  history,
+  watch,
+  problems,
+  problemHistory,
+  notifier,
+}: Watching): Handlers => ({
   listTopics: topicLister(),
   ...topicCalls,
   purgeTopic,
@@ -94,7 +105,8 @@ export const v1Calls = ({ events, history, watch, problems }: Watching): Handler
   searchCluster,
   countMessages,
   listRootCauses: rootCauseLister(),
-  listProblems: (call, input) => listProblems(call, input, problems),
+  listProblems: (call, input) => listProblems(call, input, problems, problemHistory),
+  sendTestNotice: async () => jsonReply(200, await notifier.sendTest()),
   diagnoseTopic,
   diagnoseMessage,
   clusterEvents: (call) => events.open(call),

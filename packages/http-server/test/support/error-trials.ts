@@ -279,7 +279,16 @@ const exports: Trials = {
 const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listTopics: reads,
   getTopic: reads,
-  listProblems: observed,
+  listProblems: {
+    ...observed,
+    'check-failed': {
+      query: 'check=warning',
+      prepare: ({ group }) => {
+        group.gaugeOverrides = { freeBytes: 1 };
+      },
+    },
+    unconfirmed: { prepare: behaves('unconfirmed'), query: 'check=critical&timeoutMs=100' },
+  },
   listWorkers: observed,
   getHistory: observed,
   listDeadReasons: reads,

@@ -125,6 +125,7 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
     prepare: (node) => deadLetters(node, 2),
   },
   watchCluster: {},
+  sendTestNotice: {},
   listTokens: { prepare: withToken },
   createToken: { body: { name: 'shop', scopes: ['publish:orders'] } },
   deleteToken: { params: { id: TOKEN_ID }, prepare: withToken },

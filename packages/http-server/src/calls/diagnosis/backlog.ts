@@ -114,7 +114,7 @@ export function pointAt(
   { call: { grant, node }, topic }: Backlog,
   sequence: number | undefined,
 ): Pick<Diagnosis, 'messageId' | 'until'> {
-  if (sequence === undefined || !grant.may('receive', topic.name)) return {};
+  if (sequence === undefined || !grant.may('read', topic.name)) return {};
   const { state, until } = node.queue.message(topic.name, sequence) ?? {};
   return {
     messageId: messageId(topic.number, sequence),
@@ -132,7 +132,7 @@ export function explainKey(
   heldBack = blocked.ready,
 ): Diagnosis {
   const { key, ready, limits, by, holder, hasException } = blocked;
-  const mayRead = subject.call.grant.may('receive', subject.topic.name);
+  const mayRead = subject.call.grant.may('read', subject.topic.name);
   const fields = { ...(mayRead && { key }), ...pointAt(subject, holder) };
   const isMainKey = ready * 2 > heldBack;
   const name = mayRead ? `Key ${quote(key)}` : 'One key';

@@ -1,39 +1,68 @@
 import type { V1ReplyOf } from '@rrmq/contract';
+import type { ClusterProblem } from '@rrmq/contract/internal';
 import type { Call } from '../../request/call.ts';
 import { notLeader } from '../../request/leader-errors.ts';
 import { timeText } from '../../json/message-text.ts';
 import { readableProblem } from '../../compat/released-clients.ts';
+import type { ProblemHistory } from '../../notices/problem-history.ts';
+import { groupErrors } from '../../replies/errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { selectTopic } from '../topics/observations.ts';
-import type { Problems } from './problems.ts';
+import type { Problem, Problems } from './problems.ts';
 
 /** Maximum number of problems in a response. */
 const LISTED_MAX = 1000;
 
 export async function listProblems(
   call: Call,
-  { query }: Input<'listProblems'>,
+  { query, waitMs }: Input<'listProblems'>,
   source: Problems,
+  history: ProblemHistory,
 ): Promise<Reply> {
+  const { check, ended } = query;
+  // To a monitor, a leader that cannot reach a quorum is no leader.
+  if (check !== undefined) call.setDeadline(waitMs, groupErrors.unconfirmed);
   const selected = await selectTopic(call, query.ofTopic);
   if (selected instanceof ErrorReply) return selected;
   const all = await source.list();
   const { grant, node } = call;
   // The empty list of a former leader would look healthy.
   if (node.group.status().role !== 'leader') return notLeader(call);
-  const visible = all.filter(({ fields: { topic } }) =>
+  const isVisible = ({ fields: { topic } }: Problem): boolean =>
     selected === undefined
       ? topic === undefined || grant.may('any-token', topic)
-      : topic === selected.name,
-  );
-  const problems = visible.slice(0, LISTED_MAX).map(({ id, since, fields, details }) =>
-    readableProblem(call.request, {
-      id,
-      ...fields,
-      since: timeText(since, node.queue),
-      ...(details?.topics.every((topic) => grant.may('read', topic)) && details.fields),
-    }),
-  );
-  return jsonReply(200, { problems, total: visible.length } satisfies V1ReplyOf<'listProblems'>);
+      : topic === selected.name;
+  const visible = all.filter(isVisible);
+  const worst = visible[0]?.fields;
+  if (worst !== undefined && (check === 'warning' || check === worst.severity))
+    return new ErrorReply('check-failed', worst.summary);
+  const body: V1ReplyOf<'listProblems'> = {
+    problems: visible.slice(0, LISTED_MAX).map((problem) => toResponse(call, problem)),
+    total: visible.length,
+  };
+  if (ended !== undefined) {
+    const past = history.ended.filter(isVisible);
+    body.ended = {
+      problems: past.slice(0, ended).map((problem) => ({
+        ...toResponse(call, problem),
+        endedAt: timeText(problem.endedAt, node.queue),
+      })),
+      total: past.length,
+      completeSince: timeText(history.completeSince, node.queue),
+    };
+  }
+  return jsonReply(200, body);
+}
+
+function toResponse(
+  { request, grant, node }: Call,
+  { id, since, fields, details }: Problem,
+): ClusterProblem {
+  return readableProblem(request, {
+    id,
+    ...fields,
+    since: timeText(since, node.queue),
+    ...(details?.topics.every((topic) => grant.may('read', topic)) && details.fields),
+  });
 }

@@ -63,6 +63,7 @@ export const EXCLUDED: Readonly<Record<string, string>> = {
   promoteMembers: MEMBERSHIP,
   transferLeadership: MEMBERSHIP,
   finalizeUpgrade: MEMBERSHIP,
+  sendTestNotice: 'It calls a webhook, and does not write to the log.',
   clusterEvents: ENDLESS,
   watchCluster: ENDLESS,
   watchJob: WAITING,

@@ -201,6 +201,7 @@ async function monitor(actor: Actor): Promise<void> {
 async function administer(actor: Actor): Promise<void> {
   await actor.call('promoteMembers', { params: { ids: String(actor.random.between(1, 3)) } });
   await actor.call('finalizeUpgrade');
+  await actor.call('sendTestNotice');
   const names = ['clusterEvents', 'watchCluster', 'getOpenApi'] as const;
   await Promise.all(names.map((name) => actor.era.api.call(name)));
 }
