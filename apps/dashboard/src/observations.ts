@@ -1,5 +1,5 @@
 // Loads the problems, the workers, the chart history and diagnoses, which depend on the leader's memory.
-import { call } from './api.ts';
+import { call, hasCode } from './api.ts';
 
 /** The outcome of a request that a page can do without. */
 export interface Attempt<Value> {
@@ -29,3 +29,10 @@ export const fetchWorkers = (topic: string | undefined, signal: AbortSignal) =>
 
 export const fetchProblems = (topic: string | undefined, signal: AbortSignal) =>
   attempt(call<'listProblems'>('problems', { query: { topic, timeoutMs: TIMEOUT_MS }, signal }));
+
+/** Loads all current problems, and up to `ended` of the last day if the leader's release has them. */
+export async function fetchProblemsWithEnded(ended: number, signal: AbortSignal) {
+  const query = { ended, timeoutMs: TIMEOUT_MS };
+  const list = await attempt(call<'listProblems'>('problems', { query, signal }));
+  return hasCode(list.error, 'invalid-parameter') ? fetchProblems(undefined, signal) : list;
+}

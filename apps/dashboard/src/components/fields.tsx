@@ -38,7 +38,7 @@ interface CheckedProps extends Omit<NumberProps, 'value' | 'min'> {
 }
 
 /** Renders a text field that keeps its form from being submitted while the value is invalid. */
-function CheckedField({ label, text, hint, check, ...input }: CheckedProps) {
+export function CheckedField({ label, text, hint, check, ...input }: CheckedProps) {
   const [problem, setProblem] = useState<string | undefined>(undefined);
   const validate = (field: HTMLInputElement): void => {
     const found = field.value === '' ? undefined : check(field.value);

@@ -5,6 +5,7 @@ import { HealthLink } from '../cluster/health.tsx';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import { usePoll } from '../polling.ts';
+import { EndedProblems } from '../problems/ended-problems.tsx';
 import { ProblemList } from '../problems/problem-list.tsx';
 import { topicsHref } from '../route.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
@@ -15,9 +16,18 @@ import { workLine } from '../workers/workers-page.tsx';
 import { type CauseCache, type Overview, fetchOverview } from './overview.ts';
 import { RootCauses } from './panels.tsx';
 
+/** How many ended problems are shown at first, and how many the leader keeps. */
+const ENDED_AT_FIRST = 3;
+const ENDED_MAX = 1000;
+
 export function OverviewPage() {
   const [cache] = useState<CauseCache>({});
-  const { value: overview, error } = usePoll((signal) => fetchOverview(cache, signal), []);
+  const [endedMax, setEndedMax] = useState(ENDED_AT_FIRST);
+  const { value: overview, error } = usePoll(
+    (signal) => fetchOverview(cache, endedMax, signal),
+    [endedMax],
+  );
+  const ended = overview?.problems.value?.ended;
   // The dialog lives here, so that a failed poll cannot close it and stop its change.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
   // A node or a schedule can have a problem even if there is no topic.
@@ -33,6 +43,7 @@ export function OverviewPage() {
       {overview && !isUnused && (
         <ProblemList list={error === undefined ? overview.problems : { error }} />
       )}
+      {ended && <EndedProblems {...ended} onShowAll={() => setEndedMax(ENDED_MAX)} />}
       {overview &&
         (overview.busiest.total === 0 ? (
           <FirstSteps />

@@ -1,7 +1,7 @@
 // Loads the data of the overview page. The number of requests does not depend on the number of topics.
 import type { V1ReplyOf } from '@rrmq/contract';
 import { call, freshnessOf, read } from '../api.ts';
-import { attempt, fetchHistory, fetchProblems } from '../observations.ts';
+import { attempt, fetchHistory, fetchProblemsWithEnded } from '../observations.ts';
 import { changes } from '../polling.ts';
 import { may } from '../session.ts';
 
@@ -41,9 +41,9 @@ export interface CauseCache {
 export type Overview = Awaited<ReturnType<typeof fetchOverview>>;
 
 /** Loads everything on the page. A part that fails, for example because the leader runs an older release, is left out. */
-export async function fetchOverview(cache: CauseCache, signal: AbortSignal) {
+export async function fetchOverview(cache: CauseCache, endedMax: number, signal: AbortSignal) {
   const [problems, busiest, history, causes] = await Promise.all([
-    fetchProblems(undefined, signal),
+    fetchProblemsWithEnded(endedMax, signal),
     fetchTopics({ sort: 'published' }, signal),
     attempt(fetchHistory(undefined, signal)),
     attempt(groupFailures(cache, signal)),

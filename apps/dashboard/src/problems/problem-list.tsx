@@ -20,6 +20,7 @@ import {
 import { mayOpenSchedule } from '../schedules/schedule.tsx';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
 import { may } from '../session.ts';
+import { type Threshold, ThresholdDialog, findThreshold } from './threshold-dialog.tsx';
 
 export const labelOf = ({ kind }: ClusterProblem): string =>
   kind === 'dead-hook-failing' ? 'onDead failing' : kind.replaceAll('-', ' ');
@@ -39,8 +40,9 @@ interface Props {
 export function ProblemList({ list: { value, error }, topic }: Props) {
   const id = useId();
   const [shown, setShown] = useState(SHOWN_AT_FIRST);
-  // The dialog lives here, because its action removes the entry that opened it.
+  // The dialogs live here, because their actions remove the entry that opened them.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
+  const [threshold, setThreshold] = useState<Threshold | undefined>(undefined);
   const { problems = [], total = 0 } = value ?? {};
   const more = problems.length - shown;
   return (
@@ -58,7 +60,13 @@ export function ProblemList({ list: { value, error }, topic }: Props) {
           {total > 0 && (
             <ul>
               {problems.slice(0, shown).map((problem) => (
-                <Entry key={problem.id} problem={problem} page={topic} onChange={setChange} />
+                <Entry
+                  key={problem.id}
+                  problem={problem}
+                  page={topic}
+                  onChange={setChange}
+                  onThreshold={setThreshold}
+                />
               ))}
             </ul>
           )}
@@ -72,6 +80,7 @@ export function ProblemList({ list: { value, error }, topic }: Props) {
         </section>
       )}
       {change && <FilterDialog {...change} onClose={() => setChange(undefined)} />}
+      {threshold && <ThresholdDialog {...threshold} onClose={() => setThreshold(undefined)} />}
     </>
   );
 }
@@ -80,10 +89,12 @@ interface EntryProps {
   readonly problem: ClusterProblem;
   readonly page: string | undefined;
   readonly onChange: (change: FilterChange) => void;
+  readonly onThreshold: (threshold: Threshold) => void;
 }
 
-function Entry({ problem, page, onChange }: EntryProps) {
+function Entry({ problem, page, onChange, onThreshold }: EntryProps) {
   const { summary, since, error, advice } = problem;
+  const threshold = findThreshold(problem);
   return (
     <li>
       <div>
@@ -106,6 +117,7 @@ function Entry({ problem, page, onChange }: EntryProps) {
               </a>
             ),
         )}
+        {threshold && <button onClick={() => onThreshold(threshold)}>Change threshold</button>}
         <Action problem={problem} onChange={onChange} />
       </div>
     </li>
@@ -136,7 +148,10 @@ function jobsHref({ topic, state, ...filter }: NonNullable<ClusterProblem['jobs'
     : topicHref(topic, inState);
 }
 
-function Action({ problem: { action, topic, jobs }, onChange }: Omit<EntryProps, 'page'>) {
+function Action({
+  problem: { action, topic, jobs },
+  onChange,
+}: Pick<EntryProps, 'problem' | 'onChange'>) {
   if (topic === undefined || !may('manage', topic)) return null;
   if (action === 'resume-receiving' || action === 'resume-publishing') {
     const side = action.replace('resume-', '');

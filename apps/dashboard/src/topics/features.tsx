@@ -1,8 +1,16 @@
-import { TOPIC_SETTINGS, type TopicSettingsBody, durationText, switchNames } from '@rrmq/contract';
+import {
+  TOPIC_SETTINGS,
+  type TopicSettingsBody,
+  durationText,
+  fieldAt,
+  switchNames,
+} from '@rrmq/contract';
 import { Name } from '../components/name.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { formatCount } from '../format.ts';
 import { topicHref } from '../route.ts';
+import { ALERTS } from './setting-groups.ts';
+import { formatThreshold } from './threshold-field.tsx';
 
 const renderLink = ({ topic }: { topic: string }) => (
   <a href={topicHref(topic)}>
@@ -10,7 +18,14 @@ const renderLink = ({ topic }: { topic: string }) => (
   </a>
 );
 
-/** Lists the optional settings that are on, and the tags. */
+const listChangedThresholds = (settings: TopicSettingsBody) =>
+  ALERTS.settings.flatMap((setting) => {
+    const value = fieldAt(settings, setting.path);
+    const isDefault = value === undefined || value === setting.default;
+    return isDefault ? [] : [[setting.label, formatThreshold(setting, value)] as const];
+  });
+
+/** Lists the optional settings that are on, the changed thresholds and the tags. */
 export function Features(settings: TopicSettingsBody) {
   const { deadLetterTo, copyDeadTo, maxCrashes, delayMs, tags = {} } = settings;
   const { maxAgeMs, maxMessages } = settings.deadRetention ?? {};
@@ -25,6 +40,7 @@ export function Features(settings: TopicSettingsBody) {
     ...Object.fromEntries(
       switchNames.map((name) => [TOPIC_SETTINGS[name].label, settings[name] && 'on']),
     ),
+    ...Object.fromEntries(listChangedThresholds(settings)),
   }).filter(([, value]) => value !== undefined);
   if (features.length + Object.keys(tags).length === 0) return null;
   return (

@@ -16,6 +16,17 @@ export const RETENTION: SettingGroup = {
   settings: select('retention.completedMs', 'retention.maxMessages', 'retention.maxBytes'),
 };
 
+export const ALERTS: SettingGroup = {
+  title: 'Alerts',
+  summary: 'A problem is listed when a threshold is exceeded. Enter “off” to turn a rule off.',
+  settings: select(
+    'alerts.maxDeadShare',
+    'alerts.maxFailedShare',
+    'alerts.maxWaitMs',
+    'alerts.maxSkippedMs',
+  ),
+};
+
 export const SETTING_GROUPS: readonly SettingGroup[] = [
   RETENTION,
   {
@@ -65,6 +76,7 @@ export const SETTING_GROUPS: readonly SettingGroup[] = [
       'limits.overflow',
     ),
   },
+  ALERTS,
   {
     title: 'Tags',
     settings: select('tags'),

@@ -36,7 +36,8 @@ import { messageOf } from '../components/notices.tsx';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
 import { findLosses } from './losses.ts';
-import { RETENTION, SETTING_GROUPS, type SettingGroup } from './setting-groups.ts';
+import { ALERTS, RETENTION, SETTING_GROUPS, type SettingGroup } from './setting-groups.ts';
+import { ThresholdField, formatThreshold, readThreshold } from './threshold-field.tsx';
 
 const SETTINGS = SETTING_GROUPS.flatMap(({ settings }) => settings);
 
@@ -45,8 +46,12 @@ const SUGGESTED_RETENTION = { completedMs: 7 * 86_400_000 };
 
 type Value = string | number | null | undefined;
 
-function getFieldValue(settings: object, { path }: TopicSetting): Value {
-  const value = fieldAt(settings, path);
+const isThreshold = (setting: TopicSetting): boolean => ALERTS.settings.includes(setting);
+
+function getFieldValue(settings: object, setting: TopicSetting): Value {
+  const value = fieldAt(settings, setting.path);
+  // A topic omits its thresholds while they have their defaults.
+  if (value === undefined && isThreshold(setting)) return setting.default as Value;
   if (typeof value === 'boolean') return value ? 'on' : undefined;
   return typeof value === 'object' && value !== null ? JSON.stringify(value) : (value as Value);
 }
@@ -60,6 +65,7 @@ function describeEmpty({ path, kind, default: value }: TopicSetting): string {
 }
 
 function formatValue(value: Value, setting: TopicSetting): string {
+  if (isThreshold(setting)) return formatThreshold(setting, value);
   if (setting.kind === 'choice') return setting.choices[String(value)] ?? String(value);
   if (setting.kind === 'fraction') return percentText(Number(value ?? 0));
   if (setting.kind === 'switch') return value === 'on' ? 'on' : 'off';
@@ -117,10 +123,20 @@ function readSettings(form: FormData, before: TopicSettingsBody): object {
     limits: { ...before.limits, ...valuesIn('limits.') },
     retention,
     deadRetention: isBlank(deadRetention) ? undefined : deadRetention,
+    alerts: readAlerts(form),
     copyDeadTo: copyTopic === '' ? undefined : { topic: copyTopic },
     deadLetterTo: topic === '' ? undefined : { ...valuesIn('deadLetterTo.'), topic },
     ...readLimits(form, before),
   };
+}
+
+/** Omits the defaults, so that the form also works with a cluster version that has no `alerts`. */
+function readAlerts(form: FormData): object | undefined {
+  const changed = ALERTS.settings.flatMap((setting) => {
+    const value = readThreshold(form, setting);
+    return value === setting.default ? [] : [[setting.path.replace('alerts.', ''), value] as const];
+  });
+  return changed.length === 0 ? undefined : Object.fromEntries(changed);
 }
 
 function listChanges(before: TopicSettingsBody, after: TopicSettingsBody) {
@@ -276,6 +292,7 @@ function SettingField({ setting, value }: { setting: TopicSetting; value: Value 
   const placeholder = describeEmpty(setting);
   const [choice, setChoice] = useState(String(value));
   const field = { name, label, placeholder, value: typeof value === 'string' ? undefined : value };
+  if (isThreshold(setting)) return <ThresholdField setting={setting} value={value} />;
   switch (setting.kind) {
     case 'choice':
       // Older nodes have fewer settings, and reject any setting that they do not know.

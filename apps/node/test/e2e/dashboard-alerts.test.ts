@@ -1,0 +1,99 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { type RrmqClient, connect } from '@rrmq/client';
+import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS } from '@rrmq/test-support/until';
+import type { Browser } from 'playwright-core';
+import { DashboardTab } from '../support/dashboard-tab.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
+
+const MARKUP = '<img src=x onerror=alert(1)>';
+const ACTIONS =
+  /redrive|threshold|publish|delete|settings|purge|pause|move|edit|signal|reject|run/i;
+
+const executable = findBrowser();
+const withBrowser = executable === undefined ? describe.skip : describe;
+
+// The tests run in order, and share a topic in which three of ten jobs have died.
+withBrowser('Alerts in a browser', () => {
+  let browser: Browser;
+  let cluster: TestCluster;
+  let client: RrmqClient;
+  let adminToken = '';
+
+  const open = (view: string, token = adminToken) =>
+    DashboardTab.open(browser, `${cluster.url(0)}/ui/#/${view}`, token);
+  const readAlerts = async () => (await client.topics.get('orders')).settings.alerts;
+
+  beforeAll(async () => {
+    [browser, cluster] = await Promise.all([startBrowser(executable ?? ''), TestCluster.start(1)]);
+    const url = cluster.url(0);
+    const post = (path: string, body: object) => v1(url, 'POST', `topics/orders/${path}`, body);
+    await v1(url, 'PUT', 'topics/orders', {});
+    await post('messages', { messages: Array.from({ length: 10 }, () => ({ body: 'invoice' })) });
+    const tokens = (await receive(url, 'orders', { max: 10 })).map(({ token }) => token);
+    const step = { name: 'preview', kind: 'run', error: { message: 'No font' }, caught: true };
+    await post('steps', { token: tokens[0], steps: [step] });
+    await post('ack', { tokens: tokens.slice(3) });
+    await post('reject', { tokens: tokens.slice(0, 3), reason: MARKUP });
+    const created = await v1(url, 'POST', 'tokens', { name: 'admin', scopes: ['admin'] });
+    adminToken = String(created.body['token']);
+    client = connect(url, { token: adminToken, timeoutMs: PATIENCE_MS });
+    await client.tokens.require(true);
+  });
+
+  afterAll(() => Promise.all([client.close(), browser.close(), cluster[Symbol.asyncDispose]()]));
+
+  it('shows a reader the problem, the failed step and the job, but no actions', async () => {
+    const { token } = await client.tokens.create({ name: 'support', scopes: ['read:orders'] });
+    await using tab = await open('', token);
+    const listActions = () => tab.page.getByRole('button', { name: ACTIONS }).allInnerTexts();
+    await tab.sees('jobs dying');
+    await tab.sees(MARKUP);
+    const chart = tab.page.getByRole('figure', { name: 'Failures' });
+    expect(await chart.innerText()).toMatch(/Failed steps\s+1\s/);
+    expect(await listActions()).toEqual([]);
+    await tab.follow('Topic');
+    await tab.page.getByRole('heading', { name: 'orders' }).waitFor();
+    await tab.sees('jobs dying');
+    expect(await listActions()).toEqual([]);
+    await tab.follow(/^Job 1-/);
+    await tab.sees('invoice');
+    expect([await listActions(), tab.errors]).toEqual([[], []]);
+  });
+
+  it("changes a threshold from the problem's entry, which then moves to the history", async () => {
+    await using tab = await open('');
+    await tab.press('Change threshold');
+    await tab.enter({ 'Max share': '101' });
+    await tab.sees('a share from 0% to 100%');
+    await tab.enter({ 'Max share': '40%' });
+    await tab.confirm('Save');
+    await tab.sees('No problems.');
+    const ended = tab.page.getByRole('region', { name: 'Resolved in the last day' });
+    expect(await ended.innerText()).toContain(MARKUP);
+    expect(await readAlerts()).toMatchObject({ maxDeadShare: 0.4, maxWaitMs: 600_000 });
+    expect([await tab.accessibilityIssues(), tab.errors]).toEqual([[], []]);
+  });
+
+  it('turns rules off and restores their defaults in the settings', async () => {
+    await using tab = await open('');
+    await tab.follow('Topic');
+    const save = async (values: Record<string, string>) => {
+      await tab.press('Settings');
+      await tab.enter(values, 'Alerts');
+      await tab.confirm('Preview');
+      await tab.confirm('Apply');
+      await tab.page.getByRole('dialog').waitFor({ state: 'detached' });
+    };
+    await save({ 'Max wait': 'off', 'Max share of failed': '0' });
+    expect(await readAlerts()).toMatchObject({
+      maxDeadShare: 0.4,
+      maxFailedShare: 0,
+      maxWaitMs: null,
+    });
+    await tab.sees('Max wait of a ready job');
+    await save({ 'Max wait': '', 'Max share of failed': '', 'Max share of dead': '' });
+    expect(await readAlerts()).toBeUndefined();
+  });
+});
