@@ -1,10 +1,11 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { type ServerResponse, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { STEADY_LEADER } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { RealNodes } from './support/real-nodes.ts';
@@ -12,6 +13,10 @@ import { RealNodes } from './support/real-nodes.ts';
 const SECRET = 'secret-path';
 
 type Respond = (response: ServerResponse) => unknown;
+
+// This process runs a server, so it gets no admin access without a token.
+const folder = new TempFolder();
+const tokenFile = folder.file('admin.token');
 
 let real: RealNodes;
 let respond: Respond;
@@ -27,12 +32,15 @@ const webhook = createServer((request, response) => {
 beforeAll(async () => {
   await once(webhook.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/${SECRET}`;
-  real = await RealNodes.start(3, [...STEADY_LEADER, '--alert-url', url]);
+  writeFileSync(tokenFile, 'the-admin-token-of-this-test', { mode: 0o600 });
+  const flags = ['--alert-url', url, '--admin-token-file', tokenFile];
+  real = await RealNodes.start(3, [...STEADY_LEADER, ...flags]);
 });
 
 afterAll(async () => {
   await real[Symbol.asyncDispose]();
   webhook.close();
+  folder[Symbol.dispose]();
 });
 
 const run = (line: string) => real.run(line.split(' '));
@@ -47,7 +55,7 @@ describe('rrmq cluster test-notice', () => {
     ['never responds', () => undefined, 1, 'within 5 seconds'],
   ])('posts one notice to a webhook that %s', async (_, behavior, code, error) => {
     respond = behavior;
-    const result = await run('cluster test-notice');
+    const result = await real.run(['cluster', 'test-notice', '--token-file', tokenFile]);
     expect(received.splice(0)).toMatchObject([
       { url: `/${SECRET}`, type: 'application/json', body: { text: expect.any(String) } },
     ]);
@@ -72,19 +80,18 @@ it('a check fails on every node for a problem, and without a leader', async () =
     (await fetch(`${url}/v1/problems?check=critical${query}`)).status;
   await client.topics.create('orders');
   await client.topics.create('healthy');
-  await until(async () => (await client.problems()).total === 0);
   expect(await codes()).toEqual([0, 0, 0]);
 
   const topic = client.topic('orders');
   await topic.publishMany(Array.from({ length: 10 }, (_, body) => ({ body })));
   const jobs = await topic.receive({ max: 10 });
   await Promise.all(jobs.map((job, index) => (index < 3 ? job.reject() : job.ack())));
-  await until(async () => (await client.problems()).total > 0);
+  await until('a warning', async () => (await client.problems({ topic: 'orders' })).problems[0]);
   expect(await codes()).toEqual([0, 1, 0]);
 
   await topic.publishMany(Array.from({ length: 10 }, (_, body) => ({ body })));
   await Promise.all((await topic.receive({ max: 10 })).map((job) => job.reject()));
-  await until(async () => (await check(cluster.url(0))) === 503);
+  await until('a failed check', async () => (await check(cluster.url(0))) === 503 || undefined);
   expect(await codes()).toEqual([0, 1, 1]);
   expect(await Promise.all(cluster.urls.map((url) => check(url)))).toEqual([503, 503, 503]);
 

@@ -22,9 +22,9 @@ const WRITES = Object.entries<V1Endpoint>(v1Endpoints)
 const READS = [
   JOB,
   `${JOB}/steps`,
-  `${JOB}/output`,
+  `${JOB}/output?follow=false`,
   'topics/orders/messages?state=leased',
-  'topics/orders/export',
+  'topics/orders/export?state=leased',
   'topics/orders/dead/reasons',
   'export?state=dead',
   'search?search=private',
@@ -52,7 +52,9 @@ describe('a token with the read scope', () => {
       written = node.group.batches;
       written.length = 0;
     };
-    const { status } = await attempt(name, sampleRequests[name] ?? {}, { prepare, headers });
+    // The sample for `finalizeUpgrade` has a cluster version without the scope.
+    const sample = name === 'finalizeUpgrade' ? undefined : sampleRequests[name];
+    const { status } = await attempt(name, sample ?? {}, { prepare, headers });
     // A request for all topics skips those that the token cannot change.
     expect([status, written]).toEqual([name === 'changeAllTopics' ? 200 : 403, []]);
   });

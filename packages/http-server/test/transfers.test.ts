@@ -136,7 +136,7 @@ describe('a token reads only what it may receive and writes only where it may pu
   it('lets a consumer change the priority of its job, but not the body', async () => {
     await using t = await start();
     const token = (await t.receive()).messages[0]?.token;
-    await expectNeeds(t, READ, ['POST', `${ORDERS}/update`, { token, priority: 1 }]);
+    await expectNeeds(t, RECEIVE, ['POST', `${ORDERS}/update`, { token, priority: 1 }]);
     await expectNeeds(
       t,
       [...RECEIVE, 'publish:orders'],
@@ -149,8 +149,9 @@ describe('a token reads only what it may receive and writes only where it may pu
     const job = `${ORDERS}/messages/1-2`;
     const cursor = /^id: (.+)$/m.exec((await t.node.call('GET', `${job}/output`)).text)?.[1];
     await t.post('dead/redrive', { to });
-    for (const path of ['?follow=false', `?follow=false&after=${cursor}`, '/checksums'])
-      await expectNeeds(t, [...RECEIVE, 'receive:mails'], ['GET', `${job}/output${path}`]);
+    for (const path of ['?follow=false', `?follow=false&after=${cursor}`])
+      await expectNeeds(t, [...READ, 'read:mails'], ['GET', `${job}/output${path}`]);
+    await expectNeeds(t, [...RECEIVE, 'read:mails'], ['GET', `${job}/output/checksums`]);
     await expectNeeds(t, ['publish:orders', 'publish:mails'], ['POST', `${job}/signals`, APPEND]);
   });
 
@@ -161,7 +162,7 @@ describe('a token reads only what it may receive and writes only where it may pu
       ['manage:orders', ...RECEIVE, 'publish:mails'],
       ['POST', `${ORDERS}/dead/redrive`, { to }],
     );
-    await expectNeeds(t, [...RECEIVE, 'receive:mails'], ['GET', `${ORDERS}/messages/1-2/steps`]);
+    await expectNeeds(t, [...READ, 'read:mails'], ['GET', `${ORDERS}/messages/1-2/steps`]);
   });
 
   it('refuses the cursor and the lease token of a job in another topic', async () => {
@@ -197,11 +198,11 @@ describe('a token reads only what it may receive and writes only where it may pu
     const path = '/v1/topics/mails/subscriptions/orders';
     const body = { filter: { a: 'b' } };
     await t.node.call('PUT', path, body);
-    await expectNeeds(t, ['manage:mails', ...READ], ['PUT', path, body]);
+    await expectNeeds(t, ['manage:mails', ...RECEIVE], ['PUT', path, body]);
     await expectNeeds(t, ['manage:mails', ...RECEIVE, 'publish:mails'], ['PUT', path, {}]);
   });
 
-  it('shows the message of a schedule only to a token that may receive or define it', async () => {
+  it('shows the message of a schedule only to a token that may read or define it', async () => {
     await using t = await start();
     const ask = async (method: string, path: string, scopes: string[]) =>
       json((await t.node.call(method, path, undefined, await bearerOf(t.node, ...scopes))).text);
@@ -252,7 +253,7 @@ describe('a flow whose step was moved to another topic', () => {
 
   it.each(['redrive', 'move'] as const)('by a %s needs scopes on both topics', async (way) => {
     await using t = await startMoved(way);
-    const both = [...RECEIVE, 'receive:review'];
+    const both = [...READ, 'read:review'];
     const listed = async (scopes: string[]) => {
       const head = await bearerOf(t.node, ...scopes);
       return json((await t.node.call('GET', '/v1/flows', undefined, head)).text)['flows'];

@@ -3,7 +3,7 @@ import { Time } from '../components/time.tsx';
 import { formatAge, formatDuration, plural } from '../format.ts';
 import { firstLineOf, printable } from '../messages/reason.tsx';
 import { topicHref } from '../route.ts';
-import { labelOf, toneOf } from './problem-list.tsx';
+import { labelOf } from './problem-list.tsx';
 
 interface Props extends NonNullable<V1ReplyOf<'listProblems'>['ended']> {
   readonly onShowAll: () => void;
@@ -28,8 +28,7 @@ export function EndedProblems({ problems, total, completeSince, onShowAll }: Pro
             <li key={`${id} ${endedAt}`}>
               <div>
                 <p>
-                  <span class={`pill ${toneOf(problem)}`}>{labelOf(problem)}</span>{' '}
-                  {printable(summary)}
+                  <span class="pill">{labelOf(problem)}</span> {printable(summary)}
                 </p>
                 {error !== undefined && <p class="muted">{firstLineOf(error)}</p>}
               </div>
