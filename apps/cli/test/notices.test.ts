@@ -101,5 +101,6 @@ it('a check fails on every node for a problem, and without a leader', async () =
   expect(await check(cluster.url(index), '&topic=healthy&timeoutMs=200')).toBe(503);
   await cluster.losesLead(index);
   expect(await check(cluster.url(index), '&topic=healthy&timeoutMs=200')).toBe(503);
-  expect(await run('problems healthy --check --timeout 1s')).toMatchObject({ code: 4 });
+  // The exit code is 5 if the timeout ends a request that is in flight.
+  expect([4, 5]).toContain((await run('problems healthy --check --timeout 1s')).code);
 });

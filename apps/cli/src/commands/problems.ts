@@ -28,7 +28,7 @@ minute, and disappears when its cause is fixed.
 
 Piped output has the severity, kind, start, topic, summary and error of each
 problem, and is empty if there are none. The exit code is 0 in both cases,
-unless you pass --check. Without a leader, the exit code is 4.
+unless you pass --check. Without a leader, the command always fails.
 
 Examples:
   $ rrmq problems

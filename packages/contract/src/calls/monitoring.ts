@@ -104,6 +104,7 @@ export const monitoringEndpoints = {
     notes: 'The notice is not retried. See [Get notified](../operate/notifications.md).',
     access: 'admin',
     answeredBy: 'leader',
+    parameters: ['timeoutMs'],
     body: undefined,
     replies: { 200: testNoticeSchema },
     errors: [],

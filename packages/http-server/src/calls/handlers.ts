@@ -42,6 +42,7 @@ import { settleCalls } from './consuming/settle.ts';
 import { streamMessages } from './consuming/stream.ts';
 import { updateJob } from './consuming/update-job.ts';
 import { subscriptionCalls } from './topics/subscriptions.ts';
+import { sendTestNotice } from './cluster/test-notice.ts';
 import { tokenCalls } from './cluster/tokens.ts';
 import { topicCalls } from './topics/topics.ts';
 import { appendOutput } from './output/append-output.ts';
@@ -106,7 +107,7 @@ export const v1Calls = ({
   countMessages,
   listRootCauses: rootCauseLister(),
   listProblems: (call, input) => listProblems(call, input, problems, problemHistory),
-  sendTestNotice: async () => jsonReply(200, await notifier.sendTest()),
+  sendTestNotice: (call) => sendTestNotice(call, notifier),
   diagnoseTopic,
   diagnoseMessage,
   clusterEvents: (call) => events.open(call),
