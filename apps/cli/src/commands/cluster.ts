@@ -181,7 +181,7 @@ Examples:
         );
       }
       if (output.isInteractive) await output.note(`Node ${result.node} delivered the test notice.`);
-      else await output.record(result, [field('node'), field('delivered')]);
+      else await output.record(result, [field('node')]);
     });
 }
 
