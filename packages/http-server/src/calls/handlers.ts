@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Notifier } from '../notices/notifier.ts';
-import type { ProblemHistory } from '../notices/problem-history.ts';
+import type { Notifier } from './notices/notifier.ts';
+import type { ProblemHistory } from './diagnosis/problem-history.ts';
 import { matchesEtag } from '../request/parameters.ts';
 import { jsonReply, jsonTextReply } from '../replies/reply.ts';
 import type { Handlers } from '../request/handler-types.ts';
@@ -42,7 +42,7 @@ import { settleCalls } from './consuming/settle.ts';
 import { streamMessages } from './consuming/stream.ts';
 import { updateJob } from './consuming/update-job.ts';
 import { subscriptionCalls } from './topics/subscriptions.ts';
-import { sendTestNotice } from './cluster/test-notice.ts';
+import { sendTestNotice } from './notices/test-notice.ts';
 import { tokenCalls } from './cluster/tokens.ts';
 import { topicCalls } from './topics/topics.ts';
 import { appendOutput } from './output/append-output.ts';

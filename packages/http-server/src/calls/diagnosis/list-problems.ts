@@ -4,7 +4,7 @@ import type { Call } from '../../request/call.ts';
 import { notLeader } from '../../request/leader-errors.ts';
 import { timeText } from '../../json/message-text.ts';
 import { readableProblem } from '../../compat/released-clients.ts';
-import type { ProblemHistory } from '../../notices/problem-history.ts';
+import type { ProblemHistory } from './problem-history.ts';
 import { groupErrors } from '../../replies/errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Input } from '../../request/handler-types.ts';

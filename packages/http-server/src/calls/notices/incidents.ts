@@ -1,5 +1,5 @@
-import type { Problem } from '../calls/diagnosis/problems.ts';
-import type { Check } from './problem-history.ts';
+import type { Problem } from '../diagnosis/problems.ts';
+import type { Check } from '../diagnosis/problem-history.ts';
 
 /** How long a problem must last, or be over, before a person is told. */
 const SETTLE_MS = 60_000;

@@ -1,7 +1,7 @@
 // The JSON that the leader posts to the alert webhook.
 import type { ClusterProblem } from '@rrmq/contract/internal';
-import { timeText } from '../json/message-text.ts';
-import { type ServingNode, baseUrl } from '../node/serving-node.ts';
+import { timeText } from '../../json/message-text.ts';
+import { type ServingNode, baseUrl } from '../../node/serving-node.ts';
 import type { Change } from './incidents.ts';
 
 /** These limits keep the text readable in a chat, and the JSON at about 100 KB. */

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Problem } from '../calls/diagnosis/problems.ts';
+import type { Problem } from './problems.ts';
 
 const DAY_MS = 86_400_000;
 
