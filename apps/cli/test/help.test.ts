@@ -35,7 +35,7 @@ async function readPages(command: readonly string[]): Promise<void> {
 function optionsOf([command, help]: [string, string]): HelpOption[] {
   const [, list = ''] = /\nOptions:\n((?: {2}.*\n)+)/.exec(help) ?? [];
   const lines = list.replaceAll(/\n {4,}/g, ' ');
-  return [...lines.matchAll(/^ {2}(?:-\w, )?(--\S+(?: <\S+>)?) +(.*)$/gm)].map(
+  return [...lines.matchAll(/^ {2}(?:-\w, )?(--\S+(?: [<[]\S+[>\]])?) +(.*)$/gm)].map(
     ([, flag = '', text = '']) => ({ command, flag, text }),
   );
 }
