@@ -254,6 +254,7 @@ export const observationEndpoints = {
               acked: 1,
               failed: 1,
               deadLettered: 1,
+              failedSteps: 0,
               ready: 0,
               leased: 1,
               delayed: 1,
