@@ -6,11 +6,12 @@ OpenTelemetry is optional, so this module imports it only after the application 
 import json
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
 from .contract import ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX
 from .json import Json
+from .log import guarding
 from .schema import to_json
 
 if TYPE_CHECKING:
@@ -23,7 +24,10 @@ def is_tracing() -> bool:
     # Another thread may still be importing the module.
     if trace is None or not hasattr(trace, "get_tracer_provider"):
         return False
-    return not isinstance(trace.get_tracer_provider(), trace.ProxyTracerProvider | trace.NoOpTracerProvider)
+    with guarding("Tracing"):
+        provider = trace.get_tracer_provider()
+        return not isinstance(provider, trace.ProxyTracerProvider | trace.NoOpTracerProvider)
+    return False
 
 
 def _describe(operation: str, topic: str, name: str | None) -> Json:
@@ -55,7 +59,8 @@ def add_trace_context(message: bytes) -> bytes:
     from opentelemetry.propagate import inject
 
     carrier: dict[str, str] = {}
-    inject(carrier)
+    with guarding("Tracing"):
+        inject(carrier)
     head, fields = _split(message)
     own = fields.get("attributes", {})
     attributes = carrier | own
@@ -85,13 +90,24 @@ def sending(topic: str, messages: list[bytes]) -> Iterator[list[bytes]]:
         attributes = _describe("send", topic, _split(messages[0])[1].get("attributes", {}).get("name"))
     else:
         attributes = _describe("send", topic, None) | {"messaging.batch.message_count": len(messages)}
-    tracer, kind = trace.get_tracer("rrmq"), trace.SpanKind.PRODUCER
-    with tracer.start_as_current_span(f"send {topic}", kind=kind, attributes=attributes) as span:
-        try:
-            yield list(map(add_trace_context, messages))
-        except Exception as error:
-            span.set_attribute("error.type", str(getattr(error, "code", type(error).__name__)))
-            raise
+    span, activation = None, ExitStack()
+    with guarding("Tracing"):
+        tracer = trace.get_tracer("rrmq")
+        span = tracer.start_span(f"send {topic}", kind=trace.SpanKind.PRODUCER, attributes=attributes)
+        activation.enter_context(trace.use_span(span, end_on_exit=True))
+    try:
+        yield list(map(add_trace_context, messages))
+    except Exception as error:
+        if span:
+            with guarding("Tracing"):
+                span.set_attribute("error.type", str(getattr(error, "code", type(error).__name__)))
+                span.set_status(trace.StatusCode.ERROR, f"{type(error).__name__}: {error}")
+                span.record_exception(error)
+        raise
+    finally:
+        # An exception here would make the caller repeat a publish that has succeeded.
+        with guarding("Tracing"):
+            activation.close()
 
 
 def start_processing(topic: str, id: str, carrier: Mapping[str, str]) -> "Span":
@@ -112,6 +128,7 @@ def start_processing(topic: str, id: str, carrier: Mapping[str, str]) -> "Span":
     return span
 
 
+@guarding("Tracing")
 def end_span(span: "Span", error: BaseException | None = None) -> None:
     """Ends a span, unless a timeout has already ended it."""
     from opentelemetry.trace import StatusCode

@@ -316,7 +316,10 @@ class AsyncWorker:
             task.add_done_callback(self._free)
 
     def _free(self, task: asyncio.Task[None]) -> None:
-        self._consumer.free(self._tasks.pop(task))
+        delivery = self._tasks.pop(task)
+        if not task.cancelled() and isinstance(error := task.exception(), Exception):
+            self._consumer.fail_unexpectedly(delivery, error)
+        self._consumer.free(delivery)
         self._dispatch()
 
 

@@ -10,7 +10,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
-from .._common.log import log
+from .._common.log import log, log_safely
 from .._handlers.reports import capture, identify, tag_events
 from .._handlers.returned import require_finished, resolve
 from .._messages.delivery import current_delivery
@@ -101,6 +101,8 @@ class HookThreads:
         while call := self._calls.get():
             try:
                 self._context.copy().run(_call, self._hook, *call)
+            except BaseException as error:
+                log_safely(f"{_name_hook(call[1])} failed for job {call[0].id}.", error)
             finally:
                 call[0]._consumer.end_hook()
 

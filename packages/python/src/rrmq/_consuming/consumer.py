@@ -11,9 +11,10 @@ from typing import Any
 from .._common.call_shapes import check_options
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import Duration, to_ms
-from .._common.log import log
+from .._common.log import log, log_safely
 from .._errors import RrmqError
-from .._handlers.settlements import Settlement
+from .._handlers.failures import summarize
+from .._handlers.settlements import Settlement, make_settlement
 from .._messages.codec import TopicCodec, encode, with_field
 from .._messages.delivery import Delivery
 from .._output.writer import OutputWriter
@@ -320,6 +321,12 @@ class Consumer:
         """Queues a job's outcome, unless the job already has one."""
         with self._lock:
             self._outcomes.decide(settlement)
+
+    def fail_unexpectedly(self, delivery: Delivery, error: BaseException) -> None:
+        """Counts a failure for an exception outside the handler. A release would repeat the job forever."""
+        log_safely(f"The worker for {self.codec.name!r} could not run job {delivery.id}.", error)
+        reason = f"The worker could not run the job. {type(error).__name__}: {summarize(error)}"
+        self.decide(make_settlement(delivery, "nack", reason=reason))
 
     def abandon(self, delivery: Delivery) -> None:
         """Interrupts a job whose lease has ended."""

@@ -313,6 +313,8 @@ class Worker:
         while delivery := self._consumer.take(block=True):
             try:
                 self._context.copy().run(handle, self._host, self._handler, delivery, self._middleware)
+            except BaseException as error:
+                self._consumer.fail_unexpectedly(delivery, error)
             finally:
                 self._consumer.free(delivery)
             with self._lock:

@@ -8,13 +8,13 @@ from contextvars import Context, copy_context
 from time import monotonic
 from typing import Any
 
-from .._common.log import log
+from .._common.log import get_logger, guarding, log
 from .._common.tracing import end_span, is_tracing, start_processing
 from .._errors import RetryLater
 from .._messages.delivery import Delivery, current_delivery
 
 # Gets a line for each attempt that does not end with an error in `log`.
-job_log = log.getChild("jobs")
+job_log = get_logger("rrmq.jobs")
 
 
 def _find_sentry() -> Any:
@@ -26,9 +26,11 @@ def _find_sentry() -> Any:
 def tag_events(delivery: Delivery, topic: str) -> None:
     """Makes the Sentry events of the calling context describe a job."""
     if sentry := _find_sentry():
-        sentry._describe_job(delivery, topic)
+        with guarding("Sentry"):
+            sentry._describe_job(delivery, topic)
 
 
+@guarding("Sentry")
 def capture(error: BaseException, **details: object) -> None:
     if sentry := _find_sentry():
         sentry._capture(error, **details)
@@ -44,7 +46,8 @@ def observing(delivery: Delivery, topic: str) -> Iterator[None]:
     """Surrounds an attempt. The caller must have a context of its own."""
     tag_events(delivery, topic)
     if is_tracing():
-        delivery.span = start_processing(topic, delivery.id, delivery.fields.get("attributes") or {})
+        with guarding("Tracing"):
+            delivery.span = start_processing(topic, delivery.id, delivery.fields.get("attributes") or {})
     # This precedes `current_delivery.set`, so that no reference cycle keeps the body in memory.
     delivery.context = copy_context()
     try:
@@ -59,7 +62,8 @@ def report_end(delivery: Delivery, topic: str, outcome: str) -> None:
     """Logs the end of an attempt that has not failed."""
     if not delivery.is_reported and job_log.isEnabledFor(logging.DEBUG):
         seconds = monotonic() - delivery.started_at
-        job_log.debug("Job %s %s after %.3f s.", identify(delivery, topic), outcome, seconds)
+        with guarding("Logging"):
+            job_log.debug("Job %s %s after %.3f s.", identify(delivery, topic), outcome, seconds)
     delivery.is_reported = True
 
 
@@ -79,6 +83,7 @@ def report_failure(delivery: Delivery, topic: str, error: BaseException, *, is_f
         (delivery.context or Context()).copy().run(_report_failure, delivery, topic, error, is_dead)
 
 
+@guarding("Logging")
 def _report_failure(delivery: Delivery, topic: str, error: BaseException, is_dead: bool) -> None:
     is_planned = isinstance(error, RetryLater) and not is_dead
     # Sentry drops the second event of an exception, which its logging integration would create.
