@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from time import monotonic
 from weakref import WeakKeyDictionary
 
@@ -11,6 +11,7 @@ from typing_extensions import Never, Unpack
 
 from .._admin.topics import fetch_topic
 from .._common.call_shapes import NO_BODY, refuse_extra
+from .._common.log import log
 from .._errors import RrmqError
 from .._messages.codec import Body, MessageOptions, Result
 from .._messages.validation import check_message, check_size
@@ -37,12 +38,42 @@ def will_commit(using: str | None) -> bool:
     return bool(blocks) and not any(getattr(each, "_from_testcase", False) for each in blocks)
 
 
-def select_databases() -> list[str]:
-    """Returns the databases whose commits a task must wait for, since its rows may be in any of them."""
+def check_database(alias: object) -> None:
+    if not isinstance(alias, str) or alias not in connections:
+        raise ValueError(f"Expected the alias of a database in DATABASES, but got {alias!r}.")
+
+
+def select_databases(task: str, named: str | None) -> list[str]:
+    """Returns the databases whose commits a task must wait for. By default, its rows may be in any."""
+    if named is not None:
+        check_database(named)
+        return [named]
     active = list_transactions()
+    committing = [each for each in active if will_commit(each)]
+    if len(committing) > 1:
+        _warn_once(
+            f"The task {task} waits for the transactions on the databases {committing}, and is dropped if "
+            "any of them rolls back. To wait for one database, set the backend's option DATABASE, "
+            "or call enqueue_on_commit_of(alias, task, ...)."
+        )
     # In a `TestCase`, `captureOnCommitCallbacks` watches one database.
     fallback = active[0] if active and DEFAULT_DB_ALIAS not in active else DEFAULT_DB_ALIAS
-    return [each for each in active if will_commit(each)] or [fallback]
+    return committing or [fallback]
+
+
+def warn_of_manual_transactions(task: str, named: str | None) -> None:
+    for each in connections.all(initialized_only=True):
+        if named in (None, each.alias) and each.connection is not None and not each.autocommit:
+            _warn_once(
+                f"The task {task} is enqueued at once, because Django does not report commits while "
+                f"autocommit is off on the database {each.alias!r}. Use transaction.atomic() instead."
+            )
+
+
+# An import can enqueue a task for each of its rows.
+@lru_cache(maxsize=1024)
+def _warn_once(text: str) -> None:
+    log.warning("%s", text)
 
 
 def on_commits(databases: Sequence[str], callback: Callable[[], object]) -> None:

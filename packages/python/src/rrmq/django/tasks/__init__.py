@@ -4,12 +4,21 @@ from typing import TYPE_CHECKING
 
 import django
 
-__all__ = ["Backend", "JobContext", "TaskOptions", "durable", "enqueue_on_commit", "options", "periodic"]
+__all__ = [
+    "Backend",
+    "JobContext",
+    "TaskOptions",
+    "durable",
+    "enqueue_on_commit",
+    "enqueue_on_commit_of",
+    "options",
+    "periodic",
+]
 
 if TYPE_CHECKING or django.VERSION >= (6, 0):
     from ..._tasks.options import TaskOptions
     from ..._tasks.periodic import periodic
-    from ._backend import Backend, enqueue_on_commit
+    from ._backend import Backend, enqueue_on_commit, enqueue_on_commit_of
     from ._context import JobContext, durable
     from ._options import options
 else:

@@ -38,7 +38,15 @@ from ..._tasks.periodic import Schedulable, apply_schedules
 from ..._tasks.running import UNKNOWN_TASK_SECONDS
 from ..._transport.transport import api_path
 from .._clients import get_client
-from .._commit import check_topic, list_transactions, on_commits, select_databases, will_commit
+from .._commit import (
+    check_database,
+    check_topic,
+    list_transactions,
+    on_commits,
+    select_databases,
+    warn_of_manual_transactions,
+    will_commit,
+)
 from ._calls import EARLY_ID_PREFIX, Call, is_early_id, parse_call, round_trip
 from ._options import to_declaration
 from ._registry import AnyTask, find_task, import_tasks, list_tasks, register
@@ -48,7 +56,9 @@ from ._runner import Runner
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_KEYS = dict.fromkeys(["TOPIC_PREFIX", "TOPIC", "WORKER", "UNKNOWN_TASK_TIMEOUT", "ENQUEUE_ON_COMMIT"])
+_KEYS = dict.fromkeys(
+    ["TOPIC_PREFIX", "TOPIC", "WORKER", "UNKNOWN_TASK_TIMEOUT", "ENQUEUE_ON_COMMIT", "DATABASE"]
+)
 
 # The calls that wait for a commit, by the IDs of their results. After a rollback, Django drops the callback
 # that refers to a call.
@@ -68,6 +78,8 @@ class Backend(BaseTaskBackend):
       result has an ID such as "commit-1f0c...", which stays valid. For a task with a `dedup_id`, that ID
       is "dedup:" and the unique ID, and finds the newest call. The commit replaces it with the job's ID.
       In a topic with `dedup_strict`, both kinds of ID work only during the deduplication window.
+    - `DATABASE` is the alias of the only database whose commit `ENQUEUE_ON_COMMIT` and `enqueue_on_commit`
+      wait for. By default, they wait for every open transaction.
     - `UNKNOWN_TASK_TIMEOUT` is how long after its enqueue a task waits for a worker that knows it, without
       counting an attempt. The default is 900 seconds.
 
@@ -102,8 +114,13 @@ class Backend(BaseTaskBackend):
     ) -> "TaskResult[P, T]":
         self.validate_task(task)
         call = Call(task, round_trip(args), round_trip(kwargs))
-        if self.options.get("ENQUEUE_ON_COMMIT") and list_transactions():
-            return cast("TaskResult[P, T]", self._enqueue_on_commit(call))
+        if self.options.get("ENQUEUE_ON_COMMIT"):
+            database = self.options.get("DATABASE")
+            if database is not None:
+                check_database(database)
+            if any(database in (None, each) for each in list_transactions()):
+                return cast("TaskResult[P, T]", self._enqueue_on_commit(call, database))
+            warn_of_manual_transactions(task.module_path, database)
         return cast("TaskResult[P, T]", self._publish(call, self._encode(call, call.to_message())))
 
     def get_result(self, result_id: str) -> AnyResult:
@@ -221,7 +238,9 @@ class Backend(BaseTaskBackend):
             if not isinstance(self._prefix, str):
                 raise TypeError("TOPIC_PREFIX must be a string.")
             if not isinstance(self.options.get("ENQUEUE_ON_COMMIT", False), bool):
-                raise TypeError("ENQUEUE_ON_COMMIT must be True or False.")
+                raise TypeError("ENQUEUE_ON_COMMIT must be True or False. Name a database in DATABASE.")
+            if self.options.get("DATABASE") is not None:
+                check_database(self.options["DATABASE"])
             _ = self._unknown_seconds
         except (ImportError, TypeError, ValueError) as error:
             text = f"The OPTIONS of the task backend {self.alias!r} are invalid. {error}"
@@ -263,20 +282,21 @@ class Backend(BaseTaskBackend):
             task_enqueued.send(type(self), task_result=result)
         return result
 
-    def _enqueue_on_commit(self, call: Call) -> AnyResult:
+    def _enqueue_on_commit(self, call: Call, database: str | None) -> AnyResult:
         check_arguments(to_declaration(call.task), call.args, call.kwargs)
         message, id = call.to_message(), EARLY_ID_PREFIX + uuid.uuid4().hex
         if (unique_id := message.options.get("dedup_id")) is None:
             message.options["dedup_id"] = id
         result = create_result(call, id if unique_id is None else f"dedup:{unique_id}", None)
-        self._publish_on_commit(call, message, result)
+        self._publish_on_commit(call, message, database, result)
         _uncommitted[result.id] = call
         return result
 
     def _publish_on_commit(
-        self, call: Call, message: Message[Json], result: "AnyResult | None" = None
+        self, call: Call, message: Message[Json], database: str | None, result: "AnyResult | None" = None
     ) -> None:
-        encoded, databases = self._encode(call, message), select_databases()
+        encoded = self._encode(call, message)
+        databases = select_databases(call.task.module_path, database)
         size = check_message(encoded)
         if will_commit(databases[0]):
             self._with_topic(call, lambda topic: check_topic(topic, size))
@@ -304,8 +324,19 @@ def enqueue_on_commit(task: AnyTask, /, *args: Any, **kwargs: Any) -> None:
     """Validates a call of a task now, and enqueues it after the current transaction commits.
 
     Outside a transaction, it enqueues the task at once. If several databases have a transaction open, it
-    waits for all of them. About once a minute, it checks the topic and the token for up to a second.
+    waits for all of them, unless the backend has the option `DATABASE`. About once a minute, it checks the
+    topic and the token for up to a second.
     """
+    _defer(None, task, args, kwargs)
+
+
+def enqueue_on_commit_of(database: str, task: AnyTask, /, *args: Any, **kwargs: Any) -> None:
+    """Works like `enqueue_on_commit`, but waits only for the database with this alias."""
+    check_database(database)
+    _defer(database, task, args, kwargs)
+
+
+def _defer(database: str | None, task: AnyTask, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
     if not isinstance(task, Task):
         raise TypeError(f"Expected a task, as in enqueue_on_commit(send_receipt, 42), but got {task!r}.")
     backend = task.get_backend()
@@ -313,6 +344,7 @@ def enqueue_on_commit(task: AnyTask, /, *args: Any, **kwargs: Any) -> None:
     call = Call(task, round_trip(args), round_trip(kwargs))
     check_arguments(to_declaration(task), call.args, call.kwargs)
     if isinstance(backend, Backend):
-        backend._publish_on_commit(call, call.to_message())
+        backend._publish_on_commit(call, call.to_message(), database or backend.options.get("DATABASE"))
     else:
-        on_commits(select_databases(), lambda: backend.enqueue(task, call.args, call.kwargs))
+        databases = select_databases(task.module_path, database)
+        on_commits(databases, lambda: backend.enqueue(task, call.args, call.kwargs))
