@@ -16,7 +16,7 @@ from ._common.durations import Duration
 from ._common.receipt import Receipt
 from ._consuming.job import current_consumer
 from ._consuming.options import WorkerOptions
-from ._consuming.shutdown import stop_all
+from ._consuming.shutdown import blocking_for, stop_all
 from ._consuming.sync_worker import Job, Worker, run
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
 from ._messages.stored import StoredMessage
@@ -215,7 +215,8 @@ class Client:
         if current_consumer.get() in consumers:
             raise RuntimeError("A handler cannot close its own client. Call worker.stop() instead.")
         if has_loop():
-            block_on(stop_all(consumers))
+            with blocking_for(consumers):
+                block_on(stop_all(consumers))
             block_on(self._transport.close())
         run_blocking(self._sender.close())
 

@@ -28,6 +28,7 @@ from .._messages.delivery import Delivery, suspect_ids
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now
 from .._platform.signals import stop_on_signals
+from .._tasks.loops import ping_task_loops, wait_for_cleanup
 from .hard_timeout import describe_client
 from .pool_main import repeat_in_pools
 from .protocol import (
@@ -48,6 +49,8 @@ from .roster import Roster
 ORPHAN_SECONDS = 10
 # After a change to the source, running jobs get this long before they are released to the new code.
 RELOAD_SECONDS = 3
+# Canceled tasks get this long to clean up, which leaves time to exit before the supervisor kills the process.
+CLEANUP_SECONDS = EXIT_SECONDS / 2
 
 
 class Child(Observer):
@@ -243,6 +246,7 @@ class Child(Observer):
         code = WORKER_REFUSED if any(isinstance(each, RrmqError) for each in errors) else int(bool(errors))
         # `asyncio.run` waits for tasks that ignore their cancellation.
         self._exit_later(code)
+        await wait_for_cleanup(CLEANUP_SECONDS)
         return code
 
     def _check(self, started: object) -> None:
@@ -258,6 +262,8 @@ class Child(Observer):
                 # The default action of the alarm needs neither the GIL nor a living supervisor.
                 signal.alarm(min(math.ceil(limit) + ORPHAN_SECONDS, 2**31 - 1))
             await asyncio.sleep(BEAT_SECONDS)
+            # A task that blocks another loop freezes its neighbors too, so they must not get the blame.
+            await ping_task_loops()
 
 
 def _keep_from_forks(descriptor: int) -> None:

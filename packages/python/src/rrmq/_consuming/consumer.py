@@ -109,6 +109,8 @@ class Consumer:
         self.transport = transport
         self.codec = codec
         self.is_stopping = False
+        # The threads that are blocked until this worker pauses or stops. Their event loops cannot run jobs.
+        self.waiting_threads: list[int] = []
         self.is_paused: bool = parent is not None and parent.is_paused
         self._run_companions = run_companions
         self._is_prepared = run_companions is None

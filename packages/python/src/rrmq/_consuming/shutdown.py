@@ -1,8 +1,24 @@
 """Waits for groups of workers and stops them. The coroutines run on the background loop."""
 
 import asyncio
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from .consumer import Consumer
+
+
+@contextmanager
+def blocking_for(consumers: list[Consumer]) -> Iterator[None]:
+    """Notes that the calling thread waits for workers, so that their jobs do not wait for that thread."""
+    thread = threading.get_ident()
+    for consumer in consumers:
+        consumer.waiting_threads.append(thread)
+    try:
+        yield
+    finally:
+        for consumer in consumers:
+            consumer.waiting_threads.remove(thread)
 
 
 async def wait_for_any(consumers: list[Consumer]) -> None:

@@ -32,7 +32,7 @@ from .dead_hook import DeadHook
 from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
 from .middleware import Handler, call_handler, check_handler, check_middleware
 from .options import Middleware, WorkerOptions
-from .shutdown import stop_all, wait_for_any
+from .shutdown import blocking_for, stop_all, wait_for_any
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -242,7 +242,7 @@ class Worker:
         """
         self._consumer.set_paused(True)
         if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
-            with self._explaining_wait("pause"):
+            with self._explaining_wait("pause"), blocking_for([self._consumer]):
                 block_on(self._consumer.wait_until_paused())
 
     def resume(self) -> None:
@@ -256,7 +256,8 @@ class Worker:
     def wait(self) -> None:
         """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
         if not self._consumer.is_inherited:
-            wait_for_result(self._consumer.done)
+            with blocking_for([self._consumer]):
+                wait_for_result(self._consumer.done)
 
     def stop(self, timeout: Duration | None = None, *, wait: bool = True) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
@@ -330,7 +331,7 @@ def run(*workers: Worker) -> None:
     It then calls the application's own handler for that signal. An ignored signal stays ignored.
     """
     consumers = [worker._consumer for worker in workers]
-    with stop_on_signals(consumers):
+    with stop_on_signals(consumers), blocking_for(consumers):
         try:
             refuse_main_import()
             block_on(wait_for_any(consumers))

@@ -4,15 +4,18 @@ import asyncio
 import sys
 import time
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import suppress
 from datetime import datetime, timezone
+from functools import partial
 from inspect import getattr_static
+from threading import current_thread, main_thread
 from typing import Any, TypeVar
 
 from .._common.log import log
 from .._consuming.async_worker import AsyncJob
 from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
+from .._messages.delivery import Delivery
+from .loops import post
 
 T = TypeVar("T")
 
@@ -55,6 +58,15 @@ def outlast_outage(prepare: Callable[[], T]) -> T:
             time.sleep(1)
 
 
+def cancel_on_interrupt(delivery: Delivery) -> None:
+    """Makes an interruption of the job cancel the calling task."""
+    task = asyncio.current_task()
+    assert task is not None
+    delivery.on_interrupt = partial(post, task.get_loop(), task.cancel)
+    if delivery.is_interrupted:
+        raise asyncio.CancelledError
+
+
 def call_async(
     job: Job[Any],
     invoke: Callable[[AsyncJob[Any]], Awaitable[object]],
@@ -66,22 +78,19 @@ def call_async(
     async def run() -> object:
         twin: AsyncJob[Any] = AsyncJob(job._host, delivery)
         twin._describe, twin._follow_ups = job._describe, job._follow_ups
-        task, loop = asyncio.current_task(), asyncio.get_running_loop()
-        assert task is not None
-
-        def cancel() -> None:
-            with suppress(RuntimeError):  # The loop is closed.
-                loop.call_soon_threadsafe(task.cancel)
-
-        delivery.on_interrupt = cancel
         value, error = None, None
         try:
+            cancel_on_interrupt(delivery)
             value = await invoke(twin)
+        except GeneratorExit:
+            raise
         except BaseException as raised:
             # `SystemExit` would stop the loop before the steps are recorded.
             error = raised
         if twin._caller:
             error = await twin._durable().close(error)
+        if isinstance(error, KeyboardInterrupt) and current_thread() is main_thread():
+            raise error
         if error is not None:
             errors.append(error)
         return value

@@ -1,18 +1,15 @@
 """Runs the tasks that `topic.task` has declared."""
 
-import asyncio
 import inspect
 import os
 import re
-import threading
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Iterable
 from functools import partial
 from typing import Any, cast
 
 from typing_extensions import Unpack
 
 from .._admin.topics import create_if_missing, encode_settings
-from .._common.log import log
 from .._consuming.async_worker import AsyncJob
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Job, Worker
@@ -20,31 +17,12 @@ from .._errors import Reject
 from .._messages.codec import TopicCodec
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
+from .async_options import adapt_options
 from .calls import TOPIC_DEFAULTS, parse_body
+from .loops import TaskLoop, find_running_loop
 from .periodic import Schedulable, apply_schedules
 from .running import UNKNOWN_TASK_SECONDS, call_async, find_attribute, outlast_outage, require_task
 from .task import BaseTask, current_job, declared
-
-# The key is the process ID, because a forked child does not inherit the thread.
-_loops: dict[int, asyncio.AbstractEventLoop] = {}
-
-
-def _run_on_shared_loop(function: Callable[[], Coroutine[Any, Any, object]]) -> object:
-    """Uses one loop for all async tasks, because their connection pools work on only one."""
-    if (pid := os.getpid()) not in _loops:
-        if _loops.setdefault(pid, loop := asyncio.new_event_loop()) is loop:
-            threading.Thread(target=_keep_running, args=[loop], name="rrmq-tasks", daemon=True).start()
-        else:
-            loop.close()
-    return asyncio.run_coroutine_threadsafe(function(), _loops[pid]).result()
-
-
-def _keep_running(loop: asyncio.AbstractEventLoop) -> None:
-    while True:
-        try:
-            loop.run_forever()
-        except (SystemExit, KeyboardInterrupt):
-            log.exception("An asyncio task has tried to end the event loop that all async tasks share.")
 
 
 def _find_task(topic: str, name: str) -> BaseTask[..., Any] | None:
@@ -53,7 +31,7 @@ def _find_task(topic: str, name: str) -> BaseTask[..., Any] | None:
     return found if issubclass(type(found), BaseTask) and found._topic.name == topic else None
 
 
-def _handle(job: Job[Any]) -> object:
+def _handle(loop: TaskLoop, job: Job[Any]) -> object:
     place = "a module that the worker loads"
     task = require_task(job, partial(_find_task, job.topic), UNKNOWN_TASK_SECONDS, place)
     try:
@@ -69,7 +47,7 @@ def _handle(job: Job[Any]) -> object:
         current_job.set(twin)
         return await value
 
-    return call_async(job, finish, _run_on_shared_loop)
+    return call_async(job, finish, loop.run)
 
 
 def _prepare(topic: BaseTopic[Any, Any]) -> None:
@@ -87,8 +65,14 @@ def _prepare(topic: BaseTopic[Any, Any]) -> None:
 def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
     """Starts one worker for each of `topics`, or for every topic with a task in the imported modules.
 
-    It first creates the missing topics, and stores the schedules of the periodic tasks. The workers are
-    synchronous, so their middleware and hooks are regular functions, also around an async task.
+    It first creates the missing topics, and stores the schedules of the periodic tasks.
+
+    Async tasks, middleware and hooks run on the event loop that is running now. If there is none, or once it
+    has closed, they share a loop in a background thread. Regular functions run in the worker's threads.
+    All middleware gets a synchronous `Job`, so leave durable calls to the task.
+
+    On the event loop, stop a worker with `await asyncio.to_thread(worker.stop)`, or close its asyncio client.
+    A call that blocks the loop cannot wait for async tasks, so it releases their jobs.
     """
     names = sorted({topics} if isinstance(topics, str) else set(topics) or declared)
     if not names:
@@ -98,10 +82,11 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
     handles = [[*declared[name].values()][-1]._topic for name in names]
     for topic in handles:
         outlast_outage(partial(_prepare, topic))
+    loop = TaskLoop(find_running_loop())
     workers = []
     for topic in handles:
         # The topic's schemas do not describe the calls of tasks.
         plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
-        workers.append(Worker(plain, _handle, options))
+        workers.append(Worker(plain, partial(_handle, loop), adapt_options(options, loop)))
         cast(Any, topic)._workers[workers[-1]] = os.getpid()
     return workers

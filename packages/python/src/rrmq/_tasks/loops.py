@@ -1,0 +1,267 @@
+"""Runs the async parts of a job on an event loop, while the job's thread waits for them."""
+
+import asyncio
+import math
+import os
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from contextvars import ContextVar, copy_context
+from functools import partial
+from queue import Empty, SimpleQueue
+from time import monotonic
+from typing import Any, NoReturn
+
+from .._common.log import log
+from .._consuming.job import current_consumer
+from .._messages.delivery import current_delivery
+
+Loop = asyncio.AbstractEventLoop
+Work = Callable[[], Awaitable[object]]
+
+THREAD_NAME = "rrmq-tasks"
+# A loop does not report that it has stopped, so a waiting thread checks it this often.
+REVIEW_SECONDS = 0.1
+# A loop also stops briefly between two calls of `run_until_complete`.
+STOPPED_SECONDS_MAX = 2
+BLOCKED_HINT_SECONDS = 5
+
+# The key has the process ID, because a forked child does not inherit the thread.
+_shared_loops: dict[tuple[int, int], Loop] = {}
+# The calls that threads are waiting for.
+_calls: set["_Call"] = set()
+# A loop holds only weak references to its tasks.
+_tasks: set[asyncio.Task[None]] = set()
+
+
+def find_running_loop() -> Loop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def get_shared_loop(number: int = 0) -> Loop:
+    """Returns the SDK's loop for async tasks. They share it, because a connection pool works on only one."""
+    if (key := (os.getpid(), number)) not in _shared_loops:
+        if _shared_loops.setdefault(key, loop := asyncio.new_event_loop()) is loop:
+            threading.Thread(target=_keep_running, args=[loop], name=THREAD_NAME, daemon=True).start()
+        else:
+            loop.close()
+    return _shared_loops[key]
+
+
+def _keep_running(loop: Loop) -> None:
+    while True:
+        try:
+            loop.run_forever()
+        except (SystemExit, KeyboardInterrupt):
+            log.exception("An asyncio task has tried to end the event loop that all async tasks share.")
+
+
+def post(loop: Loop, callback: Callable[..., object], *args: object) -> None:
+    with suppress(RuntimeError):  # The loop is closed.
+        loop.call_soon_threadsafe(callback, *args)
+
+
+async def ping_task_loops() -> None:
+    """Returns once every loop that runs a task has responded."""
+    for loop in {each.loop for each in _calls.copy()}:
+        responded = asyncio.Event()
+        post(loop, post, asyncio.get_running_loop(), responded.set)
+        while loop.is_running() and not responded.is_set():
+            await asyncio.sleep(REVIEW_SECONDS / 10)
+
+
+async def wait_for_cleanup(seconds: float) -> None:
+    """Lets the tasks that a shutdown has canceled finish their `finally` blocks."""
+    deadline = monotonic() + seconds
+    while _calls and monotonic() < deadline:
+        await asyncio.sleep(REVIEW_SECONDS)
+
+
+class _Call:
+    """One piece of async work. The job's thread creates it, and then serves its inbox."""
+
+    def __init__(self, loop: Loop, work: Work) -> None:
+        self.loop = loop
+        self.delivery = current_delivery.get()
+        self.outcome: Future[object] = Future()
+        # The functions that the work needs the thread to call. `None` follows the outcome.
+        self.inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self.outcome.add_done_callback(lambda _: self.inbox.put(None))
+        self.has_returned = False
+        self._work = work
+        self._context = copy_context()
+
+    def start(self) -> None:
+        _tasks.add(task := self.loop.create_task(self._supervise()))
+        task.add_done_callback(_tasks.discard)
+
+    async def _supervise(self) -> None:
+        """Tells a shutdown of the loop, which cancels every task, from the work's own `CancelledError`."""
+        try:
+            await asyncio.wait([asyncio.create_task(self.perform())])
+        except asyncio.CancelledError:
+            self._note_shutdown()
+            raise
+
+    async def perform(self) -> None:
+        if not self.outcome.set_running_or_notify_cancel():
+            return
+        # The task of an async middleware lacks the variables that the thread has set in the meantime.
+        for variable, each in self._context.items():
+            variable.set(each)
+        _current_call.set(self)
+        _waiting_task.set(None)
+        try:
+            value = await self._work()
+        except GeneratorExit:
+            raise
+        except BaseException as error:
+            self.loop.call_soon(self._end, None, error)
+            if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
+                self._note_shutdown()
+                raise
+        else:
+            # The supervisor may get its own cancellation later in this turn of the loop.
+            self.loop.call_soon(self._end, value, None)
+        finally:
+            self.has_returned = True
+
+    def _note_shutdown(self) -> None:
+        """Releases the job. A second cancellation would cut its `finally` blocks short."""
+        if self.delivery and self.outcome.running():
+            self.delivery.on_interrupt = None
+            self.delivery.interrupt()
+
+    def _end(self, value: object, error: BaseException | None) -> None:
+        if error is None:
+            self.outcome.set_result(value)
+        else:
+            self.outcome.set_exception(error)
+
+
+_current_call: ContextVar[_Call] = ContextVar("current_call")
+# The call whose asyncio task is waiting for the current thread, and that task's inbox.
+_waiting_task: ContextVar[tuple[_Call, asyncio.Queue[_Call | None]] | None] = ContextVar(
+    "waiting_task", default=None
+)
+
+
+async def call_in_job_thread(function: Callable[[], object]) -> object:
+    """Calls a function in the job's thread, and runs the async work of that function in the calling task.
+
+    A thread cannot be canceled, so a cancellation takes effect when the function has returned.
+    """
+    call = _current_call.get()
+    if call.has_returned:
+        # A task that the middleware did not await must not start the handler of a failed job.
+        raise asyncio.CancelledError
+    inbox: asyncio.Queue[_Call | None] = asyncio.Queue()
+    outcome: Future[object] = Future()
+
+    def run() -> None:
+        _waiting_task.set((call, inbox))
+        try:
+            outcome.set_result(function())
+        except BaseException as error:
+            outcome.set_exception(error)
+        post(call.loop, inbox.put_nowait, None)
+
+    call.inbox.put(partial(copy_context().run, run))
+    cancellation = None
+    while not outcome.done() and call in _calls:
+        try:
+            nested = await inbox.get()
+        except asyncio.CancelledError as error:
+            cancellation = error
+            continue
+        if nested and not cancellation:
+            await nested.perform()
+            _current_call.set(call)
+        elif nested and nested.outcome.set_running_or_notify_cancel():
+            nested.outcome.set_exception(cancellation)
+    if cancellation or not outcome.done():
+        raise cancellation or asyncio.CancelledError
+    return outcome.result()
+
+
+class TaskLoop:
+    """The application's event loop, with the SDK's shared loop as a fallback. Create it in that thread."""
+
+    def __init__(self, loop: Loop | None) -> None:
+        self._loop = loop
+        self._thread = threading.get_ident()
+        self._stopped_at = math.inf
+        self._has_warned = False
+
+    def run(self, work: Work) -> Any:
+        """Blocks until `work` has ended. Releases the job if the application's loop cannot finish it."""
+        waiting = _waiting_task.get()
+        if waiting and waiting[0].delivery is current_delivery.get():
+            call = _Call(waiting[0].loop, work)
+            return call.outcome.result() if self._serve(call, waiting[1].put_nowait) else self._release()
+        if self._loop and not self._is_unavailable(self._loop):
+            call = _Call(self._loop, work)
+            if self._serve(call, _Call.start):
+                return call.outcome.result()
+            if not call.outcome.cancelled():
+                self._release()
+        consumer = current_consumer.get()
+        if (
+            self._loop
+            and self._loop.is_running()
+            and consumer
+            and (consumer.is_stopping or consumer.is_paused)
+        ):
+            # On another loop, the job could fail for lack of the application's connections.
+            self._release()
+        call = _Call(get_shared_loop(), work)
+        self._serve(call, _Call.start)
+        return call.outcome.result()
+
+    def _serve(self, call: _Call, start: Callable[[_Call], None]) -> bool:
+        """Returns whether the call has ended. Otherwise, it withdraws the call unless that has started."""
+        hint_at = monotonic() + BLOCKED_HINT_SECONDS
+        _calls.add(call)
+        try:
+            post(call.loop, start, call)
+            while True:
+                with suppress(Empty):
+                    while function := call.inbox.get(timeout=REVIEW_SECONDS):
+                        function()
+                    return True
+                if call.loop is self._loop and self._is_unavailable(call.loop):
+                    return not call.outcome.cancel() and call.outcome.done()
+                if monotonic() > hint_at and not (call.outcome.running() or call.outcome.done()):
+                    self._warn_of_blocking()
+        finally:
+            _calls.remove(call)
+
+    def _is_unavailable(self, loop: Loop) -> bool:
+        consumer = current_consumer.get()
+        if loop.is_closed() or (consumer and self._thread in consumer.waiting_threads):
+            return True
+        self._stopped_at = math.inf if loop.is_running() else min(self._stopped_at, monotonic())
+        return monotonic() - self._stopped_at > STOPPED_SECONDS_MAX
+
+    def _warn_of_blocking(self) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            log.warning(
+                "An async task cannot start, because a call has blocked its event loop for %d seconds. "
+                "In async code, use rrmq.connect_async(), and pass blocking calls to asyncio.to_thread().",
+                BLOCKED_HINT_SECONDS,
+            )
+
+    def _release(self) -> NoReturn:
+        if delivery := current_delivery.get():
+            log.warning(
+                "Job %s is interrupted, because its event loop has stopped or is waiting for the worker. "
+                "To let async tasks finish, stop the worker with `await asyncio.to_thread(worker.stop)`.",
+                delivery.id,
+            )
+            delivery.interrupt()
+        raise asyncio.CancelledError
