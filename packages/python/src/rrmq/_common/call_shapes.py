@@ -1,7 +1,8 @@
 """Explains calls in the form of Celery or another queue."""
 
 import inspect
-from collections.abc import Iterable, Mapping
+import sys
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from .log import log
@@ -73,11 +74,20 @@ def check_id(id: object, usage: str) -> str:
     return id if isinstance(id, str) else id.decode()
 
 
+def read_signature(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
+    """Works like `inspect.signature`, but accepts annotations that only a type checker can resolve."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+    return inspect.signature(function, follow_wrapped=follow_wrapped)
+
+
 def _find_problem(function: object) -> str | None:
     # A decorator can supply arguments, so the function that it wraps does not count.
     if inspect.isfunction(function) and "__signature__" not in vars(function):
         try:
-            inspect.signature(function, follow_wrapped=False).bind(None)
+            read_signature(function, follow_wrapped=False).bind(None)
         except TypeError:
             return (
                 f"A handler takes the job as its only argument, as in def {function.__name__}(job). "

@@ -44,9 +44,7 @@ def _to_display(value: Any) -> object:
 
 
 def _to_plain(value: Any) -> object:
-    return (
-        _to_display(value) if get_field_infos(value) is None else _get_schema(type(value)).dump_model(value)
-    )
+    return _to_display(value) if get_field_infos(value) is None else get_schema(type(value)).dump_model(value)
 
 
 _create_encoder = partial(json.JSONEncoder, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
@@ -196,4 +194,4 @@ def _to_jsonable(value: object) -> Any:
 
 
 # The bound keeps classes that a program creates dynamically from piling up.
-_get_schema: Callable[[Any], Schema] = lru_cache(maxsize=256)(Schema)
+get_schema: Callable[[Any], Schema] = lru_cache(maxsize=256)(Schema)

@@ -1,11 +1,11 @@
 """The format of a task's job, and the checks that a call passes before it is published."""
 
-import inspect
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, NamedTuple
 
 from .._admin.topics import TopicSettings
+from .._common.call_shapes import read_signature
 from .._common.json import Json
 
 # A task that raises is not retried, because it may not be safe to repeat. A crash is not its fault.
@@ -25,7 +25,7 @@ class Declaration(NamedTuple):
 
 def check_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
     # A decorator can supply arguments, so the function that it wraps does not count.
-    signature = inspect.signature(task.function, follow_wrapped=False)
+    signature = read_signature(task.function, follow_wrapped=False)
     try:
         signature.bind(*([None] if task.takes_context else []), *args, **kwargs)
     except TypeError as error:

@@ -1,12 +1,12 @@
 """The options of a task, and their values for one call."""
 
 import hashlib
-import inspect
 import re
 from collections.abc import Callable, Mapping
 from string import Formatter
 from typing import Any, Literal, TypedDict
 
+from .._common.call_shapes import read_signature
 from .._common.contract import KEY_BYTES_MAX
 from .._common.durations import Duration
 from .._common.json import Json
@@ -68,7 +68,7 @@ def _check_identifier(name: str, value: object, function: Callable[..., Any]) ->
     if not isinstance(value, str):
         raise TypeError(f'{name} must be a function or a string such as "order-{{id}}", but it is {value!r}.')
     for _, field, _, _ in Formatter().parse(value):
-        if field is not None and re.split(r"[.[]", field)[0] not in inspect.signature(function).parameters:
+        if field is not None and re.split(r"[.[]", field)[0] not in read_signature(function).parameters:
             raise ValueError(
                 f"{name} refers to {{{field}}}, which is not a parameter of {function.__name__}."
             )
@@ -91,7 +91,7 @@ def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
 def _evaluate(identifier: Identifier, task: Declaration, args: list[Any], kwargs: Json) -> object:
     # Binding gives the same value whether an argument is positional, named or left to its default.
     context = [None] if task.takes_context else []
-    bound = inspect.signature(task.function).bind(*context, *args, **kwargs)
+    bound = read_signature(task.function).bind(*context, *args, **kwargs)
     bound.apply_defaults()
     if isinstance(identifier, str):
         return identifier.format_map(bound.arguments)

@@ -2,7 +2,6 @@
 
 import copy
 import inspect
-import json
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
@@ -16,13 +15,13 @@ from .._admin.topics import create_if_missing, encode_settings
 from .._common.call_shapes import check_options
 from .._common.json import Json
 from .._common.receipt import Receipt
-from .._common.schema import check_keys
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
 from .._transport.transport import Transport
+from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .options import TaskOptions, check_identifiers, parse_options, resolve_options
 
@@ -96,15 +95,12 @@ class BaseTask(Generic[P, R]):
         return await await_on(self._publish(self._topic._transport, self._encode(args, kwargs)))
 
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
-        body: Json = {"args": list(args), "kwargs": dict(kwargs)}
-        try:
-            json.dumps(body, allow_nan=False)
-        except (TypeError, ValueError) as error:
-            # The SDK could convert a date or a model, but the function would then get another type.
-            text = f"The arguments of {self.name} must be JSON values, such as IDs and strings. {error}."
-            raise TypeError(text) from None
-        check_keys(body)
-        options = resolve_options(self._declaration, body["args"], body["kwargs"]) | self._overrides
+        body, types = dump_arguments(self._declaration, args, kwargs)
+        options = resolve_options(self._declaration, list(args), dict(kwargs)) | self._overrides
+        own = {TYPES_ATTRIBUTE: types}
+        # A task may pass on the attributes of its own job, which describe another call.
+        given = {name: each for name, each in (options.get("attributes") or {}).items() if name not in own}
+        options["attributes"] = given | {name: each for name, each in own.items() if each}
         if options.get("dedup_id") is None:
             options |= {"dedup_until": None, "on_duplicate": None}
         elif options.get("dedup_until") is None:
@@ -131,7 +127,7 @@ class Task(BaseTask[P, R]):
     """A function that a worker can run. Declare one with `Topic.task`. Calling it runs the function here."""
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
-        """Publishes a call. Raises `TypeError` if the arguments do not fit the function or are not JSON."""
+        """Publishes a call. Raises `TypeError` if the arguments do not fit or cannot be sent."""
         return run_blocking(self._publish(self._topic._sender, self._encode(args, kwargs)))
 
 

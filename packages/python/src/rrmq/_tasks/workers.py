@@ -17,6 +17,7 @@ from .._errors import Reject
 from .._messages.codec import TopicCodec
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
+from .arguments import load_arguments
 from .async_options import adapt_options
 from .calls import TOPIC_DEFAULTS, parse_body
 from .loops import TaskLoop, find_running_loop
@@ -35,11 +36,11 @@ def _handle(loop: TaskLoop, job: Job[Any]) -> object:
     place = "a module that the worker loads"
     task = require_task(job, partial(_find_task, job.topic), UNKNOWN_TASK_SECONDS, place)
     try:
-        body = parse_body(job.body)
-    except ValueError as error:
+        args, kwargs = load_arguments(task._declaration, parse_body(job.body), job.attributes)
+    except Exception as error:
         raise Reject(f"The job is not a valid call of {job.name}.") from error
     current_job.set(job)
-    value = task.func(*body["args"], **body["kwargs"])
+    value = task.func(*args, **kwargs)
     if not inspect.isawaitable(value):
         return value
 

@@ -1,0 +1,283 @@
+"""Converts the arguments of a task to JSON, and restores those values in the worker.
+
+The body has only JSON forms. An attribute has the shape of the converted values, such as
+`{"at":{"args":{"at":{"0":{"type":"UUID"}}}}}`. A type's name selects a standard type or a class that the
+task's annotations mention, so a message can never cause an import.
+"""
+
+import dataclasses
+import json
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from types import NoneType
+from typing import Any, NamedTuple
+from uuid import UUID
+
+from .._common.json import Json
+from .._common.models import find_change, get_fields
+from .._common.schema import ValueChanged, check_keys, get_schema
+from .annotations import Classes, list_argument_classes, list_field_classes
+from .calls import Declaration
+
+TYPES_ATTRIBUTE = "rrmq-types"
+# This leaves a quarter of the space for attributes to the application and to tracing.
+SHAPE_BYTES_MAX = 12_288
+# The items of a larger collection share one shape if they can.
+LISTED_ITEMS_MAX = 8
+
+_SCALARS = frozenset({str, int, float, bool, NoneType})
+_JSON_CLASSES = _SCALARS | {list, dict}
+_COLLECTIONS: dict[str, type] = {"tuple": tuple, "set": set, "frozenset": frozenset}
+# Each type has its conversions to JSON and back. A `datetime` is also a `date`, so it comes first.
+_STANDARD: dict[str, tuple[type, Callable[[Any], object], Callable[[Any], object]]] = {
+    "UUID": (UUID, str, UUID),
+    "Decimal": (Decimal, str, Decimal),
+    "datetime": (datetime, datetime.isoformat, datetime.fromisoformat),
+    "date": (date, date.isoformat, date.fromisoformat),
+    "time": (time, time.isoformat, time.fromisoformat),
+    "timedelta": (timedelta, timedelta.total_seconds, lambda seconds: timedelta(seconds=seconds)),
+}
+
+
+class _Node(NamedTuple):
+    """A value's JSON form, with the names of its type and of its keys' type if they were converted."""
+
+    form: Any
+    type: str = ""
+    children: Mapping[str, Any] = {}
+    keys: str = ""
+
+
+class _MixedTypes(Exception):
+    """The values have no common shape."""
+
+
+def _is_plain(value: Any) -> bool:
+    kind = type(value)
+    if kind is dict:
+        return all(type(key) is str for key in value) and all(map(_is_plain, value.values()))
+    return all(map(_is_plain, value)) if kind is list else kind in _SCALARS
+
+
+def _is_model(kind: type) -> bool:
+    return hasattr(kind, "__pydantic_validator__")
+
+
+def _is_named_tuple(kind: type) -> bool:
+    return issubclass(kind, tuple) and hasattr(kind, "_fields")
+
+
+def _is_custom(kind: type) -> bool:
+    return (
+        issubclass(kind, Enum) or _is_model(kind) or dataclasses.is_dataclass(kind) or _is_named_tuple(kind)
+    )
+
+
+def _enter_field(kind: type, field: str, outer: Classes) -> Classes:
+    # The outer annotation has the type arguments of a generic class.
+    classes = list_field_classes(kind, field)
+    return classes | outer if object in classes else classes
+
+
+def _to_array(nodes: Iterable[_Node], name: str = "") -> _Node:
+    children = {str(at): each for at, each in enumerate(nodes)}
+    return _Node([each.form for each in children.values()], name, children)
+
+
+def _to_object(children: Mapping[str, _Node], name: str = "", keys: str = "") -> _Node:
+    return _Node({key: each.form for key, each in children.items()}, name, children, keys)
+
+
+def _convert(value: Any, classes: Classes) -> _Node:
+    kind = type(value)
+    if kind in _SCALARS:
+        return _Node(value)
+    if _is_custom(kind) and (declared := _find_declared(kind, classes)):
+        return _convert_custom(value, declared, classes)
+    if isinstance(value, dict):
+        return _convert_dict(value, classes)
+    if isinstance(value, list | tuple):
+        name = "tuple" if isinstance(value, tuple) and tuple in classes else ""
+        return _to_array((_convert(each, classes) for each in value), name)
+    if isinstance(value, str | int | float):
+        return _Node(value)
+    if not classes <= _JSON_CLASSES:
+        if kind in (set, frozenset):
+            # The order of a set differs between processes, which would change a schedule at each start.
+            return _to_array(sorted((_convert(each, classes) for each in value), key=repr), kind.__name__)
+        for name, (standard, dump, _) in _STANDARD.items():
+            if isinstance(value, standard):
+                return _Node(dump(value), name)
+    if _is_custom(kind):
+        raise TypeError(
+            f"The annotation does not name {kind.__name__}. Add that exact class, and define or import it "
+            "at the top level of the module, outside of `if TYPE_CHECKING`"
+        )
+    raise TypeError(f"This parameter cannot take a value of type {kind.__name__}")
+
+
+def _find_declared(kind: type, classes: Classes) -> type | None:
+    if kind in classes:
+        return kind
+    # `Page(items=...)` is a valid value for the generic model `Page[Item]`.
+    origins = {getattr(each, "__pydantic_generic_metadata__", {}).get("origin"): each for each in classes}
+    return origins.get(kind)
+
+
+def _convert_custom(value: Any, kind: Any, classes: Classes) -> _Node:
+    has_namesake = any(each is not kind and each.__name__ == kind.__name__ for each in classes)
+    name = _to_full_name(kind) if has_namesake else kind.__name__
+    if isinstance(value, Enum):
+        return _Node(_dump_member(value), name)
+    if _is_model(kind):
+        return _Node(get_schema(kind).dump(value), name)
+    fields = value._asdict() if _is_named_tuple(kind) else get_fields(value) or {}
+    children = {key: _convert(each, _enter_field(kind, key, classes)) for key, each in fields.items()}
+    return _to_array(children.values(), name) if _is_named_tuple(kind) else _to_object(children, name)
+
+
+def _to_full_name(kind: type) -> str:
+    return f"{kind.__module__}.{kind.__qualname__}"
+
+
+def _dump_member(member: Enum) -> object:
+    return member.value if isinstance(member.value, str | int | float) else member.name
+
+
+def _convert_dict(value: dict[Any, Any], classes: Classes) -> _Node:
+    keys = [_convert(key, classes) for key in value]
+    names = {key.type for key in keys}
+    items = [_convert(each, classes) for each in value.values()]
+    if len(names) == 1 and all(isinstance(key.form, str) for key in keys):
+        return _to_object({key.form: each for key, each in zip(keys, items, strict=True)}, keys=names.pop())
+    check_keys(dict.fromkeys(value))
+    return _to_object(dict(zip(value, items, strict=True)))
+
+
+def _describe(nodes: list[_Node]) -> Json:
+    """Returns the shape that all the nodes have. It is empty if nothing in them was converted."""
+    names = {(each.type, each.keys) for each in nodes if each.form is not None}
+    if len(names) > 1:
+        raise _MixedTypes
+    shape: Json = dict(zip(("type", "keys"), names.pop(), strict=True)) if names else {}
+    columns: dict[str, list[_Node]] = defaultdict(list)
+    for node in nodes:
+        for key, child in node.children.items():
+            columns[key].append(child)
+    if len(columns) > LISTED_ITEMS_MAX:
+        with suppress(_MixedTypes):
+            shape["each"] = _describe([each for column in columns.values() for each in column])
+    if "each" not in shape:
+        shape["at"] = {key: found for key, column in columns.items() if (found := _describe(column))}
+    return {key: each for key, each in shape.items() if each}
+
+
+def _select(shape: Json, key: int | str) -> Json:
+    found: Json = shape.get("each") or shape.get("at", {}).get(key if isinstance(key, str) else str(key), {})
+    return found
+
+
+def _restore(form: Any, shape: Json, classes: Classes) -> Any:
+    if form is None or not shape or classes <= _JSON_CLASSES:
+        return form
+    name = shape.get("type")
+    if name in _STANDARD:
+        return _STANDARD[name][2](form)
+    if name and name not in _COLLECTIONS:
+        return _restore_custom(form, shape, classes)
+    if isinstance(form, list):
+        items = [_restore(each, _select(shape, at), classes) for at, each in enumerate(form)]
+        return _COLLECTIONS[name](items) if name else items
+    if isinstance(form, dict):
+        keys = {"type": shape.get("keys")}
+        return {
+            _restore(key, keys, classes): _restore(each, _select(shape, key), classes)
+            for key, each in form.items()
+        }
+    return form
+
+
+def _restore_custom(form: Any, shape: Json, classes: Classes) -> object:
+    custom: list[Any] = [each for each in classes if _is_custom(each)]
+    # If the annotation leaves no choice, a deploy may rename the class.
+    matches = [each for each in custom if shape["type"] in (each.__name__, _to_full_name(each))] or custom
+    if len(matches) != 1:
+        raise TypeError(f"The annotation does not name the class {shape['type']}")
+    [kind] = matches
+    if issubclass(kind, Enum):
+        members = [each for each in kind if _dump_member(each) == form]
+        return members[0] if members else kind(form)
+    if _is_model(kind):
+        return get_schema(kind).load(form)
+
+    def restore_field(key: int | str, field: str) -> object:
+        return _restore(form[key], _select(shape, key), _enter_field(kind, field, classes))
+
+    if _is_named_tuple(kind):
+        return kind(*(restore_field(at, kind._fields[at]) for at in range(len(form))))
+    fields = {key: restore_field(key, key) for key in form}
+    late = {each.name for each in dataclasses.fields(kind) if not each.init} & fields.keys()
+    value = kind(**{key: each for key, each in fields.items() if key not in late})
+    for key in late:
+        object.__setattr__(value, key, fields[key])
+    return value
+
+
+def _convert_argument(task: Declaration, key: int | str, value: object) -> _Node:
+    classes = list_argument_classes(task.function, key)
+    node = _convert(value, classes)
+    # A constructor can change its input, as a `__post_init__` that converts a unit does.
+    if any(map(dataclasses.is_dataclass, classes)):
+        path = find_change(value, _restore(node.form, _describe([node]), classes))
+        if path is not None:
+            raise ValueChanged(f"{type(value).__name__}{path} would reach {task.name} with another value.")
+    return node
+
+
+def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Json, str]:
+    """Returns the body of a call and the value of its attribute, which is empty if nothing was converted."""
+    body: Json = {"args": list(args), "kwargs": dict(kwargs)}
+    shape: Json = {}
+    try:
+        if not _is_plain(body):
+            positional = _to_array(_convert_argument(task, at, each) for at, each in enumerate(args))
+            named = _to_object({key: _convert_argument(task, key, each) for key, each in kwargs.items()})
+            root = _to_object({"args": positional, "kwargs": named})
+            body, shape = root.form, _describe([root])
+        json.dumps(body, allow_nan=False)
+    except ValueChanged:
+        raise
+    except (TypeError, ValueError, RecursionError) as error:
+        raise TypeError(
+            f"The arguments of {task.name} must be JSON values, or UUIDs, dates, decimals, enums, "
+            f"dataclasses or Pydantic models that its annotations allow. {error}."
+        ) from None
+    attribute = json.dumps(shape, separators=(",", ":")) if shape else ""
+    if len(attribute) <= SHAPE_BYTES_MAX:
+        return body, attribute
+    with suppress(TypeError):
+        # Tuples and string enums are valid JSON values even without a record of their types.
+        json.dumps([args, dict(kwargs)])
+        return body, ""
+    raise TypeError(
+        f"The arguments of {task.name} have a large collection whose items differ in type. "
+        "Put that collection into a Pydantic model, or split the call."
+    )
+
+
+def load_arguments(task: Declaration, body: Json, attributes: Mapping[str, str]) -> tuple[list[Any], Json]:
+    """Returns the arguments of a parsed body. The application's classes can raise any exception."""
+    if TYPES_ATTRIBUTE not in attributes:
+        return body["args"], body["kwargs"]
+    shape = json.loads(attributes[TYPES_ATTRIBUTE])
+
+    def restore(part: str, key: int | str) -> object:
+        classes = list_argument_classes(task.function, key)
+        return _restore(body[part][key], _select(_select(shape, part), key), classes)
+
+    args = [restore("args", at) for at in range(len(body["args"]))]
+    return args, {key: restore("kwargs", key) for key in body["kwargs"]}
