@@ -2,11 +2,9 @@
 
 import copy
 import inspect
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import update_wrapper
-from pathlib import Path
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from typing_extensions import Self, Unpack
@@ -14,6 +12,7 @@ from typing_extensions import Self, Unpack
 from .._admin.topics import create_if_missing, encode_settings
 from .._common.call_shapes import check_options
 from .._common.json import Json
+from .._common.log import log
 from .._common.receipt import Receipt
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
@@ -24,6 +23,7 @@ from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .options import TaskOptions, check_identifiers, parse_options, resolve_options
+from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE, Origin, to_path
 
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
@@ -41,15 +41,6 @@ class TopicTaskOptions(TaskOptions, total=False):
     priority: int | None
 
 
-def _to_path(function: Callable[..., Any]) -> str:
-    module = function.__module__
-    if module in ("__main__", "__mp_main__"):
-        # A worker imports the script under its own name.
-        main = sys.modules[module]
-        module = main.__spec__.name if main.__spec__ else Path(getattr(main, "__file__", module)).stem
-    return f"{module}.{function.__qualname__}"
-
-
 class BaseTask(Generic[P, R]):
     """The logic that `Task` and `AsyncTask` share."""
 
@@ -57,7 +48,7 @@ class BaseTask(Generic[P, R]):
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise TypeError(f'Expected a function, as in @topic.task(name="welcome"), but got {function!r}.')
         check_options(given, TopicTaskOptions.__annotations__)
-        options = parse_options({"name": _to_path(function), **given})
+        options = parse_options({"name": to_path(function), **given})
         check_identifiers(options, function)
         update_wrapper(self, function, updated=())
         self.func: Callable[P, R] = function
@@ -65,11 +56,36 @@ class BaseTask(Generic[P, R]):
         self._topic = topic
         self._declaration = Declaration(self.name, function, options)
         self._overrides: Json = {}
-        tasks = declared.setdefault(topic.name, {})
-        # A module that is loaded again replaces its tasks.
-        if self.name in tasks and (other := _to_path(tasks[self.name].func)) != _to_path(function):
-            raise ValueError(f"The task name {self.name!r} already belongs to {other}. Choose another name.")
+        self._origin = Origin(function)
+        # Another process may know another function under the name of the same wrapper.
+        self._hidden_name = "" if "name" in given else self._origin.hidden_name
+        self._register()
+
+    def _register(self) -> None:
+        tasks = declared.setdefault(self._topic.name, {})
+        earlier = tasks.get(self.name)
+        if (
+            earlier
+            and not self._runs_like(earlier)
+            and (place := self._origin.describe_conflict(earlier._origin))
+        ):
+            raise ValueError(f"The task name {self.name!r} already belongs to {place}. {NAMING_ADVICE}")
         tasks[self.name] = self
+
+    def _runs_like(self, other: "BaseTask[..., Any]") -> bool:
+        return self._declaration.function is other._declaration.function
+
+    def _check_not_replaced(self) -> None:
+        """Checks a task from a factory, whose latest declaration is the one that a worker runs."""
+        latest = declared.get(self._topic.name, {}).get(self.name, self)
+        if self._runs_like(latest) or latest._origin.is_reload_of(self._origin):
+            return
+        text = f"The task {self.name} was declared again with other values, which a worker would use for this call."
+        if not latest._origin.has_same_constants(self._origin):
+            raise ValueError(f"{text} {NAMING_ADVICE}")
+        # Each call of `create_app` captures new objects, which are usually equivalent.
+        if not latest._origin.has_same_objects(self._origin):
+            log.warning("%s %s", text, NAMING_ADVICE)
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return self.func(*args, **kwargs)
@@ -97,7 +113,7 @@ class BaseTask(Generic[P, R]):
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
         body, types = dump_arguments(self._declaration, args, kwargs)
         options = resolve_options(self._declaration, list(args), dict(kwargs)) | self._overrides
-        own = {TYPES_ATTRIBUTE: types}
+        own = {TYPES_ATTRIBUTE: types, FUNCTION_ATTRIBUTE: self._hidden_name}
         # A task may pass on the attributes of its own job, which describe another call.
         given = {name: each for name, each in (options.get("attributes") or {}).items() if name not in own}
         options["attributes"] = given | {name: each for name, each in own.items() if each}
@@ -108,6 +124,7 @@ class BaseTask(Generic[P, R]):
         return Message(body, name=self.name, **options)
 
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
+        self._check_not_replaced()
         check_arguments(self._declaration, args, kwargs)
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 

@@ -21,6 +21,7 @@ from .arguments import load_arguments
 from .async_options import adapt_options
 from .calls import TOPIC_DEFAULTS, parse_body
 from .loops import TaskLoop, find_running_loop
+from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE
 from .periodic import Schedulable, apply_schedules
 from .running import UNKNOWN_TASK_SECONDS, call_async, find_attribute, outlast_outage, require_task
 from .task import BaseTask, current_job, declared
@@ -35,6 +36,11 @@ def _find_task(topic: str, name: str) -> BaseTask[..., Any] | None:
 def _handle(loop: TaskLoop, job: Job[Any]) -> object:
     place = "a module that the worker loads"
     task = require_task(job, partial(_find_task, job.topic), UNKNOWN_TASK_SECONDS, place)
+    if task._hidden_name and (name := job.attributes.get(FUNCTION_ATTRIBUTE)) not in (
+        None,
+        task._hidden_name,
+    ):
+        raise Reject(f"The call is for {name}, but {job.name} is {task._hidden_name} here. {NAMING_ADVICE}")
     try:
         args, kwargs = load_arguments(task._declaration, parse_body(job.body), job.attributes)
     except Exception as error:
