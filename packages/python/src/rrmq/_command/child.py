@@ -77,6 +77,14 @@ class Child(Observer):
         self._started_jobs = count(1)
         self._is_stopping = False
         self._is_retiring = False
+        # These lines wait for the end of the setup, in which the application can configure logging.
+        self._setup_lines: list[str] | None = []
+
+    def log_setup(self, text: str) -> None:
+        if self._setup_lines is None:
+            super().log_setup(text)
+        else:
+            self._setup_lines.append(text)
 
     def stop(self, timeout: float | None = None) -> None:
         """Ignores `timeout` under a supervisor, because one signal can also arrive from that process."""
@@ -221,8 +229,15 @@ class Child(Observer):
         await finish_jobs(self._consumers_with_companions, partial(self._send, "retire"))
         self.stop()
 
-    def _log_failed_setup(self, error: BaseException) -> None:
+    def _enable_logging(self) -> None:
         enable_logging(self._settings.log_level)
+        lines = self._setup_lines or []
+        self._setup_lines = None
+        for line in lines:
+            self.log_setup(line)
+
+    def _log_failed_setup(self, error: BaseException) -> None:
+        self._enable_logging()
         target = self._settings.target
         log.exception("Cannot start the workers%s.", "" if target.startswith("rrmq.") else f" with {target}")
         if self._reloader:
@@ -235,7 +250,7 @@ class Child(Observer):
             self._log_failed_setup(failure)
             await await_awake(stop_all(self._consumers))
             return SETUP_FAILED
-        enable_logging(self._settings.log_level)
+        self._enable_logging()
         topics = (f"{each.codec.name!r} with concurrency {each.concurrency}" for each in self._consumers)
         log.info("Consuming %s.", ", ".join(topics))
         beating = asyncio.create_task(self._beat())

@@ -62,6 +62,10 @@ class Observer:
 
     hard_timeout: float = math.inf
 
+    def log_setup(self, text: str) -> None:
+        """Logs a step of a worker's start."""
+        log.info("%s", text)
+
     def note_worker(self, consumer: "Consumer") -> None: ...
 
     def note_held(self, consumer: "Consumer", deliveries: Iterable[Delivery]) -> None: ...

@@ -1,28 +1,18 @@
-"""Periodic tasks, which a starting worker turns into schedules."""
+"""The decorator that declares a periodic task."""
 
 import inspect
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Literal, NamedTuple, TypedDict, TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Literal, TypedDict, TypeVar
 
 from typing_extensions import Unpack
 
-from .._admin.schedules import Schedules
 from .._common.call_shapes import check_options
 from .._common.durations import Duration, to_ms
 from .._common.json import Json
-from .._common.log import log
-from .._errors import RrmqError
-from .._messages.codec import Message, RepeatableOptions
-from .._platform.network import run_blocking
-from .._transport.transport import Transport, api_path
-from .calls import Declaration, check_arguments
-from .options import shorten_id
 
 T = TypeVar("T")
 
 _ATTRIBUTE = "_rrmq_schedules"
-# The name of a schedule has two such parts, and at most 256 bytes. A longer part becomes its hash.
-NAME_PART_BYTES_MAX = 125
 
 
 class PeriodicOptions(TypedDict, total=False):
@@ -63,58 +53,6 @@ def periodic(**given: Unpack[PeriodicOptions]) -> Callable[[T], T]:
     return decorate
 
 
-class Schedulable(NamedTuple):
-    task: Declaration
-    to_message: Callable[[Sequence[Any], Mapping[str, Any]], Message[Json]]
-
-
-def apply_schedules(
-    sender: Transport,
-    topic: str,
-    tasks: Iterable[Schedulable],
-    time_zone: str | None,
-    is_known: Callable[[str], object],
-) -> None:
-    """Stores the schedules that the tasks of a topic declare, and reports those that seem to be left over."""
-    schedules, declared = Schedules(sender), set()
-    for task, to_message in tasks:
-        for label, given in getattr(task.function, _ATTRIBUTE, {}).items():
-            timing = {key: value for key, value in given.items() if key != "name" and value is not None}
-            args, kwargs = timing.pop("args", ()), timing.pop("kwargs", {})
-            check_arguments(task, args, kwargs)
-            call = to_message(args, kwargs)
-            options: Json = {**call.options}
-            timing.setdefault("overlap", None if options.get("dedup_id") is None else "skip")
-            timing.setdefault("time_zone", time_zone if "cron" in timing else None)
-            repeatable = {key: options.get(key) for key in RepeatableOptions.__annotations__}
-            name = _to_prefix(topic) + shorten_id(f"{task.name}:{label}".rstrip(":"), NAME_PART_BYTES_MAX)
-            declared.add(name)
-            try:
-                schedules.put(name, topic, Message(call.body, name=task.name), **timing, **repeatable)
-            except RrmqError as error:
-                if error.retryable:
-                    raise
-                if error.code not in ("forbidden", "disk-full"):
-                    raise ValueError(f"The cluster refused the schedule of {task.name}. {error}") from error
-                # Another process may have stored the schedule, and the other tasks must run in any case.
-                log.error("Cannot store the schedule %r of a periodic task. %s", name, error)
-    for name in sorted({each.name for each in schedules.list(topic)} - declared):
-        if problem := _find_problem(sender, topic, name, is_known):
-            text = "The schedule %r still runs, although %s. If no other release needs it, delete it."
-            log.warning(text, name, problem)
-
-
-def _to_prefix(topic: str) -> str:
-    # Projects that share a cluster can have tasks of the same name, but not in the same topic.
-    return f"task:{shorten_id(topic, NAME_PART_BYTES_MAX)}:"
-
-
-def _find_problem(sender: Transport, topic: str, name: str, is_known: Callable[[str], object]) -> str | None:
-    if name.startswith(_to_prefix(topic)):
-        return "no task of this worker declares it"
-    try:
-        message = run_blocking(sender.get(api_path("schedules", name)))["message"]
-    except RrmqError:
-        return None  # Reading a schedule needs the scope `manage`, which a worker may lack.
-    task = message["attributes"].get("name")
-    return None if task is None or is_known(task) else f"this worker has no task {task!r}"
+def list_periods(function: Callable[..., Any]) -> Mapping[str, Json]:
+    """Returns the options of each `@periodic` of a function, by its label."""
+    return getattr(function, _ATTRIBUTE, {})

@@ -2,7 +2,6 @@
 
 import inspect
 import os
-import re
 from collections.abc import Iterable
 from functools import partial
 from typing import Any, cast
@@ -22,8 +21,8 @@ from .async_options import adapt_options
 from .calls import TOPIC_DEFAULTS, parse_body
 from .loops import TaskLoop, find_running_loop
 from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE
-from .periodic import Schedulable, apply_schedules
 from .running import UNKNOWN_TASK_SECONDS, call_async, find_attribute, outlast_outage, require_task
+from .schedules import Schedulable, TopicSchedules
 from .task import BaseTask, current_job, declared
 
 
@@ -60,11 +59,13 @@ def _handle(loop: TaskLoop, job: Job[Any]) -> object:
 def _prepare(topic: BaseTopic[Any, Any]) -> None:
     sender = topic._transport.to_blocking()
     tasks = [Schedulable(each._declaration, each._to_message) for each in declared[topic.name].values()]
-    # `TZ` can also hold a file's path or a POSIX rule, which a schedule cannot use.
-    zone = re.fullmatch(r":?([A-Za-z]+(?:/[\w+-]+)+)", os.environ.get("TZ", ""))
+
+    def find_function(name: str) -> object:
+        return getattr(_find_task(topic.name, name), "func", None)
+
     try:
         run_blocking(create_if_missing(sender, topic.name, encode_settings(TOPIC_DEFAULTS)))
-        apply_schedules(sender, topic.name, tasks, zone[1] if zone else None, partial(_find_task, topic.name))
+        TopicSchedules(sender, topic.name, find_function).apply(tasks, None)
     finally:
         run_blocking(sender.network.close())
 

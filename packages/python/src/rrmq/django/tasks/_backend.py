@@ -34,8 +34,8 @@ from ..._messages.validation import check_message
 from ..._platform.network import run_blocking
 from ..._sync import Topic
 from ..._tasks.calls import TOPIC_DEFAULTS, check_arguments
-from ..._tasks.periodic import Schedulable, apply_schedules
 from ..._tasks.running import UNKNOWN_TASK_SECONDS
+from ..._tasks.schedules import Schedulable, TopicSchedules
 from ..._transport.transport import api_path
 from .._clients import get_client
 from .._commit import (
@@ -195,7 +195,7 @@ class Backend(BaseTaskBackend):
         get_client().topics.ensure(list(topics.values()), **self._topic_settings)
         for name, topic in topics.items():
             own = [_to_schedulable(each) for each in tasks if each.queue_name == name]
-            apply_schedules(topic._sender, topic.name, own, settings.TIME_ZONE, find_task)
+            TopicSchedules(topic._sender, topic.name, _find_function).apply(own, settings.TIME_ZONE)
         options = cast(WorkerOptions, {**self._load_worker_options(), **options})
         return [
             topic.start(Runner(type(self), self.alias, name, topic, self._unknown_seconds), **options)
@@ -311,6 +311,10 @@ class Backend(BaseTaskBackend):
 def _is_reference(text: str) -> bool:
     is_short = len(text.encode(errors="replace")) <= len("dedup:") + KEY_BYTES_MAX
     return is_short and bool(re.fullmatch("[0-9]{1,20}-[0-9]{1,20}|dedup:[^\ud800-\udfff]+", text))
+
+
+def _find_function(name: str) -> object:
+    return getattr(find_task(name), "func", None)
 
 
 def _to_schedulable(task: AnyTask) -> Schedulable:
