@@ -135,7 +135,7 @@ def test_a_unique_id_holds_until_the_task_has_finished(jobs: rrmq.Topic) -> None
 def test_a_job_runs_a_moved_task_but_no_function_or_task_of_another_topic(
     jobs: rrmq.Topic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._tasks.workers.UNKNOWN_TASK_SECONDS", 0)
+    monkeypatch.setattr("rrmq._tasks.runner.UNKNOWN_TASK_SECONDS", 0)
     monkeypatch.setitem(globals(), "moved", jobs.task(first))
     monkeypatch.setitem(globals(), "foreign", target.task(name="foreign")(first))
     rrmq.start_tasks([jobs.name])

@@ -17,6 +17,7 @@ from ._steps.policy import StepPolicy
 from ._steps.tasks import RaceResult
 from ._sync import Client, Topic, connect
 from ._tasks.periodic import PeriodicOptions, periodic
+from ._tasks.rules import DeadCall
 from ._tasks.task import AsyncTask, Task, TopicTaskOptions
 from ._tasks.workers import start_tasks
 from ._transport.transport import ClientOptions
@@ -34,6 +35,7 @@ __all__ = [
     "ChildOptions",
     "Client",
     "ClientOptions",
+    "DeadCall",
     "DeadJob",
     "Failure",
     "Job",

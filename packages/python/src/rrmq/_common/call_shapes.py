@@ -23,6 +23,10 @@ _TIME_ADVICE = (
 
 # The names of other queues, an option that the method must have, and the advice. The first match applies.
 _ADVICE = (
+    ("autoretry_for", "retry_on", "Use retry_on."),
+    ("on_failure", "retry_on", "Use on_dead."),
+    ("bind", "retry_on", "Read the job from the task, as in send_receipt.job."),
+    (_TIME_LIMITS, "retry_on", "Use timeout. A synchronous task must check job.cancelled to stop."),
     ("args data kwargs", "key", 'Pass the job\'s data as its body, such as {"user_id": 7}.'),
     (
         "job_id jobId task_id",

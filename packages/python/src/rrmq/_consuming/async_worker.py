@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
 
 from typing_extensions import Never, Self, Unpack
 
@@ -26,7 +26,15 @@ from .completions import HookTasks, combine_hooks
 from .consumer import Consumer
 from .context import isolate
 from .dead_hook import DeadHook
-from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
+from .job import (
+    UNCHANGED,
+    BaseJob,
+    ChildTask,
+    StepContext,
+    current_consumer,
+    describe_child,
+    describe_children,
+)
 from .middleware import Handler, call_handler_async, check_handler, check_middleware
 from .options import Middleware, WorkerOptions
 from .shutdown import stop_all, wait_for_any
@@ -100,6 +108,9 @@ class AsyncJob(BaseJob[Body]):
         """Returns an object whose steps retry their functions according to `policy`."""
         return AsyncPolicySteps(self, policy)
 
+    @overload
+    async def call(self, name: str, task: ChildTask[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    @overload
     async def call(
         self,
         name: str,
@@ -107,13 +118,18 @@ class AsyncJob(BaseJob[Body]):
         body: T | Message[T] = NO_BODY,
         *extra: Never,
         **options: Unpack[ChildOptions],
-    ) -> Result:
+    ) -> Result: ...
+    async def call(self, /, *args: Any, **kwargs: Any) -> Any:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently.
+
+        Pass a topic and a body, or a task and its arguments. The child has the task's options, except for a
+        declared `dedup_id`, and the result is in its JSON form.
 
         Canceling the calling task does not cancel the child.
         """
-        [value] = await self._durable().call(describe_child(name, topic, body, extra, options))
-        return cast(Result, to_codec(topic).result.load(value))
+        child = describe_child(args, kwargs)
+        [value] = await self._durable().call(child)
+        return to_codec(child.topic).result.load(value)
 
     async def call_many(
         self,

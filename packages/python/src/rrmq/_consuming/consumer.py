@@ -140,6 +140,7 @@ class Consumer:
         self.suspending = self._leases.suspending
         job_timeout = _to_limit(options.get("job_timeout"))
         self._leases.set_job_timeout(min(job_timeout, self.observer.hard_timeout))
+        self._longest_timeout = job_timeout
         self._job_timeout = JobTimeout(codec.name, job_timeout, slots, self.decide)
         self._settler = Settler(
             transport,
@@ -209,6 +210,13 @@ class Consumer:
     def set_concurrency(self, concurrency: int) -> None:
         self.concurrency = _check_count("concurrency", concurrency)
         self._loop.call_soon_threadsafe(self._apply_controls)
+
+    def set_timeout(self, delivery: Delivery, seconds: float) -> None:
+        """Replaces `job_timeout` for one job."""
+        delivery.timeout = seconds
+        # The leader knows one limit for each worker, and reports a job that exceeds it as stuck.
+        self._longest_timeout = max(self._longest_timeout, seconds)
+        self._leases.set_job_timeout(min(self._longest_timeout, self.observer.hard_timeout))
 
     def reserve_slots(self, count: int) -> None:
         """Leaves slots unused, because another process runs their jobs."""

@@ -1,12 +1,12 @@
 """What `Job` and `AsyncJob` share: the message's fields, and the rules that settle it."""
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, ParamSpec, TypeVar
 from urllib.parse import quote
 
 from typing_extensions import Never, Unpack
@@ -24,12 +24,13 @@ from .._common.json import check_depth, require_parsed
 from .._common.log import log
 from .._common.schema import NotData, ValueChanged
 from .._errors import Reject, RetryLater, Snooze
-from .._handlers.failures import describe, find_decider
+from .._handlers.failures import describe, find_decider, is_rejection
 from .._handlers.reports import report_end, report_failure
 from .._handlers.settlements import Kind, Settlement, make_settlement
 from .._messages.codec import (
     Body,
     ChildOptions,
+    Message,
     MessageOptions,
     check_many,
     encode,
@@ -47,6 +48,7 @@ from .._transport.transport import topic_path
 from .._transport.version import explain_large_result
 from .consumer import Consumer
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 # The default body of `job.update`, because `None` is a valid body.
@@ -58,11 +60,29 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: current_consumer.set(None))
 
 
-def describe_child(
-    name: str, topic: TopicRef, body: object, extra: tuple[object, ...], options: ChildOptions
-) -> Children:
-    usage = 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))'
-    return Children(topic, partial(refuse_extra, extra, usage), [(name, body)], options)
+class ChildTask(Generic[P]):
+    """What `job.call` needs from a task."""
+
+    _topic: BaseTopic[Any, Any]
+
+    def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
+        raise NotImplementedError
+
+
+def describe_child(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Children:
+    """Parses the arguments of `job.call`. After a task, every keyword belongs to that task, even `name`."""
+
+    def call(
+        name: str, topic: TopicRef, body: object = NO_BODY, *extra: object, **options: object
+    ) -> Children:
+        usage = 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))'
+        return Children(topic, partial(refuse_extra, extra, usage), [(name, body)], options)
+
+    if args and isinstance(args[0], ChildTask):
+        raise TypeError('A step needs a name, as in job.call("receipt", send_receipt, 42).')
+    if len(args) > 1 and isinstance(task := args[1], ChildTask):
+        return call(args[0], task._topic.name, task._to_child(args[2:], kwargs))
+    return call(*args, **kwargs)
 
 
 def describe_children(
@@ -337,9 +357,10 @@ class BaseJob(Generic[Body]):
         error = find_decider(error)
         if isinstance(error, Snooze):
             return make_settlement(self._delivery, "release", delayMs=error.delay_ms)
-        report_failure(self._delivery, self.topic, error, is_final=isinstance(error, Reject))
+        is_final = is_rejection(error, self._delivery.retry_on)
+        report_failure(self._delivery, self.topic, error, is_final=is_final)
         delay = {"delayMs": error.delay_ms} if isinstance(error, RetryLater) else {}
-        kind: Kind = "reject" if isinstance(error, Reject) else "nack"
+        kind: Kind = "reject" if is_final else "nack"
         return make_settlement(self._delivery, kind, reason=self._describe(error), **delay)
 
     def _complete(self, value: object) -> Settlement:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import Context
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
 
 from typing_extensions import Never, Self, Unpack
 
@@ -29,7 +29,15 @@ from .completions import HookThreads, combine_hooks
 from .consumer import Consumer
 from .context import copy_for_threads, isolate
 from .dead_hook import DeadHook
-from .job import UNCHANGED, BaseJob, StepContext, current_consumer, describe_child, describe_children
+from .job import (
+    UNCHANGED,
+    BaseJob,
+    ChildTask,
+    StepContext,
+    current_consumer,
+    describe_child,
+    describe_children,
+)
 from .middleware import Handler, call_handler, check_handler, check_middleware
 from .options import Middleware, WorkerOptions
 from .shutdown import blocking_for, stop_all, wait_for_any
@@ -109,6 +117,9 @@ class Job(BaseJob[Body]):
         """Returns an object whose steps retry their functions according to `policy`."""
         return PolicySteps(self, policy)
 
+    @overload
+    def call(self, name: str, task: ChildTask[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    @overload
     def call(
         self,
         name: str,
@@ -116,10 +127,16 @@ class Job(BaseJob[Body]):
         body: T | Message[T] = NO_BODY,
         *extra: Never,
         **options: Unpack[ChildOptions],
-    ) -> Result:
-        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
-        [value] = self._durable().call(describe_child(name, topic, body, extra, options))
-        return cast(Result, to_codec(topic).result.load(value))
+    ) -> Result: ...
+    def call(self, /, *args: Any, **kwargs: Any) -> Any:
+        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently.
+
+        Pass a topic and a body, or a task and its arguments. The child has the task's options, except for a
+        declared `dedup_id`, and the result is in its JSON form.
+        """
+        child = describe_child(args, kwargs)
+        [value] = self._durable().call(child)
+        return to_codec(child.topic).result.load(value)
 
     def call_many(
         self,

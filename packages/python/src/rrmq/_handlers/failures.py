@@ -107,3 +107,10 @@ def flatten(error: BaseException) -> list[BaseException]:
 def find_decider(error: BaseException) -> BaseException:
     """Returns the exception that decides a job, which a task group may have wrapped."""
     return next((each for each in flatten(error) if isinstance(each, Snooze | Reject | RetryLater)), error)
+
+
+def is_rejection(error: BaseException, retry_on: tuple[type[BaseException], ...] | None) -> bool:
+    """Returns whether a failure makes its job a dead letter, however many attempts are left."""
+    if isinstance(error, Reject | RetryLater) or retry_on is None:
+        return isinstance(error, Reject)
+    return not any(isinstance(each, retry_on) for each in flatten(error))

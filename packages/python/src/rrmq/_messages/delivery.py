@@ -48,6 +48,9 @@ class Delivery:
     confirmed_at: float
     max_crashes: int | None = None
     started_at: float = 0
+    # A task's own timeout in seconds, and the only exceptions for which it is retried.
+    timeout: float | None = None
+    retry_on: tuple[type[BaseException], ...] | None = None
     # Whether a step function waits for a nested call, and since when a request has waited for the cluster.
     is_in_nested_wait: bool = False
     stalled_at: float = math.inf

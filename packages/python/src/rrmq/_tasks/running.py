@@ -10,6 +10,7 @@ from inspect import getattr_static
 from threading import current_thread, main_thread
 from typing import Any, TypeVar
 
+from .._common.durations import parse_timestamp
 from .._common.log import log
 from .._consuming.async_worker import AsyncJob
 from .._consuming.sync_worker import Job
@@ -21,6 +22,7 @@ T = TypeVar("T")
 
 # A rolling deploy has this long to start a worker that knows a new task.
 UNKNOWN_TASK_SECONDS = 900
+UNKNOWN_TASK_TEXT = "This worker has no task"
 # An unknown task returns soon at first, because a newer worker may already be running.
 SNOOZE_SECONDS_MIN = 1
 SNOOZE_SECONDS_MAX = 30
@@ -32,18 +34,24 @@ def find_attribute(name: str) -> object:
     return getattr_static(sys.modules.get(module), attribute, None)
 
 
+def snooze_during_deploy(delivery: Delivery, seconds: float, warning: str) -> None:
+    """Leaves a job to a worker with other code, until the job is `seconds` old."""
+    age = (datetime.now(timezone.utc) - parse_timestamp(delivery.fields["publishedAt"])).total_seconds()
+    if age < seconds:
+        log.warning("%s", warning)
+        raise Snooze(min(max(age / 4, SNOOZE_SECONDS_MIN), SNOOZE_SECONDS_MAX))
+
+
 def require_task(job: Job[Any], find: Callable[[str], T | None], seconds: float, place: str) -> T:
     """Returns the job's task. An unknown task waits for a newer worker until it is `seconds` old."""
     if job.name is None:
         raise Reject("The job has no name, so it is not a task.")
     if task := find(job.name):
         return task
-    text = f"This worker has no task {job.name!r}. Declare it in, or import it from, {place}."
-    age = (datetime.now(timezone.utc) - job.published_at).total_seconds()
-    if age >= seconds:
-        raise LookupError(text)
-    log.warning("Job %s in %r waits for a worker with newer code. %s", job.id, job.topic, text)
-    raise Snooze(min(max(age / 4, SNOOZE_SECONDS_MIN), SNOOZE_SECONDS_MAX))
+    text = f"{UNKNOWN_TASK_TEXT} {job.name!r}. Declare it in, or import it from, {place}."
+    warning = f"Job {job.id} in {job.topic!r} waits for a worker with newer code. {text}"
+    snooze_during_deploy(job._delivery, seconds, warning)
+    raise LookupError(text)
 
 
 def outlast_outage(prepare: Callable[[], T]) -> T:

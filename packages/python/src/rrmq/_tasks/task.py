@@ -1,19 +1,22 @@
 """The tasks that `topic.task` declares."""
 
-import copy
+import asyncio
 import inspect
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import update_wrapper
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any, Generic, ParamSpec, TypeAlias, TypeVar
 
 from typing_extensions import Self, Unpack
 
 from .._admin.topics import create_if_missing, encode_settings
 from .._common.call_shapes import check_options
+from .._common.durations import Duration
 from .._common.json import Json
 from .._common.log import log
 from .._common.receipt import Receipt
+from .._consuming.job import ChildTask
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
 from .._platform.loop import await_on
@@ -24,6 +27,7 @@ from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .options import TaskOptions, check_identifiers, parse_options, resolve_options
 from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE, Origin, to_path
+from .rules import DeadCall, split_options
 
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
@@ -39,18 +43,38 @@ class TopicTaskOptions(TaskOptions, total=False):
     name: str
     """The name of the task's jobs. The default is the function's path, such as "app.tasks.send_receipt"."""
     priority: int | None
+    timeout: Duration | None
+    """Replaces the worker's `job_timeout`. An async task is canceled, and others must check `job.cancelled`."""
+    retry_on: type[BaseException] | Sequence[type[BaseException]] | None
+    """The only exceptions to retry, besides `RetryLater`. With it, the default of `max_failures` is 4.
+
+    Add `TimeoutError` to retry after `timeout`. The option does not apply to crashes and hard timeouts.
+    """
+    on_dead: Callable[[DeadCall], object] | None
+    """Works like the worker's `on_dead` and runs before it, but gets only the calls of this task."""
 
 
-class BaseTask(Generic[P, R]):
+def _mark_async(task: Any) -> None:
+    """Lets frameworks see that a direct call must be awaited, as FastAPI's `BackgroundTasks` needs."""
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(task)
+    else:
+        task._is_coroutine = vars(asyncio.coroutines)["_is_coroutine"]
+
+
+class BaseTask(ChildTask[P], Generic[P, R]):
     """The logic that `Task` and `AsyncTask` share."""
 
     def __init__(self, topic: BaseTopic[Any, Any], function: Callable[P, R], given: TopicTaskOptions) -> None:
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise TypeError(f'Expected a function, as in @topic.task(name="welcome"), but got {function!r}.')
         check_options(given, TopicTaskOptions.__annotations__)
-        options = parse_options({"name": to_path(function), **given})
+        self._rules, options = split_options({"name": to_path(function), **given})
+        options = parse_options(options)
         check_identifiers(options, function)
         update_wrapper(self, function, updated=())
+        if inspect.iscoroutinefunction(function):
+            _mark_async(self)
         self.func: Callable[P, R] = function
         self.name: str = options.pop("name")
         self._topic = topic
@@ -73,7 +97,7 @@ class BaseTask(Generic[P, R]):
         tasks[self.name] = self
 
     def _runs_like(self, other: "BaseTask[..., Any]") -> bool:
-        return self._declaration.function is other._declaration.function
+        return self._declaration.function is other._declaration.function and self._rules == other._rules
 
     def _check_not_replaced(self) -> None:
         """Checks a task from a factory, whose latest declaration is the one that a worker runs."""
@@ -90,6 +114,15 @@ class BaseTask(Generic[P, R]):
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return self.func(*args, **kwargs)
 
+    def __copy__(self) -> Self:
+        task = object.__new__(type(self))
+        vars(task).update(vars(self))
+        return task
+
+    def __reduce__(self) -> str:
+        """Pickles the task by its path, like a function, so that a process pool can call it."""
+        return self._declaration.function.__qualname__
+
     @property
     def job(self) -> Any:
         """The job of the running task. It is an `rrmq.Job`, or an `rrmq.AsyncJob` in an async task."""
@@ -100,7 +133,7 @@ class BaseTask(Generic[P, R]):
     def using(self, **options: Unpack[ChildOptions]) -> Self:
         """Returns a copy whose calls have these options of `topic.publish`, such as `delay`."""
         check_options(options, ChildOptions.__annotations__)
-        task = copy.copy(self)
+        task = self.__copy__()
         # A message cannot have both a delay and a time.
         replaced = {"delay": None, "deliver_at": None} if options.keys() & {"delay", "deliver_at"} else {}
         task._overrides = {**self._overrides, **replaced, **options}
@@ -128,6 +161,16 @@ class BaseTask(Generic[P, R]):
         check_arguments(self._declaration, args, kwargs)
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
+    def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
+        self._check_not_replaced()
+        check_arguments(self._declaration, args, kwargs)
+        message = self._to_message(args, kwargs)
+        # A child cannot share the result of its duplicate, so a declared ID would fail the parent.
+        message.options["dedup_id"] = self._overrides.get("dedup_id")
+        message.options.pop("dedup_until", None)
+        message.options.pop("on_duplicate", None)
+        return message
+
     async def _publish(self, sender: Transport, message: bytes) -> Receipt:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
         topic: BaseTopic = BaseTopic(sender, sender, self._topic._codec)
@@ -138,6 +181,9 @@ class BaseTask(Generic[P, R]):
                 raise
         await create_if_missing(sender, topic.name, encode_settings(TOPIC_DEFAULTS))
         return (await topic._publish([message]))[0]
+
+
+AnyTask: TypeAlias = BaseTask[..., Any]
 
 
 class Task(BaseTask[P, R]):

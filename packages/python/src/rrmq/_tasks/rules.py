@@ -1,0 +1,47 @@
+"""The options of a task that its worker applies. The other options travel with each call."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from .._common.durations import to_ms
+from .._common.json import Json
+from .._consuming.dead_hook import DeadJob
+
+# A task's topic allows one attempt, so `retry_on` alone would retry nothing. Celery also retries three times.
+RETRY_ON_FAILURES_DEFAULT = 4
+
+
+@dataclass(frozen=True)
+class DeadCall(DeadJob):
+    """A call of a task that has become a dead letter.
+
+    Arguments that cannot be restored are in their JSON form. If the body is not a call, they are empty.
+    """
+
+    args: tuple[Any, ...]
+    kwargs: Json
+
+
+class Rules(NamedTuple):
+    timeout: float | None
+    retry_on: tuple[type[BaseException], ...] | None
+    on_dead: Callable[[DeadCall], object] | None
+
+
+def split_options(given: Json) -> tuple[Rules, Json]:
+    """Returns the rules, and the options of the task's jobs."""
+    options = dict(given)
+    timeout, retry_on, on_dead = (options.pop(name, None) for name in Rules._fields)
+    if timeout is not None and not (timeout := to_ms(timeout) / 1000):
+        raise ValueError("timeout must be more than 0 seconds.")
+    if retry_on is not None:
+        retry_on = tuple(retry_on) if isinstance(retry_on, list | tuple) else (retry_on,)
+        if not all(isinstance(each, type) and issubclass(each, BaseException) for each in retry_on):
+            raise TypeError(
+                f"retry_on must be a tuple of exception classes, but it is {given['retry_on']!r}."
+            )
+        options.setdefault("max_failures", RETRY_ON_FAILURES_DEFAULT)
+    if on_dead is not None and not callable(on_dead):
+        raise TypeError(f"on_dead must be a function, but it is {on_dead!r}.")
+    return Rules(timeout, retry_on, on_dead), options

@@ -1,0 +1,123 @@
+"""The handler and the hooks with which a worker runs the tasks of one topic."""
+
+import inspect
+import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from .._consuming.async_worker import AsyncJob
+from .._consuming.dead_hook import DeadJob
+from .._consuming.middleware import check_handler
+from .._consuming.options import WorkerOptions
+from .._consuming.sync_worker import Job
+from .._errors import Reject
+from .._handlers.returned import require_finished
+from .._messages.delivery import current_delivery
+from .arguments import load_arguments
+from .async_options import adapt_options, call_hook
+from .calls import parse_body
+from .loops import TaskLoop
+from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE
+from .rules import DeadCall
+from .running import (
+    UNKNOWN_TASK_SECONDS,
+    UNKNOWN_TASK_TEXT,
+    call_async,
+    find_attribute,
+    require_task,
+    snooze_during_deploy,
+)
+from .task import AnyTask, BaseTask, current_job, declared
+
+
+def find_task(topic: str, name: str) -> AnyTask | None:
+    found: Any = declared.get(topic, {}).get(name) or find_attribute(name)
+    # A token that may publish to one topic must not start the tasks of another.
+    return found if issubclass(type(found), BaseTask) and found._topic.name == topic else None
+
+
+def _check_moved(job: Job[Any], name: str) -> None:
+    """Explains how to move the calls of a task that now has another topic."""
+    topics = [each for each in list(declared) if find_task(each, name)]
+    if not topics:
+        return
+    command = ["rrmq", "dead", "redrive", job.topic, "--attribute", f"name={name}", "--to"]
+    text = (
+        f"{UNKNOWN_TASK_TEXT} {name!r} in {job.topic!r}, but has it in {' and '.join(map(repr, topics))}. "
+        "If the task has moved there, move its dead letters with: "
+        + shlex.join([*command, topics[0] if len(topics) == 1 else "TOPIC"])
+    )
+    # This worker cannot tell whether its own release is the old or the new one.
+    wait = f"waits for another worker, and becomes a dead letter when it is {UNKNOWN_TASK_SECONDS} s old"
+    snooze_during_deploy(job._delivery, UNKNOWN_TASK_SECONDS, f"Job {job.id} {wait}. {text}")
+    raise Reject(text)
+
+
+def _is_for_other_function(task: AnyTask, attributes: Mapping[str, str]) -> bool:
+    return bool(task._hidden_name) and attributes.get(FUNCTION_ATTRIBUTE) not in (None, task._hidden_name)
+
+
+def _to_dead_call(task: AnyTask, job: DeadJob) -> DeadCall:
+    args, kwargs = [], {}
+    # Invalid arguments may be why the call has failed.
+    with suppress(Exception):
+        body = parse_body(job.body)
+        args, kwargs = body["args"], body["kwargs"]
+        args, kwargs = load_arguments(task._declaration, body, job.attributes)
+    return DeadCall(**vars(job), args=tuple(args), kwargs=kwargs)
+
+
+class Runner:
+    def __init__(self, topic: str, loop: TaskLoop, options: WorkerOptions) -> None:
+        self._topic = topic
+        self._loop = loop
+        self.options = adapt_options(options, loop)
+        check_handler(self.handle, self.options, is_async=False)
+        self._on_dead = self.options.get("on_dead")
+        if any(each._rules.on_dead for each in declared.get(topic, {}).values()):
+            self.options["on_dead"] = self._handle_dead
+
+    def find(self, name: str) -> AnyTask | None:
+        return find_task(self._topic, name)
+
+    def handle(self, job: Job[Any]) -> object:
+        task = self._require_task(job)
+        try:
+            args, kwargs = load_arguments(task._declaration, parse_body(job.body), job.attributes)
+        except Exception as error:
+            raise Reject(f"The job is not a valid call of {job.name}.") from error
+        job._delivery.retry_on = task._rules.retry_on
+        if task._rules.timeout:
+            job._consumer.set_timeout(job._delivery, task._rules.timeout)
+        current_job.set(job)
+        value = task.func(*args, **kwargs)
+        if not inspect.isawaitable(value):
+            return value
+
+        async def finish(twin: AsyncJob[Any]) -> object:
+            current_job.set(twin)
+            return await value
+
+        return call_async(job, finish, self._loop.run)
+
+    def _require_task(self, job: Job[Any]) -> AnyTask:
+        if job.name is not None and not self.find(job.name):
+            _check_moved(job, job.name)
+        task = require_task(job, self.find, UNKNOWN_TASK_SECONDS, "a module that the worker loads")
+        if _is_for_other_function(task, job.attributes):
+            text = f"The call is for {job.attributes[FUNCTION_ATTRIBUTE]}, but this worker has"
+            raise Reject(f"{text} {task._hidden_name} under the name {job.name!r}. {NAMING_ADVICE}")
+        return task
+
+    def _handle_dead(self, job: DeadJob) -> object:
+        task, copy = self.find(job.name or ""), current_delivery.get()
+        # A call that has died because its task was unknown has already waited for a deploy.
+        if task is None and job.name and copy and UNKNOWN_TASK_TEXT not in job.reason:
+            warning = f"The dead letter {job.id} waits for a worker that knows the task {job.name!r}."
+            snooze_during_deploy(copy, UNKNOWN_TASK_SECONDS, warning)
+        if task and task._rules.on_dead and not _is_for_other_function(task, job.attributes):
+            outcome = call_hook(task._rules.on_dead, self._loop, _to_dead_call(task, job))
+            if isinstance(require_finished(outcome, "The hook on_dead"), BaseException):
+                return outcome
+        return self._on_dead(job) if self._on_dead else None
