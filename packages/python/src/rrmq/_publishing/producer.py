@@ -1,6 +1,7 @@
 """Publishes messages, waits for results and sends signals."""
 
 import math
+from collections.abc import Callable
 from functools import partial
 from time import monotonic
 from typing import Any, Generic
@@ -28,6 +29,8 @@ FINAL_STATES = ("completed", "dead")
 
 # The clients that have warned about a dropped result. A handler that returns a logger does so for every job.
 _warned_clients: WeakSet[Transport] = WeakSet()
+# For each call that a test has kept from the cluster, a function that returns its result.
+local_results: dict[str, Callable[[], object]] = {}
 
 
 class BaseTopic(Generic[Body, Result]):
@@ -81,6 +84,8 @@ class BaseTopic(Generic[Body, Result]):
             raise
 
     async def _wait_for(self, id: str, timeout: Duration | None) -> object:
+        if read_result := local_results.get(id):
+            return read_result()
         note_wait(self.name)
         try:
             if timeout is None:

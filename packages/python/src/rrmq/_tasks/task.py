@@ -6,7 +6,8 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import update_wrapper
-from typing import Any, Generic, ParamSpec, TypeAlias, TypeVar
+from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
+from weakref import WeakSet
 
 from typing_extensions import Self, Unpack
 
@@ -17,6 +18,8 @@ from .._common.json import Json
 from .._common.log import log
 from .._common.receipt import Receipt
 from .._consuming.job import ChildTask
+from .._consuming.options import WorkerOptions
+from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
 from .._platform.loop import await_on
@@ -34,7 +37,25 @@ R = TypeVar("R", covariant=True)
 
 # The tasks of this process, by the name of their topic and then by their own.
 declared: dict[str, dict[str, "BaseTask[..., Any]"]] = {}
+# This also has the tasks that a later declaration has replaced, which can still be enqueued.
+live_tasks: "WeakSet[AnyTask]" = WeakSet()
 current_job: ContextVar[Any] = ContextVar("current_job", default=None)
+
+
+class Interceptor(Protocol):
+    """Takes the place of the cluster in a test."""
+
+    def enqueue(self, task: "AnyTask", message: bytes) -> Receipt: ...
+
+    async def aenqueue(self, task: "AnyTask", message: bytes) -> Receipt: ...
+
+    def start(self, topic: BaseTopic[Any, Any], options: WorkerOptions) -> Worker: ...
+
+
+# The last item applies. It is no context variable, because a test client runs its application in other threads.
+interceptors: list[Interceptor | None] = [None]
+# These functions get each task that is declared during a test.
+declaration_listeners: list[Callable[["AnyTask"], None]] = []
 
 
 class TopicTaskOptions(TaskOptions, total=False):
@@ -95,6 +116,9 @@ class BaseTask(ChildTask[P], Generic[P, R]):
         ):
             raise ValueError(f"The task name {self.name!r} already belongs to {place}. {NAMING_ADVICE}")
         tasks[self.name] = self
+        live_tasks.add(self)
+        for listener in declaration_listeners:
+            listener(self)
 
     def _runs_like(self, other: "BaseTask[..., Any]") -> bool:
         return self._declaration.function is other._declaration.function and self._rules == other._rules
@@ -127,7 +151,10 @@ class BaseTask(ChildTask[P], Generic[P, R]):
     def job(self) -> Any:
         """The job of the running task. It is an `rrmq.Job`, or an `rrmq.AsyncJob` in an async task."""
         if (job := current_job.get()) is None:
-            raise RuntimeError(f"The task {self.name} has a job only while a worker runs it.")
+            raise RuntimeError(
+                f"The task {self.name} has a job only while a worker runs it. "
+                "In a test, enqueue it inside `with rrmq.testing.eager():`."
+            )
         return job
 
     def using(self, **options: Unpack[ChildOptions]) -> Self:
@@ -141,7 +168,10 @@ class BaseTask(ChildTask[P], Generic[P, R]):
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
         """Works like `Task.enqueue`, without blocking the event loop."""
-        return await await_on(self._publish(self._topic._transport, self._encode(args, kwargs)))
+        message = self._encode(args, kwargs)
+        if interceptor := interceptors[-1]:
+            return await interceptor.aenqueue(self, message)
+        return await await_on(self._publish(self._topic._transport, message))
 
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
         body, types = dump_arguments(self._declaration, args, kwargs)
@@ -157,7 +187,6 @@ class BaseTask(ChildTask[P], Generic[P, R]):
         return Message(body, name=self.name, **options)
 
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
-        self._check_not_replaced()
         check_arguments(self._declaration, args, kwargs)
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
@@ -173,6 +202,7 @@ class BaseTask(ChildTask[P], Generic[P, R]):
 
     async def _publish(self, sender: Transport, message: bytes) -> Receipt:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
+        self._check_not_replaced()
         topic: BaseTopic = BaseTopic(sender, sender, self._topic._codec)
         try:
             return (await topic._publish([message]))[0]
@@ -191,7 +221,10 @@ class Task(BaseTask[P, R]):
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
         """Publishes a call. Raises `TypeError` if the arguments do not fit or cannot be sent."""
-        return run_blocking(self._publish(self._topic._sender, self._encode(args, kwargs)))
+        message = self._encode(args, kwargs)
+        if interceptor := interceptors[-1]:
+            return interceptor.enqueue(self, message)
+        return run_blocking(self._publish(self._topic._sender, message))
 
 
 class AsyncTask(BaseTask[P, R]):

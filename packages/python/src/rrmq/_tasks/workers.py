@@ -18,7 +18,7 @@ from .loops import TaskLoop, find_running_loop
 from .runner import Runner, find_task
 from .running import outlast_outage
 from .schedules import Schedulable, TopicSchedules
-from .task import declared
+from .task import declared, interceptors
 
 
 def _prepare(topic: BaseTopic[Any, Any]) -> None:
@@ -33,6 +33,13 @@ def _prepare(topic: BaseTopic[Any, Any]) -> None:
         TopicSchedules(sender, topic.name, find_function).apply(tasks, None)
     finally:
         run_blocking(sender.network.close())
+
+
+def _start(topic: BaseTopic[Any, Any], options: WorkerOptions) -> Worker:
+    # The topic's schemas do not describe the calls of tasks.
+    plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
+    runner = Runner(topic.name, TaskLoop(find_running_loop()), options)
+    return Worker(plain, runner.handle, runner.options)
 
 
 def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
@@ -53,14 +60,12 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
     if unknown := set(names) - declared.keys():
         raise LookupError(f"No imported module declares a task in the topic {min(unknown)!r}.")
     handles = [[*declared[name].values()][-1]._topic for name in names]
-    for topic in handles:
-        outlast_outage(partial(_prepare, topic))
-    loop = TaskLoop(find_running_loop())
+    interceptor = interceptors[-1]
+    if interceptor is None:
+        for topic in handles:
+            outlast_outage(partial(_prepare, topic))
     workers = []
     for topic in handles:
-        # The topic's schemas do not describe the calls of tasks.
-        plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
-        runner = Runner(topic.name, loop, options)
-        workers.append(Worker(plain, runner.handle, runner.options))
+        workers.append(interceptor.start(topic, options) if interceptor else _start(topic, options))
         cast(Any, topic)._workers[workers[-1]] = os.getpid()
     return workers

@@ -12,9 +12,13 @@ from enum import Enum
 from types import FrameType
 from typing import Any
 
+from .._tasks.loops import TaskLoop, Work
+
 # The innermost function of a waiting thread or task starts with one of these names.
 _DURABLE_CALLS = "rrmq._steps.threaded."
+_LOOP_WAIT = "rrmq._tasks.loops._serve"
 _THREAD_WAITS = (
+    _LOOP_WAIT,
     _DURABLE_CALLS,
     "threading.wait",
     "threading._wait",
@@ -47,9 +51,13 @@ class Threads:
     def __init__(self) -> None:
         self._own = threading.get_ident()
         self._earlier = set(threading.enumerate())
+        # The asyncio tasks to which the thread has passed its work.
+        self.tasks: Tasks | None = None
 
     async def estimate(self) -> Activity:
         places = {id: _locate(frame) for id, frame in sys._current_frames().items()}
+        if places[self._own] == _LOOP_WAIT:
+            return await self.tasks.estimate() if self.tasks else Activity.WORKING
         is_in_call = places[self._own].startswith(_DURABLE_CALLS)
         # A handler that waits for other threads may be using a pool that existed before.
         others = {
@@ -63,11 +71,11 @@ class Threads:
 
 
 class Tasks:
-    """Create this object on the handler's loop, before the handler's task exists."""
+    """Create this object on the handler's loop, before the handler starts."""
 
-    def __init__(self) -> None:
+    def __init__(self, own: asyncio.Task[Any] | None = None) -> None:
         self._loop = asyncio.get_running_loop()
-        self._earlier = asyncio.all_tasks()
+        self._earlier = asyncio.all_tasks() - {own}
 
     async def estimate(self) -> Activity:
         estimated: Future[Activity] = Future()
@@ -80,6 +88,23 @@ class Tasks:
         if not all(map(_is_waiting, tasks)):
             return Activity.WORKING
         return Activity.NONE if len(tasks) == 1 else Activity.JOINING
+
+
+class WatchedLoop(TaskLoop):
+    """Lets the estimate follow a task from its thread to its event loop."""
+
+    _threads: Threads
+
+    def watch(self) -> Threads:
+        self._threads = Threads()
+        return self._threads
+
+    def run(self, work: Work) -> Any:
+        async def run_watched() -> object:
+            self._threads.tasks = Tasks(asyncio.current_task())
+            return await work()
+
+        return super().run(run_watched)
 
 
 def _is_waiting(task: asyncio.Task[Any]) -> bool:

@@ -23,6 +23,7 @@ from .._handlers.failures import describe
 from .._handlers.settlements import Settlement
 from .._messages.codec import _FIELDS, MessageOptions, TopicCodec
 from .._messages.delivery import JSON_TYPE, Delivery
+from ._activity import Threads
 from ._clock import Clock
 from ._outcome import Outcome, Published, Step
 from ._output import OutputStore
@@ -42,6 +43,9 @@ class Topic:
     handler: Handler
     is_async: bool
     options: WorkerOptions
+    max_failures: int = FAILURES_DEFAULT
+    # Creates the object that watches a synchronous handler.
+    watch: Callable[[], Threads] = Threads
 
 
 def _read_body(message: Json) -> Any:
@@ -54,7 +58,7 @@ def _read_delay_ms(message: Json) -> int:
     return int(message.get("delayMs", 0))
 
 
-def _to_published(message: Json) -> Published:
+def to_published(message: Json) -> Published:
     fields = {**message, **{f"backoff.{name}": each for name, each in message.get("backoff", {}).items()}}
     # A test's expectations do not depend on whether the application traces.
     if attributes := remove_trace_context(fields.pop("attributes", {})):
@@ -94,7 +98,7 @@ class StoredJob:
 
     @property
     def max_failures(self) -> int | None:
-        limit = self.message.get("maxFailures", FAILURES_DEFAULT)
+        limit = self.message.get("maxFailures", self.topic.max_failures)
         return None if limit == "unlimited" else int(limit)
 
     def make_ready(self) -> None:
@@ -244,8 +248,8 @@ class Cluster:
             progress=job.progress,
             emitted=job.output.describe(),
             output_truncated=job.output.is_truncated,
-            follow_ups=[_to_published(each) for each in job.ack.get("publish", ())],
-            children=[_to_published(each) for each in job.children],
+            follow_ups=[to_published(each) for each in job.ack.get("publish", ())],
+            children=[to_published(each) for each in job.children],
             _result=job.topic.codec.result.load(job.ack.get("result")) if is_completed else None,
         )
 

@@ -61,7 +61,14 @@ class _Writer(OutputWriter):
         return ["stored" if fits else "full"]
 
 
-class _Consumer(Consumer):
+class IdleConsumer(Consumer):
+    """Receives no job."""
+
+    async def _run(self) -> None:
+        await self._wait_until(lambda: self.is_stopping)
+
+
+class _Consumer(IdleConsumer):
     """Holds one job whose lease never ends, and sends no request."""
 
     def __init__(self, job: StoredJob, delivery: Delivery, api: "_Api") -> None:
@@ -94,9 +101,6 @@ class _Consumer(Consumer):
         if delivery.is_decided:
             raise RrmqError("The job's lease has ended.", "lease-lost")
         self._job.update(json.loads(fields))
-
-    async def _run(self) -> None:
-        await self._wait_until(lambda: self.is_stopping)
 
 
 class _Api(StepApi):
@@ -215,7 +219,7 @@ class Execution:
                 return call_next()
 
         middleware = (observe, *self._middleware)
-        with self._supervised(Threads()):
+        with self._supervised(self._job.topic.watch()):
             copy_for_threads().run(
                 sync_worker.handle, self._host, self._job.topic.handler, self._delivery, middleware
             )

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from time import monotonic
-from typing import Any, cast
+from typing import Any, TypedDict, cast
 
 from .._common.call_shapes import check_options
 from .._common.contract import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX
@@ -31,15 +31,9 @@ class Signal:
     dedup_id: str | None = None
 
 
-class RunOptions(WorkerOptions, MessageOptions, total=False):
-    """The options of the worker and of the message, and those that describe the job's surroundings."""
+class Surroundings(TypedDict, total=False):
+    """What happens around the job of a test."""
 
-    topic: str | BaseTopic[Any, Any]
-    """The topic's name, or your application's topic object with its schemas. The default is `"test"`."""
-    schema: object
-    """The type of the body, as in `client.topic`."""
-    result: object
-    """The type of the result, as in `client.topic`."""
     signals: Mapping[str, object] | Iterable[Signal]
     """Payloads by name, which arrive before the job starts, or a list of `Signal` objects."""
     children: Mapping[Any, object]
@@ -56,6 +50,17 @@ class RunOptions(WorkerOptions, MessageOptions, total=False):
 
     The test then fails if the resumed handler does not call a recorded step.
     """
+
+
+class RunOptions(WorkerOptions, MessageOptions, Surroundings, total=False):
+    """The options of the worker and of the message, and those that describe the job's surroundings."""
+
+    topic: str | BaseTopic[Any, Any]
+    """The topic's name, or your application's topic object with its schemas. The default is `"test"`."""
+    schema: object
+    """The type of the body, as in `client.topic`."""
+    result: object
+    """The type of the result, as in `client.topic`."""
 
 
 def _is_async(handler: Handler) -> bool:
@@ -88,20 +93,24 @@ def _list_signals(given: Mapping[str, object] | Iterable[Signal]) -> list[Signal
 def create_cluster(handler: Handler, body: object, options: RunOptions) -> Cluster:
     if not all(map(callable, handler.values() if isinstance(handler, Mapping) else [handler])):
         raise TypeError(f"The handler must be a function, but it is {handler!r}.")
+    check_options(options, RunOptions.__annotations__)
+    main = Topic(_create_codec(options), handler, _is_async(handler), _select(options, WorkerOptions))
+    check_handler(handler, main.options, is_async=main.is_async)
+    return fill_cluster(main, main.codec.encode(body, _select(options, MessageOptions)), options)
+
+
+def fill_cluster(main: Topic, message: bytes, options: Surroundings) -> Cluster:
     if not inspect.isbuiltin(time.monotonic) and monotonic is time.monotonic:
         raise RuntimeError(
             'The SDK needs a running clock for its timers. Pass ignore=["rrmq"] and real_asyncio=True to '
             "freeze_time()."
         )
-    check_options(options, RunOptions.__annotations__)
     for name in ("children", "dependencies"):
         if not isinstance(given := options.get(name, {}), Mapping):
             raise TypeError(f"{name} must be a dict, but it is {given!r}.")
-    main = Topic(_create_codec(options), handler, _is_async(handler), _select(options, WorkerOptions))
-    check_handler(handler, main.options, is_async=main.is_async)
     cluster = Cluster(
         main,
-        json.loads(main.codec.encode(body, _select(options, MessageOptions))),
+        json.loads(message),
         json.loads(encode_value(dict(options.get("dependencies", {})))),
         resumes=options.get("resume", False),
     )

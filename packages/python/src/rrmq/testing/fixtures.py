@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from ._redirect import redirect_tasks
 from ._server import temporary_server
 
-__all__ = ["rrmq_url"]
+__all__ = ["rrmq_tasks", "rrmq_url"]
 
 
 @pytest.fixture
@@ -16,3 +17,10 @@ def rrmq_url() -> Iterator[str]:
     """Starts an empty RRMQ server for one test, and returns its URL."""
     with temporary_server() as url:
         yield url
+
+
+@pytest.fixture
+def rrmq_tasks(rrmq_url: str) -> Iterator[str]:
+    """Works like `rrmq_url`, and makes the clients of all declared tasks use that server."""
+    with redirect_tasks(rrmq_url):
+        yield rrmq_url

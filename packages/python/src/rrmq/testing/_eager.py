@@ -1,0 +1,152 @@
+"""Runs each enqueued call at once, with the handler of a real worker."""
+
+import asyncio
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from typing_extensions import Unpack
+
+from .._common.call_shapes import check_options
+from .._common.receipt import Receipt
+from .._consuming.context import copy_for_threads
+from .._consuming.options import WorkerOptions
+from .._consuming.sync_worker import Worker
+from .._errors import JobFailed
+from .._messages.codec import TopicCodec
+from .._messages.delivery import current_delivery
+from .._publishing.producer import BaseTopic
+from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
+from .._tasks.runner import Runner
+from .._tasks.task import AnyTask, declared
+from ._activity import WatchedLoop
+from ._capture import Recorder, TaskCall
+from ._cluster import Topic
+from ._running import run_cluster
+from ._setup import Surroundings, fill_cluster
+
+# Each nested call takes about 15 frames, and Python allows 1,000.
+DEPTH_MAX = 32
+
+
+class EndlessCalls(BaseException):
+    """Ends the test as `pytest.fail` does, so that the enclosing tasks do not retry or continue."""
+
+
+class EagerOptions(WorkerOptions, Surroundings, total=False):
+    """The options of the worker, and those that describe the surroundings of each call."""
+
+
+@dataclass(frozen=True)
+class _Chain:
+    """What a call inherits from the task that has enqueued it."""
+
+    depth: int = 0
+    # The loops that await a call, and those whose threads are blocked in one.
+    awaiting: tuple[Loop, ...] = ()
+    blocked: tuple[Loop, ...] = ()
+    # As in a cluster, a failed call does not fail the task that has enqueued it.
+    errors: list[BaseException] = field(default_factory=list)
+
+
+_current_chain: ContextVar[_Chain] = ContextVar("current_chain")
+
+
+class _Runner(Runner):
+    """Prefers the enqueued task to a later declaration, which belongs to another application object."""
+
+    def __init__(self, topic: str, loop: TaskLoop, options: WorkerOptions, task: AnyTask) -> None:
+        super().__init__(topic, loop, options)
+        self._task = task
+
+    def find(self, name: str) -> AnyTask | None:
+        is_own = (self._topic, name) == (self._task._topic.name, self._task.name)
+        return self._task if is_own else super().find(name)
+
+
+class _Eager(Recorder):
+    def __init__(self, options: EagerOptions, *, propagates: bool) -> None:
+        super().__init__()
+        self._options = options
+        self._propagates = propagates
+        # The loop and the options with which the application has started each topic.
+        self._started: dict[str, tuple[Loop | None, WorkerOptions]] = {}
+
+    def start(self, topic: BaseTopic[Any, Any], options: WorkerOptions) -> Worker:
+        self._started[topic.name] = (find_running_loop(), options)
+        return super().start(topic, options)
+
+    def enqueue(self, task: AnyTask, message: bytes) -> Receipt:
+        __tracebackhide__ = True
+        chain = _current_chain.get(_Chain())
+        if loop := find_running_loop():
+            chain = replace(chain, blocked=(*chain.blocked, loop))
+        return copy_for_threads().run(self._run, task, message, self._record(task, message), chain)
+
+    async def aenqueue(self, task: AnyTask, message: bytes) -> Receipt:
+        __tracebackhide__ = True
+        loop, call = asyncio.get_running_loop(), self._record(task, message)
+        chain = _current_chain.get(_Chain())
+        chain = replace(chain, awaiting=(*chain.awaiting, loop))
+        # Nested calls could exhaust the loop's own executor.
+        thread = ThreadPoolExecutor(1)
+        running = thread.submit(copy_for_threads().run, lambda: self._run(task, message, call, chain))
+        thread.shutdown(wait=False)
+        return await asyncio.wrap_future(running)
+
+    def _run(self, task: AnyTask, message: bytes, call: TaskCall, chain: _Chain) -> Receipt:
+        __tracebackhide__ = True
+        _current_chain.set(replace(chain, depth=chain.depth + 1))
+        current_delivery.set(None)
+        try:
+            self._run_job(task, message, call, chain)
+        except Exception as error:
+            chain.errors.append(error)
+        if chain.errors and chain.depth == 0:
+            raise chain.errors[0]
+        return Receipt(call.id, duplicate=False)
+
+    def _run_job(self, task: AnyTask, message: bytes, call: TaskCall, chain: _Chain) -> None:
+        __tracebackhide__ = True
+        if chain.depth == DEPTH_MAX:
+            raise EndlessCalls(
+                f"Tasks have enqueued each other {DEPTH_MAX} levels deep, most recently {task.name}. "
+                "To test a task that enqueues itself, call it directly inside capture()."
+            )
+        topics = {name: self._create_topic(name, task, chain) for name in {*declared, call.topic}}
+        cluster = fill_cluster(topics[call.topic], message, self._options)
+        cluster.topics = topics | cluster.topics
+        cluster.root.id = call.id
+        call.outcome = outcome = run_cluster(cluster)
+        if outcome.state == "dead" and self._propagates:
+            chain.errors.append(outcome.error or JobFailed(call.topic, call.id, outcome.reason or ""))
+
+    def _create_topic(self, name: str, task: AnyTask, chain: _Chain) -> Topic:
+        own, started = self._started.get(name, (None, {}))
+        free = (each for each in (own, *chain.awaiting) if each and each not in chain.blocked)
+        running = next((each for each in free if each.is_running()), None)
+        loop = WatchedLoop(running or get_shared_loop(len(chain.blocked)))
+        given: Any = {
+            key: each for key, each in self._options.items() if key in WorkerOptions.__annotations__
+        }
+        runner = _Runner(name, loop, started | given, task)
+        return Topic(TopicCodec(name), runner.handle, False, runner.options, max_failures=1, watch=loop.watch)
+
+
+@contextmanager
+def eager(*, propagate: bool = True, **options: Unpack[EagerOptions]) -> Iterator[list[TaskCall]]:
+    """Makes `enqueue` run its task to the end, as `run_handler` would. Yields a list of the calls.
+
+    It applies to all threads. If a call becomes a dead letter, the outermost `enqueue` raises the task's
+    exception, unless `propagate` is false. `topic.wait_for` works with the receipts inside the block.
+
+    `start_tasks` returns idle workers, whose options and event loop apply to the calls. Without that loop, an
+    async task runs on the loop that awaits the call, or else on a background loop. A regular task runs in the
+    caller's thread, unless the call is awaited.
+    """
+    check_options(options, EagerOptions.__annotations__)
+    with _Eager(options, propagates=propagate).intercepting() as calls:
+        yield calls
