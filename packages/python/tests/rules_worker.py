@@ -56,6 +56,24 @@ def make_cycle() -> object:
     return cycle
 
 
+def break_tracing(method: str) -> None:
+    from opentelemetry import propagate, trace
+    from opentelemetry.sdk.trace import SpanProcessor, TracerProvider
+
+    first = threading.Lock()
+
+    def fail(*_: object, **__: object) -> None:
+        if first.acquire(blocking=False):
+            report(worker=0, effect=method)
+        raise RuntimeError("Tracing is broken.")
+
+    provider, processor = TracerProvider(), SpanProcessor()
+    for each in (processor, propagate.get_global_textmap()):
+        setattr(each, {"onStart": "on_start", "onEnd": "on_end"}.get(method, method), fail)
+    provider.add_span_processor(processor)
+    trace.set_tracer_provider(provider)
+
+
 VALUES: dict[str, Callable[[], object]] = {
     "a generator": lambda: (each for each in "a"),
     "an async generator": generate_async,
@@ -219,6 +237,8 @@ class Scope(Generic[JobType]):
         match op:
             case {"throw": spec}:
                 raise create_error(spec, self.caught)
+            case {"breakTracing": method}:
+                break_tracing(method)
             case {"crash": _}:
                 os._exit(9)
             case {"progress": value}:

@@ -15,6 +15,7 @@ import type {
   TextMapPropagator,
   TextMapSetter,
 } from '@opentelemetry/api';
+import { emitWarning } from '../platform/runtime.ts';
 import { RrmqError, reasonOf } from './error.ts';
 
 /** A span and a tracer that accept numbers, because the API's enums cannot be used without importing the package. */
@@ -61,6 +62,19 @@ export function untraced<Result>(work: () => Result): Result {
   return context === undefined ? work() : context.with(ROOT.setValue(SUPPRESS_KEY, true), work);
 }
 
+let hasWarned = false;
+
+/** Calls the application's tracer or propagator, whose errors must not fail or repeat a job. */
+function guard<Result>(work: () => Result): Result | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (!hasWarned) emitWarning('Tracing threw an error.', 'RRMQ_CALLBACK_FAILED', reasonOf(error));
+    hasWarned = true;
+    return undefined;
+  }
+}
+
 type Carrier = Record<string, string>;
 
 const GETTER: TextMapGetter<Readonly<Carrier>> = {
@@ -88,7 +102,7 @@ interface TracedMessage {
 
 /** Returns the context in which a message was published. */
 const creationContext = ({ attributes }: TracedMessage): Context =>
-  registry().propagation?.extract(ROOT, attributes, GETTER) ?? ROOT;
+  guard(() => registry().propagation?.extract(ROOT, attributes, GETTER)) ?? ROOT;
 
 function linksTo(context: Context, { id }: TracedMessage): Link[] {
   const span = context.getValue(SPAN_KEY) as Span | undefined;
@@ -180,20 +194,22 @@ export class MessagingSpan {
       'messaging.destination.name': subject,
       ...options.attributes,
     };
-    this.#span = registry()
-      .trace?.getTracer('@rrmq/client')
-      .startSpan(
-        `${operation} ${subject}`,
-        { ...options, kind: KINDS[operation], attributes },
-        parent,
-      );
+    this.#span = guard(() =>
+      registry()
+        .trace?.getTracer('@rrmq/client')
+        .startSpan(
+          `${operation} ${subject}`,
+          { ...options, kind: KINDS[operation], attributes },
+          parent,
+        ),
+    );
     this.#context = parent.setValue(SPAN_KEY, this.#span);
   }
 
   /** Returns the message attributes that propagate this span's context, such as `traceparent`. */
   carrier(): Carrier {
     const carrier: Carrier = {};
-    registry().propagation?.inject(this.#context, carrier, SETTER);
+    guard(() => registry().propagation?.inject(this.#context, carrier, SETTER));
     return carrier;
   }
 
@@ -207,8 +223,10 @@ export class MessagingSpan {
   end(messageId?: string): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    if (messageId !== undefined) this.#span?.setAttribute('messaging.message.id', messageId);
-    this.#span?.end();
+    guard(() => {
+      if (messageId !== undefined) this.#span?.setAttribute('messaging.message.id', messageId);
+      this.#span?.end();
+    });
   }
 
   /** Ends the span with an error, unless it has already ended. Never throws. */
@@ -221,7 +239,7 @@ export class MessagingSpan {
       this.#span?.setStatus({ code: STATUS_ERROR, message: reasonOf(error) });
     } catch {
       // A handler can throw anything, including a value that cannot be converted to a string.
-      this.#span?.setStatus({ code: STATUS_ERROR });
+      guard(() => this.#span?.setStatus({ code: STATUS_ERROR }));
     }
     this.end();
   }

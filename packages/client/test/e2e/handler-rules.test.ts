@@ -54,6 +54,7 @@ const RULES = {
     '`onCompleted` follows a confirmed ack, and `onDead` runs at least once for each dead letter.',
   'hook-errors':
     'An error in `onCompleted` changes nothing, and an `onDead` that throws is retried.',
+  instrumentation: 'An error in tracing affects no job, step, publish or worker.',
   crashes: 'With `maxCrashes`, a crash does not count as a failure.',
   unique: "A job with `dedupUntil: 'started'` runs after the latest request, with the latest body.",
   updates: '`job.update` changes the job for later attempts only.',
@@ -99,6 +100,7 @@ describe('the table of scenarios', () => {
       'isolation',
       'leases',
       'hook-errors',
+      'instrumentation',
       'crashes',
       'unique',
       'held-keys',

@@ -97,6 +97,8 @@ type OrdinaryCode =
   | { readonly untilAborted: true }
   /** Ends the worker's process, which the test restarts. */
   | { readonly crash: true }
+  /** Registers OpenTelemetry for the whole process, with one method that always throws. Its first call is an effect. */
+  | { readonly breakTracing: 'extract' | 'inject' | 'onStart' | 'onEnd' }
   | { readonly progress: unknown }
   /** Emits a string, or the value of a program. */
   | { readonly emit: string | Program }

@@ -49,6 +49,22 @@ async function* generateAsync(): AsyncGenerator<string> {
 
 const work = (): Promise<string> => sleep(1, 'ran');
 
+async function breakTracing(method: string): Promise<void> {
+  const { NodeTracerProvider, NoopSpanProcessor } = await import('@opentelemetry/sdk-trace-node');
+  let hasThrown = false;
+  const broken = {
+    [method]: (): never => {
+      if (!hasThrown) report({ worker: 0, effect: method });
+      hasThrown = true;
+      throw new Error('Tracing is broken.');
+    },
+  };
+  const spanProcessors = [Object.assign(new NoopSpanProcessor(), broken)];
+  new NodeTracerProvider({ spanProcessors }).register({
+    propagator: { inject: () => {}, extract: (context) => context, fields: () => [], ...broken },
+  });
+}
+
 const VALUES: Record<string, () => unknown> = {
   'a generator': generate,
   'an async generator': generateAsync,
@@ -342,6 +358,7 @@ function run(op: Program, scope: Scope): unknown {
     const { signal } = scope.step ?? job();
     return signal.aborted || once(signal, 'abort');
   }
+  if ('breakTracing' in op) return breakTracing(op.breakTracing);
   if ('crash' in op) return process.exit(9);
   if ('progress' in op) return job().progress(op.progress);
   if ('emit' in op)
