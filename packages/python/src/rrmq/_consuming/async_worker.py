@@ -113,6 +113,7 @@ class AsyncJob(BaseJob[Body]):
     @overload
     async def call(
         self,
+        /,
         name: str,
         topic: str | BaseTopic[T, Result],
         body: T | Message[T] = NO_BODY,

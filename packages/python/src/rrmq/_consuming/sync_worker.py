@@ -122,6 +122,7 @@ class Job(BaseJob[Body]):
     @overload
     def call(
         self,
+        /,
         name: str,
         topic: str | BaseTopic[T, Result],
         body: T | Message[T] = NO_BODY,

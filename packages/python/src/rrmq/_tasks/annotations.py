@@ -6,10 +6,10 @@ import sys
 from collections import ChainMap, defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
-from typing import Annotated, Any, ForwardRef, Literal, TypeVar
+from typing import Annotated, Any, ForwardRef, Literal, TypeVar, get_args, get_origin
 
 import typing_extensions
-from typing_extensions import get_args, get_origin, is_typeddict
+from typing_extensions import is_typeddict
 
 from .._common.call_shapes import read_signature
 
@@ -47,7 +47,8 @@ def _walk(hint: Any, names: Mapping[str, Any], seen: list[object]) -> Iterator[t
     if isinstance(hint, str):
         parts = [_evaluate(hint, names)]
     elif isinstance(hint, ForwardRef):
-        parts = [hint.__forward_arg__]
+        # Python 3.14 replaces the known part of `Plan | Missing` with a placeholder.
+        parts = [hint.__forward_arg__, *(getattr(hint, "__extra_names__", None) or {}).values()]
     elif origin is Annotated:
         parts = parts[:1]
     elif origin in (Literal, typing_extensions.Literal):

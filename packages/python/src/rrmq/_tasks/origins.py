@@ -1,12 +1,15 @@
 """Tells two tasks that share a name from one task that is declared again, as by a reload or a factory."""
 
+import dataclasses
 import inspect
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from enum import Enum
+from functools import partial
+from itertools import islice
 from pathlib import Path
-from types import FrameType, FunctionType, NoneType
+from types import BuiltinFunctionType, FrameType, FunctionType, MethodType, NoneType
 from typing import Any, NamedTuple
 
 # Names the function under a decorator that lacks `functools.wraps`.
@@ -14,6 +17,9 @@ FUNCTION_ATTRIBUTE = "rrmq-function"
 NAMING_ADVICE = (
     'Give each task its own name, as in @topic.task(name="welcome"), and use functools.wraps in decorators.'
 )
+# A closure can hold large or circular data, so only its start is compared.
+COMPARED_DEPTH_MAX = 3
+COMPARED_ITEMS_MAX = 32
 
 
 def _to_module_name(module: str) -> str:
@@ -60,7 +66,7 @@ def _list_captured(function: object) -> list[object]:
     """Returns a function with the values of its closure and its defaults, and so on for any functions."""
     found, seen = [function], set()
     for each in found:
-        if isinstance(each, FunctionType) and each not in seen:
+        if type(each) is FunctionType and each not in seen:
             seen.add(each)
             found += [*(each.__defaults__ or ()), *(each.__kwdefaults__ or {}).values()]
             for cell in each.__closure__ or ():
@@ -78,13 +84,22 @@ def _is_being_decorated(function: FunctionType) -> bool:
     return name.isidentifier() and (bound is None or hasattr(type(bound), "aenqueue"))
 
 
-def _summarize(value: object) -> object:
-    """Returns a comparable form of a constant or of code, and only the type of any other object."""
-    if isinstance(value, str | bytes | int | float | NoneType | Enum | type):
+def _summarize(value: Any, depth: int = 0) -> object:
+    """Returns a comparable form of data or of code, and only the type of any other object."""
+    # `isinstance` would evaluate a lazy object.
+    kind = type(value)
+    if issubclass(kind, str | bytes | int | float | NoneType | Enum | type):
         return repr(value)
-    if inspect.isroutine(value):
+    if kind in (FunctionType, MethodType, BuiltinFunctionType):
         return getattr(value, "__code__", None) or getattr(value, "__qualname__", None)
-    return list(map(_summarize, value)) if isinstance(value, tuple) else type(value).__qualname__
+    if kind is partial:
+        items: Iterable[object] = (value.func, value.args, value.keywords)
+    elif kind in (tuple, list, dict):
+        items = value.items() if kind is dict else value
+    else:
+        items = getattr(value, "__dict__", {}).values() if dataclasses.is_dataclass(kind) else ()
+    compared = list(islice(items, COMPARED_ITEMS_MAX if depth < COMPARED_DEPTH_MAX else 0))
+    return [kind.__qualname__, *(_summarize(each, depth + 1) for each in compared)]
 
 
 class Origin:
@@ -92,12 +107,13 @@ class Origin:
 
     def __init__(self, function: Callable[..., Any]) -> None:
         inner, caller = inspect.unwrap(function), _find_caller()
-        functions = [each for each in _list_captured(inner) if isinstance(each, FunctionType)]
+        functions = [each for each in _list_captured(inner) if type(each) is FunctionType]
         is_local = "<locals>" in function.__qualname__
         hidden = [each for each in functions[1:] if is_local and _is_being_decorated(each)]
         self.hidden_name = hidden[-1].__name__ if hidden else ""
         self._path = to_path(function)
         self._captured = _list_captured(function)
+        self._summaries = list(map(_summarize, self._captured))
         self._places = [
             _to_place(each.__globals__, each.__code__.co_filename, each.__code__.co_firstlineno)
             for each in (*hidden[-1:], *functions[:1])
@@ -116,8 +132,9 @@ class Origin:
         return not all(map(_Place.is_same_load, self._places, earlier._places))
 
     def has_same_constants(self, other: "Origin") -> bool:
-        return list(map(_summarize, self._captured)) == list(map(_summarize, other._captured))
+        rows = zip(self._captured, other._captured, self._summaries, other._summaries, strict=False)
+        return all(ours is theirs or left == right for ours, theirs, left, right in rows)
 
     def has_same_objects(self, other: "Origin") -> bool:
         pairs = zip(self._captured, other._captured, strict=False)
-        return all(ours is theirs or isinstance(ours, FunctionType) for ours, theirs in pairs)
+        return all(ours is theirs or type(ours) is FunctionType for ours, theirs in pairs)

@@ -167,8 +167,8 @@ class TopicSchedules:
             problem = f"this worker has no task {task!r}"
         else:
             return
-        text = "The schedule %r still runs, although %s. If no other release needs it, run: rrmq schedule delete %s"
-        log.warning(text, name, problem, shlex.quote(name))
+        text = "The schedule %r still runs, although %s. If no other release needs it, run: %s"
+        log.warning(text, name, problem, f"rrmq schedule delete {shlex.quote(name)}")
 
 
 def _get_attributes(schedule: Json) -> Json:

@@ -52,7 +52,7 @@ class Interceptor(Protocol):
     def start(self, topic: BaseTopic[Any, Any], options: WorkerOptions) -> Worker: ...
 
 
-# The last item applies. It is no context variable, because a test client runs its application in other threads.
+# The last item applies. The list is global, because a test client runs the views in other threads.
 interceptors: list[Interceptor | None] = [None]
 # These functions get each task that is declared during a test.
 declaration_listeners: list[Callable[["AnyTask"], None]] = []
@@ -65,7 +65,7 @@ class TopicTaskOptions(TaskOptions, total=False):
     """The name of the task's jobs. The default is the function's path, such as "app.tasks.send_receipt"."""
     priority: int | None
     timeout: Duration | None
-    """Replaces the worker's `job_timeout`. An async task is canceled, and others must check `job.cancelled`."""
+    """Replaces the worker's `job_timeout`. It cancels an async task. Others must check `job.cancelled`."""
     retry_on: type[BaseException] | Sequence[type[BaseException]] | None
     """The only exceptions to retry, besides `RetryLater`. With it, the default of `max_failures` is 4.
 
@@ -128,7 +128,7 @@ class BaseTask(ChildTask[P], Generic[P, R]):
         latest = declared.get(self._topic.name, {}).get(self.name, self)
         if self._runs_like(latest) or latest._origin.is_reload_of(self._origin):
             return
-        text = f"The task {self.name} was declared again with other values, which a worker would use for this call."
+        text = f"The task {self.name} was declared again with other values, which a worker would use."
         if not latest._origin.has_same_constants(self._origin):
             raise ValueError(f"{text} {NAMING_ADVICE}")
         # Each call of `create_app` captures new objects, which are usually equivalent.
