@@ -139,7 +139,7 @@ const isListening = async (url: string): Promise<boolean> =>
   });
 
   it('give each test its own server, with the fixture of the testing guide', () => {
-    const [conftest = '', example = ''] = listBlocks(read('docs/guides/python-testing.md'), 'py');
+    const [conftest = '', ...examples] = listBlocks(read('docs/guides/python-testing.md'), 'py');
     const isolation = `
 import pytest, socket
 
@@ -157,8 +157,8 @@ def test_has_stopped():
 `;
     mkdirSync(folder.file('project'));
     writeFileSync(folder.file('project/conftest.py'), conftest);
-    writeFileSync(folder.file('project/test_example.py'), example + isolation);
-    expect(run('pytest -W error project').output).toContain(' 4 passed in ');
+    writeFileSync(folder.file('project/test_example.py'), examples.join('\n') + isolation);
+    expect(run('pytest -W error project').output).toContain(' 5 passed in ');
   });
 
   it('stop a temporary server when its test run is killed', async () => {

@@ -1,6 +1,7 @@
 import shutil
 import socket
 import subprocess
+import uuid
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 
@@ -8,6 +9,7 @@ import pytest
 from cluster import Cluster, find_free_ports, until
 
 import rrmq
+from rrmq._tasks.task import declared
 
 
 @pytest.fixture(scope="session")
@@ -70,3 +72,23 @@ def target(cluster: Cluster, client: rrmq.Client) -> rrmq.Topic:
 async def async_topic(cluster: Cluster, topic: rrmq.Topic) -> AsyncIterator[rrmq.AsyncTopic]:
     async with rrmq.connect_async(cluster.urls) as client:
         yield client.topic(topic.name)
+
+
+@pytest.fixture
+def jobs(client: rrmq.Client) -> Iterator[rrmq.Topic]:
+    """A topic that does not exist yet."""
+    yield client.topic(uuid.uuid4().hex)
+    for name in declared:
+        for each in client.schedules.list(name):
+            client.schedules.delete(each.name)
+    declared.clear()
+
+
+@pytest.fixture
+def offline() -> Iterator[rrmq.Topic]:
+    """A topic for tasks whose client cannot connect, because nothing listens on its reserved port."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        with rrmq.connect(f"http://127.0.0.1:{reserved.getsockname()[1]}", timeout=0.1) as client:
+            yield client.topic(uuid.uuid4().hex)
+    declared.clear()

@@ -29,7 +29,8 @@ from postgres import start_postgres
 import rrmq
 from rrmq._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from rrmq.django import get_client, publish_on_commit
-from rrmq.django.tasks import Backend, durable, enqueue_on_commit, options, periodic
+from rrmq.django._commit import _warn_once
+from rrmq.django.tasks import Backend, durable, enqueue_on_commit, enqueue_on_commit_of, options, periodic
 from rrmq.django.tasks._registry import import_tasks
 
 HOSTS = Path(__file__).parent / "hosts"
@@ -492,6 +493,43 @@ def test_a_call_waits_for_every_open_transaction(app: App, how: str, rolled_back
     if result and rolled_back:
         with pytest.raises(TaskResultDoesNotExist):
             result.refresh()
+
+
+@pytest.mark.parametrize("how", ["enqueue", "function", "call"])
+@pytest.mark.parametrize("rolled_back", ["orders", "audit"])
+def test_a_call_waits_only_for_a_named_database(app: App, how: str, rolled_back: str) -> None:
+    app.configure(ENQUEUE_ON_COMMIT=how == "enqueue", DATABASE="audit" if how == "call" else "orders")
+    with transaction.atomic("audit"), transaction.atomic("orders"):
+        if how == "enqueue":
+            app.tasks.echo.enqueue(database=1)
+        elif how == "function":
+            enqueue_on_commit(app.tasks.echo, database=1)
+        else:
+            enqueue_on_commit_of("orders", app.tasks.echo, database=1)
+        transaction.set_rollback(True, rolled_back)
+    assert app.backend.get_topic().count() == (rolled_back == "audit")
+
+
+def test_an_unknown_database_is_refused(app: App) -> None:
+    app.configure(ENQUEUE_ON_COMMIT=True, DATABASE="order")
+    assert "alias of a database" in app.backend.check()[0].msg
+    with pytest.raises(ValueError, match="alias of a database"):
+        app.tasks.echo.enqueue()
+
+
+def test_several_transactions_and_a_manual_one_cause_a_warning(
+    app: App, caplog: pytest.LogCaptureFixture
+) -> None:
+    _warn_once.cache_clear()
+    app.configure(ENQUEUE_ON_COMMIT=True)
+    with transaction.atomic("audit"), transaction.atomic("orders"):
+        app.tasks.echo.enqueue()
+        app.tasks.echo.enqueue()
+    transaction.set_autocommit(False, "orders")
+    app.stack.callback(transaction.set_autocommit, True, "orders")
+    app.tasks.echo.enqueue()
+    several, manual = caplog.messages
+    assert "option DATABASE" in several and "autocommit is off" in manual
 
 
 def test_a_plain_message_waits_only_for_the_default_database(app: App) -> None:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
+from postgres import start_postgres
 
 import rrmq
 
@@ -39,12 +40,11 @@ def crash():
 """
 
 USE_GUIDE = """
-from fastapi.testclient import TestClient
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
-from app import api, orders, tasks, web
+from app import orders, tasks, web
 
-assert TestClient(api.api).post("/orders/42/receipt").status_code == 200
+tasks.send_receipt.enqueue(42)
 with Session(create_engine("sqlite://")) as session:
     with session.begin():
         session.execute(text("CREATE TABLE orders (id INTEGER PRIMARY KEY)"))
@@ -52,6 +52,19 @@ with Session(create_engine("sqlite://")) as session:
 [schedule] = tasks.client.schedules.list(tasks.emails)
 tasks.client.schedules.run(schedule.name)
 tasks.client.schedules.delete(schedule.name)
+"""
+
+TEST_WITH_CLUSTER = """
+from shop.api import orders
+import rrmq
+
+def test_ships_in_a_real_worker():
+    with TestClient(api) as http, rrmq.connect({url!r}) as client:
+        order_id, topic = http.post("/orders").json(), client.topic(orders.name)
+        ids = [job.id for state in ("ready", "leased", "completed") for job in topic.peek(state)]
+        topic.wait_for(ids[0], timeout=60)
+        assert http.get(f"/orders/{{order_id}}").json() == "shipped"
+        assert [job.failures for job in topic.peek("completed")] == [0]
 """
 
 
@@ -98,14 +111,38 @@ def project(cluster: Cluster, topic: rrmq.Topic, tmp_path: Path) -> Project:
     return Project(cluster, topic, tmp_path)
 
 
-def test_the_guide_works_with_fastapi_flask_and_sqlalchemy(project: Project) -> None:
+def write_guide(project: Project) -> str:
     guide = (ROOT / "docs/guides/python-tasks.md").read_text()
     files: dict[str, str] = {}
-    for name, code in re.findall(r"`(app/\w+\.py)`:\n\n```python\n(.*?)```", guide, re.S):
+    for name, code in re.findall(r"`(\w+/\w+\.py)`[^\n]*:\n\n```python\n(.*?)```", guide, re.S):
         files[name] = files.get(name, "") + code.replace("http://127.0.0.1:7001", project.url)
-    assert guide.count("```python") == 5 and len(files) == 4
+    assert guide.count("```python") == 6 and len(files) == 5
     for name, code in files.items():
-        project.write(name, code.replace('"emails"', repr(project.topic.name)))
+        project.write(name, re.sub('"(emails|orders)"', repr(project.topic.name), code))
+    return guide
+
+
+def test_the_fastapi_example_shares_its_engine_and_passes_its_tests(project: Project) -> None:
+    write_guide(project)
+    tests = (project.folder / "shop/test_api.py").read_text()
+    project.write(
+        "shop/test_cluster.py", tests.partition("def test")[0] + TEST_WITH_CLUSTER.format(url=project.url)
+    )
+    with start_postgres() as postgres:
+        env = {
+            **project.env,
+            "DATABASE_URL": f"postgresql+asyncpg://postgres@/postgres?host={postgres.folder}",
+        }
+        # The example's lifespan closes its client, so the test that needs a cluster comes first.
+        command = [sys.executable, "-m", "pytest", "shop/test_cluster.py", "shop/test_api.py"]
+        done = subprocess.run(
+            command, cwd=project.folder, env=env, capture_output=True, text=True, timeout=2 * TIMEOUT
+        )
+    assert "3 passed" in done.stdout, done.stdout + done.stderr
+
+
+def test_the_guide_works_with_flask_and_sqlalchemy(project: Project) -> None:
+    guide = write_guide(project)
 
     def run(code: str) -> None:
         subprocess.run([sys.executable, "-c", code], cwd=project.folder, env=project.env, check=True)
@@ -114,6 +151,7 @@ def test_the_guide_works_with_fastapi_flask_and_sqlalchemy(project: Project) -> 
     with project.working(flask):
         run("from app.web import send_welcome; send_welcome.enqueue('Ada')")
         project.wait_for_line("Welcome to shop, Ada")
+        project.wait_for_line("Created the schedule")
     with project.working(plain):
         project.wait_for_line("with concurrency 4")
         run(USE_GUIDE)

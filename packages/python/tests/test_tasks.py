@@ -1,26 +1,20 @@
 """The tasks of `topic.task`, and their schedules."""
 
 import asyncio
-import uuid
-from collections.abc import Callable, Iterator
+import pickle
+import shlex
+import subprocess
+from collections.abc import Callable
 from datetime import date
 from typing import Any
 
 import pytest
-from cluster import TIMEOUT, Cluster, until
+from cluster import ROOT, TIMEOUT, Cluster, until
+from starlette.background import BackgroundTask
 
 import rrmq
 from rrmq._tasks.task import declared
-
-
-@pytest.fixture
-def jobs(client: rrmq.Client) -> Iterator[rrmq.Topic]:
-    """A topic that does not exist yet."""
-    yield client.topic(uuid.uuid4().hex)
-    for name in declared:
-        for each in client.schedules.list(name):
-            client.schedules.delete(each.name)
-    declared.clear()
+from rrmq.testing import eager
 
 
 def finish(topic: rrmq.Topic, receipt: rrmq.Receipt) -> Any:
@@ -69,6 +63,10 @@ def second(order: int) -> None: ...
     [
         (lambda jobs: jobs.task("welcome"), "Expected a function"),
         (lambda jobs: jobs.task(max_retries=3)(first), "Use max_failures"),
+        (lambda jobs: jobs.task(autoretry_for=())(first), "Use retry_on"),
+        (lambda jobs: jobs.task(retry_on=["OSError"])(first), "exception classes"),
+        (lambda jobs: jobs.task(timeout=0)(first), "more than 0"),
+        (lambda jobs: jobs.task(on_dead="alert")(first), "must be a function"),
         (lambda jobs: jobs.task(key="{id}")(second), "not a parameter"),
         (lambda jobs: [jobs.task(name="a")(each) for each in (first, second)], "already belongs"),
         (lambda jobs: rrmq.periodic(cron="* * * * *", every=1), "either cron or every"),
@@ -119,7 +117,7 @@ async def test_async_tasks_share_a_loop_and_have_steps(jobs: rrmq.Topic, cluster
         receipts = [await double.enqueue(1), await double.aenqueue(2), await negate.aenqueue(3)]
         [worker] = rrmq.start_tasks(concurrency=2)
         assert [await topic.wait_for(each.id, timeout=TIMEOUT) for each in receipts] == [2, 4, -3]
-        assert len(loops) == 1
+        assert loops == {asyncio.get_running_loop()}
         worker.stop()
 
 
@@ -208,3 +206,151 @@ def test_a_worker_that_may_not_store_schedules_still_runs_tasks(
         rrmq.start_tasks()
         assert finish(topic, topic.publish(name="report")) == "done"
     assert until(lambda: "Cannot store the schedule" in caplog.text)
+
+
+@pytest.mark.parametrize(
+    ("error", "attempts"), [(ConnectionResetError(), 4), (rrmq.RetryLater(1), 4), (KeyError(), 1)]
+)
+def test_retry_on_selects_the_exceptions_to_retry(
+    offline: rrmq.Topic, error: Exception, attempts: int
+) -> None:
+    @offline.task(retry_on=ConnectionError)
+    def fail() -> None:
+        raise error
+
+    with eager() as calls, pytest.raises(type(error)):
+        fail.enqueue()
+    assert calls[0].outcome and calls[0].outcome.runs == attempts
+
+
+def test_a_task_has_its_own_timeout_and_hook(jobs: rrmq.Topic) -> None:
+    dead: list[object] = []
+
+    async def give_up(call: rrmq.DeadCall) -> None:
+        dead.append((call.kwargs, call.death))
+
+    @jobs.task(name="hang", timeout=0.05, retry_on=(), on_dead=give_up)
+    async def hang(day: date) -> None:
+        await asyncio.sleep(TIMEOUT)
+
+    @jobs.task(name="outlast", timeout=TIMEOUT)
+    async def outlast() -> None:
+        await asyncio.sleep(1.2)
+        raise KeyError
+
+    rrmq.start_tasks(job_timeout=1, on_dead=lambda job: dead.append(job.name))
+    with pytest.raises(rrmq.JobFailed, match=r"timeout of 0\.05 s"):
+        finish(jobs, hang.enqueue(day=date.min))
+    with pytest.raises(rrmq.JobFailed, match="KeyError"):
+        finish(jobs, outlast.enqueue())
+    until(lambda: "outlast" in dead)
+    assert dead == [({"day": date.min}, "rejected"), "hang", "outlast"]
+
+
+def test_a_job_calls_a_task_with_its_options(jobs: rrmq.Topic) -> None:
+    @jobs.task(key="{name}", dedup_id="{name}", max_failures=2, backoff_initial=0.001)
+    def greet(day: date, name: str) -> object:
+        assert greet.job.attempt == 2
+        return [day.year, greet.job.key, greet.job.priority]
+
+    @jobs.task
+    def parent() -> object:
+        job: rrmq.Job = parent.job
+        with pytest.raises(TypeError, match="cannot take these arguments"):
+            job.call("invalid", greet)  # type: ignore[call-overload]
+        return [job.call(step, greet.using(priority=9), date.min, name="Ada") for step in "ab"]
+
+    rrmq.start_tasks()
+    assert finish(jobs, parent.enqueue()) == [[1, "Ada", 9]] * 2
+
+
+def test_other_libraries_can_call_a_task_like_a_function(
+    offline: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ran = []
+
+    @offline.task
+    async def note() -> None:
+        ran.append(True)
+
+    asyncio.run(BackgroundTask(note)())
+    monkeypatch.setitem(globals(), "first", task := offline.task(first))
+    assert ran and pickle.loads(pickle.dumps(task)) is task
+
+
+def test_the_advised_command_moves_only_the_calls_of_a_task_with_a_new_topic(
+    jobs: rrmq.Topic, target: rrmq.Topic, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def export(day: date) -> int:
+        return day.year
+
+    monkeypatch.setattr("rrmq._tasks.runner.UNKNOWN_TASK_SECONDS", 0)
+    jobs.task(name="removed")(first).enqueue()
+    receipt = jobs.task(export).enqueue(date.min)
+    declared.clear()
+    jobs.task(first)
+    target.task(export)
+    rrmq.start_tasks()
+    with pytest.raises(rrmq.JobFailed) as failure:
+        finish(jobs, receipt)
+    advice = shlex.split(failure.value.reason.partition("with: rrmq")[2])
+    subprocess.run(["node", ROOT / "apps/cli/bin/rrmq.js", *advice, "--url", cluster.urls[0]], check=True)
+    assert until(lambda: [each.result for each in target.peek("completed")]) == [1]
+    assert [each.name for each in jobs.peek("dead")] == ["removed"]
+
+
+def deploy_report(jobs: rrmq.Topic, name: str, cron: str = "0 7 * * *", alias: str = "unused") -> None:
+    declared.clear()
+
+    @jobs.task(name=f"{__name__}.{name}")
+    @rrmq.periodic(cron=cron, name="daily")
+    def report() -> None: ...
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(globals(), alias, report)
+        rrmq.start_tasks()[0].stop()
+
+
+def test_a_moved_periodic_task_keeps_one_schedule_and_each_change_is_logged(
+    jobs: rrmq.Topic, client: rrmq.Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("INFO", "rrmq")
+    deploy_report(jobs, "old")
+    name = client.schedules.pause(client.schedules.list(jobs)[0].name).name
+    # An old worker restarts during the deploy, and a later release removes the old import.
+    moved = ("new", "0 8 * * *", "old")
+    for release in (moved, ("old", "0 7 * * *"), moved, moved[:2]):
+        deploy_report(jobs, *release)
+        assert [(each.name, each.cron, each.paused) for each in client.schedules.list(jobs)] == [
+            (name, release[1], True)
+        ]
+    assert [each.split()[0] for each in caplog.messages] == ["Created", *["Changed"] * 3]
+    assert "cron from '0 8 * * *' to '0 7 * * *'" in caplog.messages[2]
+
+
+def test_a_worker_deletes_the_second_schedule_of_a_moved_task(jobs: rrmq.Topic, client: rrmq.Client) -> None:
+    deploy_report(jobs, "old")
+    deploy_report(jobs, "new")
+    new, _ = client.schedules.list(jobs)
+    deploy_report(jobs, "new", alias="old")
+    assert [each.name for each in client.schedules.list(jobs)] == [new.name]
+
+
+@pytest.mark.parametrize(
+    ("variable", "zone"),
+    [
+        ("CET", "CET"),
+        ("Japan", "Japan"),
+        (":/usr/share/zoneinfo/Asia/Tokyo", "Asia/Tokyo"),
+        ("BST", "UTC"),
+        ("JST-9", "UTC"),
+    ],
+)
+def test_a_schedule_uses_tz_or_warns(
+    jobs: rrmq.Topic, client: rrmq.Client, caplog: pytest.LogCaptureFixture, variable: str, zone: str
+) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", variable)
+        deploy_report(jobs, "report")
+    assert client.schedules.list(jobs)[0].time_zone == zone
+    assert (f"uses UTC, because TZ={variable}" in caplog.text) == (zone == "UTC")

@@ -30,6 +30,8 @@ const VERSION_SENSITIVE = [
   'guest',
   'publishing',
   'schemas',
+  'task_arguments',
+  'task_loops',
   'tasks',
   'testing',
   'threaded_steps',

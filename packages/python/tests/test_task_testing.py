@@ -1,0 +1,136 @@
+"""The helpers that run, capture and redirect tasks."""
+
+import asyncio
+import threading
+from datetime import date, timedelta
+
+import pytest
+from cluster import TIMEOUT, Cluster
+
+import rrmq
+from rrmq.testing import capture, eager, redirect_tasks
+
+DAY = date(2027, 1, 1)
+
+
+def test_an_eager_task_has_its_job_steps_retries_and_children(offline: rrmq.Topic) -> None:
+    threads: list[int] = []
+
+    @offline.task
+    async def label(day: date) -> int:
+        await label.job.sleep("print", 3600)
+        return day.year
+
+    @offline.task(max_failures=2)
+    def ship() -> object:
+        ship.job.step("charge", threads.append, threading.get_ident())
+        values = [ship.job.call("label", label, DAY), ship.job.wait_for_signal("paid"), ship.job.id]
+        if ship.job.attempt == 1:
+            raise rrmq.RetryLater(3600)
+        return values
+
+    with eager(signals={"paid": 5}) as calls:
+        receipt = ship.enqueue()
+        assert offline.wait_for(receipt.id) == [2027, 5, receipt.id]
+    assert calls[0].outcome and calls[0].outcome.elapsed == timedelta(hours=2)
+    assert threads == [threading.get_ident()]
+    with pytest.raises(rrmq.RrmqError):
+        ship.enqueue()
+
+
+def test_a_nested_failure_reaches_the_test_but_not_the_enclosing_task(offline: rrmq.Topic) -> None:
+    dead: list[rrmq.DeadCall] = []
+
+    @offline.task(on_dead=dead.append)
+    def fail(day: date) -> None:
+        raise KeyError(day)
+
+    @offline.task(max_failures=3)
+    def parent() -> None:
+        fail.enqueue(DAY)
+
+    with eager() as calls, pytest.raises(KeyError):
+        parent.enqueue()
+    assert [each.outcome and each.outcome.failures for each in calls] == [0, 1]
+    assert [each.args for each in dead] == [(DAY,)]
+
+
+@pytest.mark.anyio
+async def test_async_tasks_use_the_awaiting_loop_and_never_a_blocked_one(offline: rrmq.Topic) -> None:
+    loops = []
+
+    @offline.task
+    async def descend(depth: int, is_awaited: bool) -> None:
+        loops.append(asyncio.get_running_loop())
+        if depth and is_awaited:
+            await descend.aenqueue(depth - 1, is_awaited)
+        elif depth:
+            descend.enqueue(depth - 1, is_awaited)
+
+    with eager():
+        await descend.aenqueue(10, True)
+        assert loops == [asyncio.get_running_loop()] * 11
+        descend.enqueue(1, False)
+        assert len(set(loops)) == 3
+
+
+@pytest.mark.anyio
+async def test_start_tasks_needs_no_server_and_supplies_the_loop_and_the_middleware(
+    offline: rrmq.Topic,
+) -> None:
+    loop = asyncio.get_running_loop()
+
+    @offline.task
+    async def check() -> bool:
+        return asyncio.get_running_loop() is loop
+
+    with eager():
+        [worker] = rrmq.start_tasks(middleware=[lambda job, call_next: [call_next()]])
+        receipt = await loop.run_in_executor(None, check.enqueue)
+        assert offline.wait_for(receipt.id) == [True]
+        worker.stop()
+
+
+def test_a_task_that_always_enqueues_itself_ends_the_test(
+    offline: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("rrmq.testing._eager.DEPTH_MAX", 3)
+
+    @offline.task(max_failures=5)
+    def poll() -> None:
+        poll.using(delay=60).enqueue()
+
+    with eager(), pytest.raises(BaseException, match="3 levels deep"):
+        poll.enqueue()
+
+
+def test_capture_records_valid_calls_and_runs_nothing(offline: rrmq.Topic) -> None:
+    @offline.task(name="remind", key="{day}")
+    def remind(day: date, *, text: str) -> None:
+        raise AssertionError
+
+    with eager() as ran, capture() as calls:
+        remind.using(delay=60).enqueue(DAY, text="hi")
+        with pytest.raises(rrmq.RrmqError, match="priority"):
+            remind.using(priority=99).enqueue(DAY, text="hi")
+    [call] = calls
+    assert (call.name, call.args, call.kwargs) == ("remind", (DAY,), {"text": "hi"})
+    assert (call.options, ran) == ({"key": "2027-01-01", "delay": 60}, [])
+
+
+@pytest.mark.anyio
+async def test_redirected_tasks_use_the_server_until_the_block_ends(
+    offline: rrmq.Topic, cluster: Cluster
+) -> None:
+    def square(value: int) -> int:
+        return value**2
+
+    early, urls = offline.task(square), offline._transport.urls
+    with capture(), redirect_tasks(",".join(cluster.urls)):
+        late = rrmq.connect_async(urls).topic(offline.name).task(name="late")(square)
+        [worker] = rrmq.start_tasks()
+        receipts = [early.enqueue(2), await early.aenqueue(3), await late.enqueue(4)]
+        assert [offline.wait_for(each.id, timeout=TIMEOUT) for each in receipts] == [4, 9, 16]
+    worker.wait()
+    with pytest.raises(rrmq.RrmqError):
+        early.enqueue(2)
