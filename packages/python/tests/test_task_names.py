@@ -84,4 +84,5 @@ def test_a_factory_may_repeat_a_task_but_a_replaced_variant_is_refused(
         email.enqueue()
     assert caplog.messages == []
     sms.enqueue()
-    assert "declared again" in caplog.text
+    sms.using(delay=1).enqueue()
+    assert caplog.text.count("declared again") == 1

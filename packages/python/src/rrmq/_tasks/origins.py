@@ -111,6 +111,8 @@ class Origin:
         is_local = "<locals>" in function.__qualname__
         hidden = [each for each in functions[1:] if is_local and _is_being_decorated(each)]
         self.hidden_name = hidden[-1].__name__ if hidden else ""
+        # The copies from `Task.using` share this flag.
+        self.has_warned = False
         self._path = to_path(function)
         self._captured = _list_captured(function)
         self._summaries = list(map(_summarize, self._captured))

@@ -132,7 +132,8 @@ class BaseTask(ChildTask[P], Generic[P, R]):
         if not latest._origin.has_same_constants(self._origin):
             raise ValueError(f"{text} {NAMING_ADVICE}")
         # Each call of `create_app` captures new objects, which are usually equivalent.
-        if not latest._origin.has_same_objects(self._origin):
+        if not (self._origin.has_warned or latest._origin.has_same_objects(self._origin)):
+            self._origin.has_warned = True
             log.warning("%s %s", text, NAMING_ADVICE)
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
