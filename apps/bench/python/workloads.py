@@ -71,6 +71,22 @@ class RrmqAsyncio:
         await self.topic.consume(count_async, concurrency=1)
 
 
+class RrmqTasks:
+    def __init__(self) -> None:
+        import rrmq
+
+        self.task = rrmq.connect(URL).topic(TOPIC).task(count)
+
+    def publish(self, bodies: Iterator[object]) -> None:
+        for body in bodies:
+            self.task.enqueue(body)
+
+    def consume(self) -> None:
+        import rrmq
+
+        rrmq.run(*rrmq.start_tasks(concurrency=1))
+
+
 class Celery:
     def __init__(self) -> None:
         import celery
@@ -104,6 +120,7 @@ class Celery:
 LIBRARIES: dict[str, Any] = {
     "rrmq-threads": RrmqThreads,
     "rrmq-asyncio": RrmqAsyncio,
+    "rrmq-tasks": RrmqTasks,
     "celery": Celery,
 }
 

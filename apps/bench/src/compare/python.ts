@@ -10,7 +10,7 @@ import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import { startRedis } from './redis.ts';
 import { TOPICS } from './system.ts';
 
-const LIBRARIES = ['rrmq-threads', 'rrmq-asyncio', 'celery'] as const;
+const LIBRARIES = ['rrmq-threads', 'rrmq-asyncio', 'rrmq-tasks', 'celery'] as const;
 
 /** The workloads of `python/workloads.py`. */
 const WORKLOADS = ['publish', 'trickle'] as const;
