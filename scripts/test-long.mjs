@@ -62,6 +62,7 @@ const TESTS = {
   schedules: chaos('workflows', 'Leader kills with schedules and key limits', { rounds: 30 }),
   flows: chaos('flow-storm', '200 flows with leader and worker kills', { rounds: 30, seed: 1 }),
   steps: chaos('step-storm', '500 durable jobs with leader and worker kills', { rounds: 30 }),
+  healing: chaos('healing', 'Damaged files on one node of three', { rounds: 200, seed: 1 }),
   mutants: {
     description: 'Known bugs that the simulator must detect (see --help)',
     start: (args) => node('apps/simulator/dist/main.js', 'mutants', ...args),

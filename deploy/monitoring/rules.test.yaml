@@ -510,6 +510,20 @@ tests:
           - labels: '{alertname="RRMQDiskSlow",job="q",instance="c"}'
             value: 1
 
+  - name: the data of one node is damaged
+    interval: 1m
+    input_series:
+      - series: rrmq_data_damaged{job="q",instance="a"}
+        values: 1x5
+      - series: rrmq_data_damaged{job="q",instance="b"}
+        values: 0x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - labels: '{alertname="RRMQDataDamaged",job="q",instance="a"}'
+            value: 1
+
   - name: a disk hangs
     interval: 30s
     input_series:

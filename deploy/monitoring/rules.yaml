@@ -82,6 +82,13 @@ groups:
           summary: The clock of node {{ $labels.peer }} of {{ $labels.job }} is off by {{ $value | humanizeDuration }}.
           description: Fix NTP on that machine. Correcting the clock does not expire leases.
 
+      - alert: RRMQDataDamaged
+        expr: rrmq_data_damaged == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The data of {{ $labels.instance }} is damaged.
+          description: Do not restart the node. Run `rrmq problems` to see whether it can replace its data by itself.
+
       - alert: RRMQDiskFull
         expr: rrmq_disk_has_room == 0
         labels: { severity: critical }

@@ -43,6 +43,8 @@ import { askReadiness, queryPeer } from './peers/peer-query.ts';
 import { PeerRefusals } from './peers/peer-refusals.ts';
 import { IS_WINDOWS } from './process/platform.ts';
 import { startReclaiming } from './background/reclaiming.ts';
+import { DamageHandler, type Replacement } from './repair/damage-handler.ts';
+import { DataChecker } from './repair/data-checker.ts';
 import { readChain } from './settings/certificate-chain.ts';
 import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
@@ -64,6 +66,7 @@ export interface NodePlan extends Pick<ListenPlan, 'origin' | 'held'> {
   readonly onFailure: (error: Error) => void;
   /** Receives every node event, including those emitted before the node is listening. */
   readonly onEvent?: (event: NodeEvent) => void;
+  readonly replacement?: Replacement;
   readonly overrides?: NodeOverrides;
 }
 
@@ -126,17 +129,22 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   beforeData();
   if (plan.overrides?.ports?.disk === undefined) createDataDirectory(plan.directory);
   await updateEmbeddedAddress(plan);
+  plan.replacement?.recordStart();
 
   let { tls } = secrets;
+  let currentSecrets = secrets;
   let certificates = readChain(tls);
   const network = new NodeNetwork(tls, resolver.lookup);
   const auth = new NodePeerAuth(secrets.clusterSecret);
   const host = plan.overrides?.storeHost ?? new NodeStoreHost(plan.directory);
-  const machine = new QueueMachine({ host, onFailure: plan.onFailure });
+  const files = host instanceof NodeStoreHost ? host : undefined;
+  const checker = new DataChecker({ ...plan, files, intervalMs: settings.checkIntervalMs });
+  const machine = new QueueMachine({ host, onFailure: plan.onFailure, checks: checker });
   const leader = new FirstLeader();
   const refusals = new PeerRefusals();
   const timers = new NodeTimers();
-  const node = await openNode(plan, { machine, auth, network, timers, leader, refusals });
+  const node = await openNode(plan, { machine, auth, network, timers, leader, refusals, checker });
+  const damage = new DamageHandler({ ...plan, node, checker, secrets: () => currentSecrets });
   let historyPurgedAt: number | undefined;
   const onHistoryPurge = (): void => void (historyPurgedAt = node.logTime());
   const tasks = [
@@ -153,6 +161,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       ...node.identity,
       refusal: () => refusals.latest,
       certificates: () => certificates,
+      data: () => damage.report(),
+      repair: (step, query) => damage.respond(step, query),
       doOthersServe: () => doOthersServe(node.status(), tls),
       askReadiness: (peer) => askReadiness(peer, tls),
       historyPurgedAt: () => historyPurgedAt,
@@ -181,16 +191,20 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     throw error;
   }
   const warm = warmUp(http, leader);
+  damage.start();
   const stop = async (): Promise<void> => {
+    checker.stop();
     await node.handOver();
     await http.stop();
     for (const task of tasks) task.stop();
     await node.stop();
+    plan.replacement?.recordStop();
     network.close();
     resolver[Symbol.dispose]();
   };
   const renew = (renewed: Secrets): void => {
     auth.renew(renewed.clusterSecret);
+    currentSecrets = renewed;
     ({ tls } = renewed);
     certificates = readChain(tls);
     if (tls !== undefined) network.renew(tls);
@@ -206,6 +220,7 @@ interface NodeParts {
   readonly timers: NodeTimers;
   readonly leader: FirstLeader;
   readonly refusals: PeerRefusals;
+  readonly checker: DataChecker;
 }
 
 function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResult>> {
@@ -244,6 +259,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       plan.onEvent?.(event);
     },
     onFailure,
+    onDamage: (error) => parts.checker.onDamage(error),
   });
 }
 

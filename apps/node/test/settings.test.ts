@@ -31,6 +31,7 @@ describe('settings', () => {
       keepLogBytes: 268_435_456,
       reserveBytes: 67_108_864,
       reclaimAfterMs: 30_000,
+      checkIntervalMs: 86_400_000,
       electionTimeoutMs: 300,
       allowOrigin: [],
     });

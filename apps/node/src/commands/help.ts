@@ -139,6 +139,12 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'Shrink the state file once at least half of it has been unused for this many milliseconds',
       '30000',
     ],
+    [
+      'checkIntervalMs',
+      'ms',
+      'Milliseconds between background checks of the log and the store for damage',
+      'one day',
+    ],
   ],
   'Security options:': [
     [

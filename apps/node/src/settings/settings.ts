@@ -74,6 +74,8 @@ export interface Settings {
   readonly reserveBytes: number;
   /** How long the state file must stay mostly unused before the node compacts it. */
   readonly reclaimAfterMs: number;
+  /** Time between the background checks of the log and the store. */
+  readonly checkIntervalMs: number;
   /** The secret that authenticates peers. If `undefined`, peers are not authenticated. See `readSecrets`. */
   readonly clusterSecret: SecretSource | undefined;
   /** The token that authenticates operators. If `undefined`, admin requests are accepted only from this machine. */
@@ -126,6 +128,8 @@ const ELECTION_TIMEOUT_MS = { min: 20, max: 60_000 } as const;
 const KEEP_LOG_BYTES = { min: 0, default: 2 ** 28, max: 2 ** 40 } as const;
 /** Range and default for the required free disk space. A disk can fill by over 1 MiB between two checks. */
 const RESERVE_BYTES = { min: 2 ** 20, default: 2 ** 26, max: 2 ** 40 } as const;
+/** Range and default for the time between checks of the data. The maximum is one year. */
+const CHECK_INTERVAL_MS = { min: 100, default: 86_400_000, max: 31_536_000_000 } as const;
 /** Range and default for the wait before disk space is reclaimed. The maximum is one year. */
 const RECLAIM_AFTER_MS = { min: 300, default: 30_000, max: 31_536_000_000 } as const;
 
@@ -191,6 +195,7 @@ const schemas = {
   keepLogBytes: integerSchema(KEEP_LOG_BYTES.min, KEEP_LOG_BYTES.max),
   reserveBytes: integerSchema(RESERVE_BYTES.min, RESERVE_BYTES.max),
   reclaimAfterMs: integerSchema(RECLAIM_AFTER_MS.min, RECLAIM_AFTER_MS.max),
+  checkIntervalMs: integerSchema(CHECK_INTERVAL_MS.min, CHECK_INTERVAL_MS.max),
   allowOrigin: listSchema(originSchema),
   listen: listSchema(endpointSchema),
   advertise: endpointSchema.refine(
@@ -248,6 +253,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     keepLogBytes: findSetting('keepLogBytes', sources) ?? KEEP_LOG_BYTES.default,
     reserveBytes: findSetting('reserveBytes', sources) ?? RESERVE_BYTES.default,
     reclaimAfterMs: findSetting('reclaimAfterMs', sources) ?? RECLAIM_AFTER_MS.default,
+    checkIntervalMs: findSetting('checkIntervalMs', sources) ?? CHECK_INTERVAL_MS.default,
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
     alertUrl: findSetting('alertUrl', sources),

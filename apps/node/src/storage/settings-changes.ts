@@ -76,6 +76,7 @@ const PLAIN = [
   'keepLogBytes',
   'reserveBytes',
   'reclaimAfterMs',
+  'checkIntervalMs',
 ] as const;
 
 function describeSettings(start: Start): Record<string, string> {

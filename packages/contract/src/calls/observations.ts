@@ -99,6 +99,7 @@ export const PROBLEM_KINDS = [
   'disk-full',
   'disk-slow',
   'node-down',
+  'data-damaged',
   'certificate-expiring',
   'topic-full',
   'workers-crashing',

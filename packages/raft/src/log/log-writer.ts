@@ -82,6 +82,11 @@ export class LogWriter {
     return this.#segment.bytes - this.#segment.offset;
   }
 
+  /** Sequence number of the last durable frame. */
+  get lastSequence(): number {
+    return this.#segment.end.sequence;
+  }
+
   /** Queues an item. After a failure or `close`, the item is dropped and its `done` callback is never called. */
   submit(pending: Pending): void {
     if (this.#state !== 'open') return;

@@ -174,7 +174,8 @@ async function readSegmentHeader(directory: LogDirectory, segment: number): Prom
       throw damaged(name, 'the segment header is damaged');
     }
     const header = decodeSegmentHeader(frame);
-    if (typeof header === 'string') throw damaged(name, header);
+    if (typeof header === 'string')
+      throw new LogCorrupt(damaged(name, header), { isUnsupported: true });
     if (header.segment !== segment)
       throw damaged(name, `the segment header belongs to segment ${header.segment}`);
     const headerBytes = sectorAligned(frame.bytes.length);

@@ -4,6 +4,7 @@ import { type QueueView, type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
 import { isQuorum } from '@rrmq/raft';
 import { RENEWAL_ADVICE, findExpiry } from '../../observations/certificates.ts';
+import { describeDamage } from '../../observations/data-reports.ts';
 import { DISK_HUNG_MS, DISK_LOW_BYTES, DISK_SLOW_MS } from '../../observations/disks.ts';
 import { quote } from '../../replies/error-text.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
@@ -60,6 +61,8 @@ export function* findNodeFaults(
     const expiry = findExpiry(id, certificates, Date.now());
     if (expiry !== undefined)
       add({ kind: 'certificate-expiring', ...expiry, advice: RENEWAL_ADVICE });
+    const damage = describeDamage(id, report.data);
+    if (damage !== undefined) add({ kind: 'data-damaged', severity, ...damage });
     const disk = `The disk of node ${id}`;
     if (slowSyncMs >= DISK_SLOW_MS) {
       const isHung = unfinishedSyncMs >= DISK_HUNG_MS;
