@@ -34,6 +34,7 @@ import {
 import type { Logger } from 'pino';
 import { createDataDirectory } from './storage/data-directory.ts';
 import { updateEmbeddedAddress } from './storage/directory-marker.ts';
+import { createAlertWebhook } from './background/alert-webhook.ts';
 import { logEvent } from './background/event-log.ts';
 import { listenAddresses } from './network/endpoints.ts';
 import { startLeaderTasks } from './background/leader-tasks.ts';
@@ -176,6 +177,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     tls,
     loadAws: async () => (await import('@rrmq/sqs')).awsDialect,
     lookup: resolver.lookup,
+    postNotice: createAlertWebhook(settings.alertUrl),
     limits: { ...connectionLimits(), ...plan.overrides?.httpLimits },
     log: plan.logger,
   });
