@@ -55,6 +55,7 @@ function chaos(file, description, defaults) {
 const TESTS = {
   mixed: chaos('mixed', 'Every /v1 feature, with kills and restores', { minutes: 30, seed: 1 }),
   kills: chaos('kill-storm', 'Leader kills under load', { rounds: 20 }),
+  salvage: chaos('single-damage', 'Damaged files on a single server', { trials: 200, seed: 1 }),
   forwarding: chaos('forwarding-storm', 'Leader kills while followers forward', {
     rounds: 24,
     'round-ms': 5000,

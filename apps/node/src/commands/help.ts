@@ -27,15 +27,20 @@ Exit codes:
   2  Invalid arguments, settings, secrets or TLS files
   3  Port unavailable; no data was modified
   4  Data directory is in use or belongs to another node, or data is elsewhere
-  5  Data is corrupt, outdated or diverged; replace the node
-  6  Disk failed, is full or denied access; acknowledged data is recoverable
+  5  Data is corrupt, outdated or diverged; replace or salvage the node
+  6  Disk failed, is full or denied access
   7  Could not join the cluster, or an older cluster exists`;
+
+export const SALVAGE_FOOTER = `
+Use this command for the last copy of your data, such as a single server. It
+keeps the original files in <dir>/damaged-<n>, and lists what it could not save.
+Lease tokens become invalid, and new jobs get longer IDs. If no consistent state
+can be rebuilt, the exit code is 5 and the data stays unchanged.`;
 
 export const VERIFY_FOOTER = `
 Prints OK or CORRUPT for the Raft log and for the state store, without modifying
 them. The output includes a state hash, which is the same on all nodes that have
-reached the same log entry. The exit code is 5 for corrupt data. Corruption
-inside the store's database pages can crash the command without an error.
+reached the same log entry. The exit code is 5 for corrupt data.
 
 To check a running node, take a file system snapshot, delete the lock-* files
 from the snapshot, and verify the snapshot.`;

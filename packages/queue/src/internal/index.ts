@@ -22,3 +22,5 @@ export {
   isDroppedResult,
 } from '../message/dropped-result.ts';
 export { SIGNAL_RESERVE_OUTPUT_BYTES } from '../limits.ts';
+export { type SalvagedStore, salvageStore } from '../salvage/node-salvage-store.ts';
+export { findRestoreProblem } from '../salvage/node-trial-restore.ts';

@@ -348,7 +348,7 @@ export class StoreSink implements SnapshotSink {
 }
 
 /** Seals a message that is too large for a page. It has no checksum if it came from the log. */
-function withChecksum(entry: StoreEntry): StoreEntry {
+export function withChecksum(entry: StoreEntry): StoreEntry {
   const { key, value } = entry;
   const isLargeMessage = key[0] === KeyKind.message && value.length > PAGED_BYTES_MAX;
   if (!isLargeMessage || !isUnsealed(value)) return entry;

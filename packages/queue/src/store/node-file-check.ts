@@ -144,7 +144,7 @@ function areSorted(nodes: readonly PageNode[], { from, to }: KeyRange): boolean 
   });
 }
 
-function isIntactRecord(key: Buffer, value: Buffer): boolean {
+export function isIntactRecord(key: Buffer, value: Buffer): boolean {
   if (!isUnsealed(value) || messageLocationOf(key) === undefined)
     return hasValidChecksum(key, value);
   // Earlier releases stored the large messages of a received snapshot without a checksum. The

@@ -16,8 +16,8 @@ import { StoreDamaged, codeOf } from './store-map.ts';
  *     leaf    | u32 value length | u16 is large | u16 key length | key | value or link |
  *     link    | u64 first overflow page | u64 transaction | u64 number of pages |
  */
-const MAGIC = 0xbeefc0de;
-const FORMAT = 2;
+export const MAGIC = 0xbeefc0de;
+export const FORMAT = 2;
 const HEADER_BYTES = 160;
 const TREE_AT = { free: 48, data: 96 } as const;
 const PAGE_HEADER_BYTES = 24;
@@ -40,7 +40,7 @@ export interface PageNode {
   readonly key: Buffer;
 }
 
-const readU64 = (bytes: Buffer, at: number): number => Number(bytes.readBigInt64LE(at));
+export const readU64 = (bytes: Buffer, at: number): number => Number(bytes.readBigInt64LE(at));
 
 /** Returns the page that a branch's node points to. */
 export const readChild = ({ page, at }: PageNode): number => page.readUIntLE(at, 6);

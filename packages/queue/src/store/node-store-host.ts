@@ -137,18 +137,6 @@ export class NodeStoreHost implements StoreHost {
   }
 }
 
-/** Opens the store of a generation without changing it. Returns `undefined` if the store file does not exist. */
-export async function openReadOnly(
-  directory: string,
-  generation: number,
-  log: LoggedCommands | undefined,
-): Promise<Store | undefined> {
-  const file = stateFile(directory, generation);
-  if (!(await exists(file))) return undefined;
-  const map = new LmdbStore(file, await openLmdb(file, { readOnly: true }));
-  return new PagedStore(map, { log, rest, turn });
-}
-
 function stateFile(directory: string, generation: number): string {
   return path.join(directory, `state-${generation}.mdb`);
 }
