@@ -19,7 +19,7 @@ const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 
 /**
  * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
- * and add `problem-kinds=2` if they know `certificate-expiring` and `data-damaged`.
+ * and add `problem-kinds=2` if they know `certificate-expiring`, `data-damaged` and `jobs-dying`.
  */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
@@ -70,10 +70,11 @@ export function readableProblem(
   problem: ClusterProblem,
 ): ClusterProblem {
   if (headers['user-agent'] !== FOURTH_AGENT) return problem;
+  const knowsNewKinds = headers['prefer']?.includes('problem-kinds=2');
+  if (problem.kind === 'jobs-dying' && !knowsNewKinds) return { ...problem, kind: 'jobs-failing' };
   // `disk-low` is the only advance warning about a node that these clients can parse.
-  const isNewKind = problem.kind === 'certificate-expiring' || problem.kind === 'data-damaged';
-  if (isNewKind && !headers['prefer']?.includes('problem-kinds=2'))
-    return { ...problem, kind: 'disk-low' };
+  const isAboutNode = problem.kind === 'certificate-expiring' || problem.kind === 'data-damaged';
+  if (isAboutNode && !knowsNewKinds) return { ...problem, kind: 'disk-low' };
   if (headers['prefer']?.includes('problems=all')) return problem;
   const { jobs, action: _action, ...rest } = problem;
   if (jobs?.state === 'step-retrying') return { ...rest, jobs: { ...jobs, state: 'all' } };

@@ -2,7 +2,7 @@
 
 export type { StepPhase } from '../views/job-view.ts';
 export { RUN_NOW_PREFIX } from '../state/jobs/run-now-signals.ts';
-export type { FailureStreak } from '../views/failure-view.ts';
+export type { FailedAttempt, RecentAttempts, TopicFailures } from '../views/failure-view.ts';
 export type { OutputEvent, OutputPosition } from '../views/output-view.ts';
 export type { JobOutput, OutputItem } from '../commands/append-output.ts';
 export type { LaneReport } from '../views/queue-view.ts';
