@@ -50,6 +50,8 @@ jobs:
             run: pnpm test:long mixed --seed "$SEED" --minutes 60
           - name: Leader kills
             run: for test in kills forwarding schedules flows steps; do RRMQ_CHAOS_SEED=$SEED pnpm test:long "$test"; done
+          - name: Damaged files
+            run: for test in healing salvage; do RRMQ_CHAOS_SEED=$SEED pnpm test:long "$test"; done
           - name: Torture
             run: |
               pnpm bench torture --rounds 20
