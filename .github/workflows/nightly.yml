@@ -51,7 +51,7 @@ jobs:
           - name: Leader kills
             run: for test in kills forwarding schedules flows steps; do RRMQ_CHAOS_SEED=$SEED pnpm test:long "$test"; done
           - name: Damaged files
-            run: for test in healing salvage; do RRMQ_CHAOS_SEED=$SEED pnpm test:long "$test"; done
+            run: for test in healing salvage; do pnpm test:long "$test" --seed "$SEED"; done
           - name: Torture
             run: |
               pnpm bench torture --rounds 20
