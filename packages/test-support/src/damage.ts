@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 
-export const BLOCK_BYTES = 4096;
+const BLOCK_BYTES = 4096;
 
 const KINDS = ['flip', 'zero', 'truncate', 'delete'] as const;
 const FILE_NAMES = { log: /^\d+\.log$/, store: /^state-\d+\.mdb$/ };

@@ -3,7 +3,7 @@ import { bufferOf } from '../bytes/byte-writer.ts';
 import { MATCH_WORK_MAX } from '../limits.ts';
 import { EncodedAttributes } from './attributes.ts';
 import type { IncomingMessage } from './incoming-message.ts';
-import type { NewMessage } from './message.ts';
+import type { Message as StoredMessage, NewMessage } from './message.ts';
 import {
   type Condition,
   type JsonObject,
@@ -16,7 +16,7 @@ import {
   parseJson,
 } from './patterns.ts';
 
-type Candidate = IncomingMessage | NewMessage;
+type Candidate = IncomingMessage | NewMessage | StoredMessage;
 
 /** The attributes or the body of a message. */
 interface Parsed {
