@@ -14,7 +14,9 @@ import {
 import { type OptionContext, type OptionIn, listOptions } from '@rrmq/contract/internal';
 import type { Shape } from './shape.ts';
 
-type Route = Pick<V1Endpoint, 'method' | 'path' | 'access' | 'answeredBy'>;
+interface Route extends Pick<V1Endpoint, 'method' | 'path' | 'answeredBy'> {
+  readonly needsAdmin?: true;
+}
 
 /** The route of each endpoint, and a description of each of its successful JSON responses by HTTP status. */
 type Routes<Name extends string, Reply> = Readonly<
@@ -72,7 +74,7 @@ function listRequired(schema: Schema): string[] {
 }
 
 function summarize<Name extends string, Reply>(
-  definitions: Readonly<Record<Name, Route & Pick<V1Endpoint, 'replies'>>>,
+  definitions: Readonly<Record<Name, Route & Pick<V1Endpoint, 'access' | 'replies'>>>,
   describe: (schema: Schema) => Reply,
 ): Routes<Name, Reply> {
   const summaries = (Object.keys(definitions) as Name[]).map((name) => {
@@ -82,7 +84,8 @@ function summarize<Name extends string, Reply>(
         ? []
         : [[status, describe(schema)] as const],
     );
-    return [name, { method, path, access, answeredBy, replies: Object.fromEntries(described) }];
+    const route = { method, path, answeredBy, ...(access === 'admin' && { needsAdmin: true }) };
+    return [name, { ...route, replies: Object.fromEntries(described) }];
   });
   return Object.fromEntries(summaries) as Routes<Name, Reply>;
 }

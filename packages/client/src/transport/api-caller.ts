@@ -337,7 +337,7 @@ export class ApiCaller {
   /** Returns the `Authorization` header for an endpoint, if the client has a suitable token. */
   credentialsFor(name: V1EndpointName): Record<string, string> {
     const { token, adminToken } = this.#settings;
-    const chosen = routes[name].access === 'admin' ? (adminToken ?? token) : token;
+    const chosen = routes[name].needsAdmin ? (adminToken ?? token) : token;
     return chosen === undefined ? {} : { authorization: `Bearer ${chosen}` };
   }
 
