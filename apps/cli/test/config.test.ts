@@ -91,7 +91,7 @@ const withNewerSettings = {
       keys: { holdWhileWaiting: true },
     },
     b: { keys: { byPriority: true }, alerts: { maxDeadShare: 0.25, maxWaitMs: null } },
-    c: { copyDeadTo: { topic: 'a' } },
+    c: { copyDeadTo: { topic: 'a' }, alerts: { maxFailedShare: null, maxSkippedMs: 60_000 } },
   },
   subscriptions: [],
   schedules: { s: { topic: 'a', cron: '30 0 0 1 1 *', message: { body: 1, maxCrashes: 3 } } },
