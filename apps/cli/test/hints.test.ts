@@ -76,7 +76,7 @@ describe('an error and its hint', () => {
     ],
     ['publish full x --timeout 1s', 'Topic "full" is full', '`rrmq topic set full`'],
     ['publish small too-large', 'setting for topic "small"', 'set small --max-message-bytes'],
-    ['token create app read:orders', 'scope', '`rrmq token create --help`'],
+    ['token create app write:orders', 'scope', '`rrmq token create --help`'],
     ['token rm 0123456789ab', 'Token "0123456789ab" does not exist.', '`rrmq token ls`'],
     ['cluster remove 9', '9', '`rrmq cluster status`'],
   ])('fit the cause of `rrmq %s`', async (line, expectedError, expectedHint) => {
