@@ -18,10 +18,11 @@ const tokenOf = (item: string | { readonly token: string }): string =>
 
 /**
  * Starts a node with many messages that records its requests and responds after a delay. Full-size receives wait up to
- * a second for the expected number of concurrent receives.
+ * a second for the expected number of concurrent receives. A full-size receive is lonely if no other receive overlaps it.
  */
 async function busyNode(answerMs: number, meeting = 0) {
   const seen = { acked: new Set<string>(), receives: 0, atOnce: 0, lonely: 0 };
+  let arrivals = 0;
   const ready = Array.from({ length: MESSAGES }, (_, at) => String(at));
   const node = await V1Node.startAlone(({ body }, response) => {
     const asked = JSON.parse(body) as Asked;
@@ -38,12 +39,15 @@ async function busyNode(answerMs: number, meeting = 0) {
       .splice(0, max)
       .map((token) => ({ id: `1-${token}`, token, body: Number(token) }));
     if (max > 0) seen.receives += 1;
-    if (max === MESSAGES_PER_CALL_MAX && seen.receives === 1) seen.lonely += 1;
+    if (max > 0) arrivals += 1;
+    const arrival = arrivals;
+    const hasArrivedAlone = max === MESSAGES_PER_CALL_MAX && seen.receives === 1;
     seen.atOnce = Math.max(seen.atOnce, seen.receives);
     const isAwaiting = max === MESSAGES_PER_CALL_MAX && seen.atOnce < meeting;
     setTimeout(
       () => {
         if (max > 0) seen.receives -= 1;
+        if (hasArrivedAlone && arrival === arrivals) seen.lonely += 1;
         json(response, 200, { settled, messages });
       },
       isAwaiting ? 1000 : answerMs,
