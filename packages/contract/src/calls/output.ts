@@ -108,7 +108,7 @@ export const outputEndpoints = {
             object({
               status: [
                 z.enum(['stored', 'full', 'disk-full', 'lease-lost', 'cancelled', 'offset-gap']),
-                '`full` means that the output has reached its limit, so further values are dropped. `disk-full` means that the events count toward `offset`, but their values were dropped, so that workers can still drain a full disk. With `lease-lost` and `cancelled`, nothing was stored. The same holds for `offset-gap`, which means that earlier events are missing.',
+                '`full` means that the output has reached its limit, so further values are dropped. `disk-full` means that the events count toward `offset`, but their values were dropped, so that workers can still drain a full disk. With `lease-lost` and `cancelled`, nothing was stored after the lease ended. If it ended during a large request, the first events can remain. `offset-gap` means that earlier events are missing, and that nothing was stored.',
               ],
             }),
           ),

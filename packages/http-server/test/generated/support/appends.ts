@@ -9,6 +9,8 @@ import type { Report } from './rules.ts';
 interface Appended {
   /** The emitted values as JSON text, unless the order of two requests is unknown. */
   values: string[] | undefined;
+  /** The values of a request during which the lease may have ended. A prefix can be stored. */
+  interrupted?: string[] | undefined;
   signals: number;
   /** A single signal completes a wait on a queue if it has the name of that step. */
   singleSignals: number;
@@ -41,7 +43,8 @@ export class Appends {
     this.#mayDiscardSignals ||= /"(?:invalid|fromStep)":/.test(text);
   }
 
-  confirm({ request: { operationId, params, body }, response, before }: Exchange): void {
+  confirm({ request, response, before, hasOverlapped }: Exchange): void {
+    const { operationId, params, body } = request;
     if (operationId === 'sendSignal' && response.duplicate === false)
       this.#find(before, params['id'])[body['append'] === true ? 'signals' : 'singleSignals'] += 1;
     if (operationId !== 'appendOutput') return;
@@ -50,11 +53,19 @@ export class Appends {
       body as V1BodyOf<'appendOutput'>
     ).jobs.entries()) {
       const status = statuses[at]?.status;
-      if (status !== 'stored' && status !== 'full') continue;
+      const isInterrupted = hasOverlapped && (status === 'lease-lost' || status === 'cancelled');
+      if (status !== 'stored' && status !== 'full' && !isInterrupted) continue;
       const job = this.#find(before, this.#client.leases.get(token)?.ids[0]);
       if (status === 'full' || this.#emitters.has(job)) job.values = undefined;
       this.#emitters.add(job);
       const count = this.#client.offsets.get(token) ?? 0;
+      if (isInterrupted) {
+        // The last event is never stored, because the status would then be `stored`.
+        job.interrupted = events
+          .slice(count - offset, -1)
+          .flatMap(({ value }) => (value === undefined ? [] : JSON.stringify(value)));
+        continue;
+      }
       if (offset > count && job.values) this.#report('appends', `Offset ${offset} leaves a gap.`);
       for (const { value } of events.slice(count - offset))
         if (value !== undefined) job.values?.push(JSON.stringify(value));
@@ -65,10 +76,14 @@ export class Appends {
   check(listing: Listing): void {
     this.#emitters.clear();
     for (const [id, { ownFlow }] of listing) {
-      const { values, signals, singleSignals } = this.#find(listing, id);
-      const stored = (ownFlow === undefined ? [] : listOutput(this.#queue, ownFlow))
-        .flatMap(({ kind, value }) => (kind === 'output' ? value.toString() : []))
-        .join();
+      const job = this.#find(listing, id);
+      const { values, interrupted = [], signals, singleSignals } = job;
+      const output = (ownFlow === undefined ? [] : listOutput(this.#queue, ownFlow)).flatMap(
+        ({ kind, value }) => (kind === 'output' ? value.toString() : []),
+      );
+      values?.push(...interrupted.slice(0, Math.max(output.length - values.length, 0)));
+      job.interrupted = undefined;
+      const stored = output.join();
       if (values !== undefined && stored !== values.join())
         this.#report(
           'appends',
