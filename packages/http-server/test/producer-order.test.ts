@@ -1,20 +1,25 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { formatProducerHeaders } from '@rrmq/contract';
 import { NodeTimers } from '@rrmq/raft';
-import { HELD_BYTES_MAX, HOLD_MS, ProducerOrder, TRACKED_MAX } from '../src/node/producer-order.ts';
+import { HOLD_MS, ProducerOrder, TRACKED_MAX } from '../src/node/producer-order.ts';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls, refusal } from './support/v1-topic-calls.ts';
+
+const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Feeds steps written as `epoch.sequence` to a `ProducerOrder`. A step that ends in `!` may not wait. */
 function start() {
   const timers = new Set<() => void>();
-  const order = new ProducerOrder({
-    after: (delayMs, callback) => {
-      expect(delayMs).toBe(HOLD_MS);
-      timers.add(callback);
-      return () => void timers.delete(callback);
+  const order = new ProducerOrder(
+    {
+      after: (delayMs, callback) => {
+        expect(delayMs).toBe(HOLD_MS);
+        timers.add(callback);
+        return () => void timers.delete(callback);
+      },
     },
-  });
+    HELD_BYTES_MAX,
+  );
   const proposed: string[] = [];
   const add = (steps: string, { id = 'p', topic = 't', bytes = 1 } = {}): string => {
     for (const text of steps.split(' ')) {

@@ -17,6 +17,7 @@ import { leadershipMoved } from '../request/leader-errors.ts';
 import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
 import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
 import type { NodeInfo, Scheme } from '../node/serving-node.ts';
+import { estimateDeliveryBytes } from '../request/delivery-size.ts';
 import { SEND_BUDGET_EXCEEDED } from '../wire/slow-clients/send-budget.ts';
 
 /** How long a receive command may take after the long poll has ended. */
@@ -135,6 +136,14 @@ export class AwsCall {
     const call = this.#call;
     const { node } = call;
     const { topic, waitMs } = request;
+    const bytes = estimateDeliveryBytes(node.queue, topic, request.max);
+    if (node.largeDeliveries.needsTurn(bytes)) {
+      call.clearDeadline();
+      const { version } = node.queue.tokens;
+      await new Promise<void>((start) => node.largeDeliveries.enqueue(bytes, call, start));
+      // The client may have lost access in the meantime, which its next request checks.
+      if (node.queue.tokens.version !== version) return EMPTY;
+    }
     return new Promise((resolve, reject) => {
       if (!node.sendBudget.admitsReceives) call.respond(SEND_BUDGET_EXCEEDED);
       if (call.isDone) return;

@@ -29,11 +29,9 @@ const LEADER_WAIT_MS_MAX = 10_000;
 
 /**
  * Request bodies up to this size are buffered so that they can be resent. A batch of messages from the SDK fits within
- * this size.
+ * this size. Beyond a total of `heldBytesMax`, further bodies are streamed and cannot be resent.
  */
 const BUFFERED_BYTES_MAX = 1024 * 1024;
-/** Maximum total size of buffered request bodies. Above this limit, further bodies are streamed and cannot be resent. */
-const BUFFERED_BYTES_TOTAL_MAX = 64 * 1024 * 1024;
 
 const PROGRESS = headers.progress.toLowerCase();
 
@@ -111,7 +109,8 @@ export class Forwarder {
     const { request, route, bytes } = call;
     const length = hasBody(request) ? Number(request.headers['content-length']) : 0;
     const fits =
-      length <= BUFFERED_BYTES_MAX && this.#bufferedBytes + length <= BUFFERED_BYTES_TOTAL_MAX;
+      length <= BUFFERED_BYTES_MAX &&
+      this.#bufferedBytes + length <= this.#node.limits.heldBytesMax;
     const isBuffered = bytes === undefined && fits && !route.isStreamed(request);
     this.#inFlight += 1;
     if (isBuffered) this.#bufferedBytes += length;

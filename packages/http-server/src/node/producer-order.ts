@@ -7,8 +7,7 @@ import type { NodeTimers } from '@rrmq/raft';
  */
 export const HOLD_MS = 250;
 
-/** Maximum total size of the waiting requests. Each counts as at least `REQUEST_BYTES_MIN`, which bounds their number. */
-export const HELD_BYTES_MAX = 64 * 1024 * 1024;
+/** Each waiting request counts as at least this size, which bounds their number. */
 const REQUEST_BYTES_MIN = 64 * 1024;
 
 /** Maximum number of tracked producers. A producer matters only while it has requests in flight. */
@@ -44,10 +43,12 @@ export class ProducerOrder {
   readonly #timers: Pick<NodeTimers, 'after'>;
   /** Producers by ID and topic, least recently active first. */
   readonly #producers = new Map<string, Producer>();
+  readonly #heldBytesMax: number;
   #heldBytes = 0;
 
-  constructor(timers: Pick<NodeTimers, 'after'>) {
+  constructor(timers: Pick<NodeTimers, 'after'>, heldBytesMax: number) {
     this.#timers = timers;
+    this.#heldBytesMax = heldBytesMax;
   }
 
   /** Calls `publish.propose` exactly once: now, when the step before it has been proposed, or after `HOLD_MS`. */
@@ -55,7 +56,7 @@ export class ProducerOrder {
     const { topic, step, waitingBytes } = publish;
     const producer = this.#producerOf(`${step.id} ${topic}`);
     const bytes = Math.max(waitingBytes ?? Infinity, REQUEST_BYTES_MIN);
-    if (isDue(producer, step) || this.#heldBytes + bytes > HELD_BYTES_MAX)
+    if (isDue(producer, step) || this.#heldBytes + bytes > this.#heldBytesMax)
       return this.#propose(producer, publish);
     const cancelTimer = this.#timers.after(HOLD_MS, () => {
       // The missing step may have reached an earlier leader, so the steps that are waiting must still keep their order.

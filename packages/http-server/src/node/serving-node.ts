@@ -27,6 +27,7 @@ import { Workers } from '../observations/workers.ts';
 import { OutcomeWaits } from './outcome-waits.ts';
 import { ProducerOrder } from './producer-order.ts';
 import { ReadPacer } from './read-pacer.ts';
+import { LargeTransfers } from '../wire/slow-clients/large-transfers.ts';
 import type { BodyBudget } from '../wire/request-body.ts';
 import { LeaseRenewer } from '../wire/slow-clients/lease-renewer.ts';
 import { ResponseTracker } from '../wire/slow-clients/response-tracker.ts';
@@ -108,7 +109,10 @@ export function newServingNode(parts: NodeParts) {
     outcomeWaits: new OutcomeWaits(queue, limits),
     readPacer: new ReadPacer(),
     sendBudget: new SendBudget(limits.unsentBytesMax),
-    producerOrder: new ProducerOrder(timers),
+    // These are separate, so that producers cannot starve the consumers.
+    largeUploads: new LargeTransfers(timers, limits.transferBytesMax),
+    largeDeliveries: new LargeTransfers(timers, limits.transferBytesMax),
+    producerOrder: new ProducerOrder(timers, limits.heldBytesMax),
     leaderChanges: new LeaderChanges(group, limits.retryMs),
     openCalls: new OpenCalls({ guard, group, queue }),
     streams: new MessageStreams({ group, queue, receives }),

@@ -8,6 +8,10 @@ export interface HttpLimits {
   readonly arrivingBytesMax: number;
   /** Maximum total size of the large responses that clients have not read yet. See `SendBudget`. */
   readonly unsentBytesMax: number;
+  /** Maximum total size of the requests that wait for their turn, and of those kept to be forwarded again. */
+  readonly heldBytesMax: number;
+  /** Total size of the large bodies that are transferred at a time, in each direction. See `LargeTransfers`. */
+  readonly transferBytesMax: number;
   /** How long a root API request may take after it has fully arrived. The node then responds with 408. */
   readonly commitTimeoutMs: number;
   /** Delay before the node retries a request after a transient error. */
@@ -58,6 +62,8 @@ export const defaultHttpLimits: HttpLimits = {
   arrivingBytesMax: 32 * BODY_BYTES_MAX,
   /** Enough to admit 64 receive requests of the maximum size. These bytes are also outside the heap. */
   unsentBytesMax: 512 * 1024 * 1024,
+  heldBytesMax: 64 * 1024 * 1024,
+  transferBytesMax: Infinity,
   commitTimeoutMs: ROOT_COMMIT_TIMEOUT_MS,
   /** A new leader commits its first entry within a few ms, and retrying every 20 ms costs almost nothing. */
   retryMs: 20,

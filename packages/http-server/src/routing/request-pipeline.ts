@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { UNIDENTIFIED, UNKNOWN_TOKEN, type Verdict } from '../access/guard.ts';
 import { NO_ACCESS } from '../access/tokens.ts';
 import { Call, type PathParams, type Route } from '../request/call.ts';
+import { estimateResponseBytes } from '../request/delivery-size.ts';
 import { checkEpoch } from '../node/cluster-epoch.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import { allowsForwarding } from '../wire/hop-headers.ts';
@@ -117,7 +118,23 @@ export class RequestPipeline {
     if (error !== undefined) call.respond(error);
     else if (!route.readsBody(request) || route.isStreamed(request)) handle(call);
     else if (buffered !== undefined) this.#decode(call, limited(buffered, route));
-    else readBody(request, this.#node.bodyBudget, route, (body) => this.#decode(call, body));
+    else this.#upload(call);
+  }
+
+  /** Reads the body. A large body stays in the client's socket until it has its turn. */
+  #upload(call: Call): void {
+    const { route, request } = call;
+    const { bodyBudget, largeUploads } = this.#node;
+    const read = (): void =>
+      readBody(request, bodyBudget, route, (body) => this.#decode(call, body));
+    const bytes = request.complete ? 0 : Number(request.headers['content-length']);
+    const isTooLarge = bytes > (route.encodedBytesMax ?? route.bodyBytesMax);
+    if (isTooLarge || !largeUploads.needsTurn(bytes)) return read();
+    request.pause();
+    largeUploads.enqueue(bytes, call, () => {
+      read();
+      request.resume();
+    });
   }
 
   #decode(call: Call, bytes: Buffer | ErrorReply): void {
@@ -142,6 +159,14 @@ export class RequestPipeline {
 function handle(call: Call, content?: Content | ErrorReply): void {
   if (content instanceof ErrorReply) return call.respond(content);
   call.content = content;
+  const { largeDeliveries } = call.node;
+  const bytes = largeDeliveries.isLimited ? estimateResponseBytes(call) : 0;
+  if (largeDeliveries.needsTurn(bytes))
+    largeDeliveries.enqueue(bytes, call, () => runHandler(call));
+  else runHandler(call);
+}
+
+function runHandler(call: Call): void {
   try {
     const reply = call.route.handle(call);
     // Most handlers return synchronously or use callbacks. Awaiting those handlers would add a microtask to every

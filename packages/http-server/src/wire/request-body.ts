@@ -117,7 +117,9 @@ export function watchUpload(
       : setInterval(reportProgress, PROGRESS_INTERVAL_MS).unref();
   let { bytesRead } = socket;
   function reportProgress(): void {
-    if (socket.bytesRead === bytesRead || response.headersSent) return;
+    // A paused upload waits for this node, so its client must not give up.
+    const isStalled = socket.bytesRead === bytesRead && !request.isPaused();
+    if (isStalled || response.headersSent) return;
     ({ bytesRead } = socket);
     response.writeProcessing();
   }
