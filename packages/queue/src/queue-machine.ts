@@ -64,8 +64,10 @@ export interface QueueMachineOptions {
   readonly host: StoreHost;
   /** Maximum number of tracked producers. Must be the same on every node. Defaults to `PRODUCERS_MAX`. */
   readonly producersMax?: number;
-  /** Memory for cached keys, in bytes. Defaults to `KEY_CACHE_BYTES`. Tests use a smaller value. */
+  /** Memory for cached keys, in bytes. Defaults to `KEY_CACHE_BYTES`. */
   readonly keyCacheBytes?: number;
+  /** Memory for the outcomes of recently removed jobs, in bytes. Defaults to 32 MiB. */
+  readonly outcomeCacheBytes?: number;
   /** Maximum payload size of a snapshot chunk. Defaults to `CHUNK_PAYLOAD_BYTES_MAX`. Tests use a smaller value. */
   readonly chunkPayloadBytes?: number;
   /** The newest supported cluster version. Defaults to `VERSION_MAX`. The simulator lowers it to act as an older release. */
@@ -564,7 +566,8 @@ async function openState(
   const { producersMax = PRODUCERS_MAX, onFailure = () => undefined } = options;
   const store = await host.open(generation, log);
   const turn = async () => host.turn();
-  const state = await loadState({ store, producersMax, keyCacheBytes, taskRunners, turn });
+  const caches = { keyCacheBytes, outcomeCacheBytes: options.outcomeCacheBytes };
+  const state = await loadState({ store, producersMax, ...caches, taskRunners, turn });
   ensureSupported(state.version, supportedVersion);
   state.supportedVersion = supportedVersion;
   state.recentHashes.note(state.index, state.hash.value);

@@ -52,7 +52,7 @@ function beginRestore(state: QueueState, { backupId, text }: RestoreBegin): Queu
   if (state.topics.size > 0 || hasSchedules) return refused('not-empty');
   discardRestore(state);
   // The jobs of the backup can have the same IDs as earlier jobs.
-  state.recentOutcomes = new RecentOutcomes();
+  state.recentOutcomes = new RecentOutcomes(state.recentOutcomes.bytesMax);
   // Flows can outlive their topics, and the flows of the backup replace them.
   if (state.flows.record.slot > 0) abandonSlot(state, state.flows.record.slot);
   clearFlows(state);

@@ -204,6 +204,7 @@ export interface RestoredTopic {
 export interface StateOptions {
   readonly producersMax: number;
   readonly keyCacheBytes: number;
+  readonly outcomeCacheBytes?: number | undefined;
   /** The kinds of background tasks. They are passed in, because they depend on the layers above the state. */
   readonly taskRunners: readonly TaskRunner[];
 }
@@ -211,7 +212,7 @@ export interface StateOptions {
 /** Creates a state without topics. `requests` holds the stored counters of idempotent requests. */
 export function emptyState(
   store: Store,
-  { producersMax, keyCacheBytes, taskRunners }: StateOptions,
+  { producersMax, keyCacheBytes, outcomeCacheBytes, taskRunners }: StateOptions,
   requests: Pick<Requests, 'total' | 'count'>,
 ): QueueState {
   const rows = new Rows(store);
@@ -254,7 +255,7 @@ export function emptyState(
     attempts: new Attempts(rows),
     completed: new CompletedMessages(rows, () => state.counting),
     jobIndex: new JobIndex(rows),
-    recentOutcomes: new RecentOutcomes(),
+    recentOutcomes: new RecentOutcomes(outcomeCacheBytes),
     retentionTimers: new RetentionTimers(completedDueAt),
     deadTimers: new RetentionTimers(deadDueAt),
     flows: new Flows(rows, NO_FLOWS, {

@@ -4,7 +4,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
 import { checkStoreFile } from './node-file-check.ts';
 import { LmdbStore, openLmdb } from './node-lmdb-store.ts';
-import { PagedStore } from './paged-store.ts';
+import { type PagedOptions, PagedStore } from './paged-store.ts';
 import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
 import { StoreCorrupt, codeOf } from './store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from './store.ts';
@@ -35,16 +35,21 @@ const rest = async (): Promise<void> => setTimeout(PAUSE_MS);
 
 const turn = async (): Promise<void> => setImmediate();
 
+/** The limits of a store's memory. */
+type StoreSizes = Pick<PagedOptions, 'pageCacheBytes' | 'logCacheBytesMax' | 'changesMax'>;
+
 /** Manages the LMDB files in a data directory. The directory must exist and be locked by this process. */
 export class NodeStoreHost implements StoreHost {
   readonly #directory: string;
+  readonly #sizes: StoreSizes;
   #compactor: StoreCompactor | undefined;
   #newestFile: string | undefined;
   /** Includes the file of a replaced store until that store is closed. */
   readonly #openFiles = new Set<string>();
 
-  constructor(directory: string) {
+  constructor(directory: string, sizes: StoreSizes = {}) {
     this.#directory = directory;
+    this.#sizes = sizes;
   }
 
   get compactor(): StoreCompactor | undefined {
@@ -67,7 +72,7 @@ export class NodeStoreHost implements StoreHost {
     const files = { createCopy: async () => createCopy(file), rest, turn };
     this.#compactor = new StoreCompactor(new LmdbStore(file, lmdb), files);
     const onClosed = async (): Promise<void> => this.#handleClosed(file);
-    return new PagedStore(this.#compactor, { log, rest, turn, onClosed });
+    return new PagedStore(this.#compactor, { ...this.#sizes, log, rest, turn, onClosed });
   }
 
   /** Checks the open store's file, if it still has a name. See `checkStoreFile`. */

@@ -22,7 +22,7 @@ import {
 import type { MessageRange } from './store.ts';
 
 /**
- * Size of the page cache, enough for about 100,000 messages. The cache helps when message keys cause messages to be
+ * Default size of the page cache, enough for about 100,000 messages. The cache helps when message keys cause messages to be
  * read out of order.
  */
 const CACHED_BYTES_MAX = 8_388_608;
@@ -34,9 +34,10 @@ const PORTION = { entries: 9, bytes: 65_536 };
 export class PagedReader implements StoreReader {
   readonly #inner: StoreReader;
   readonly #log: LoggedCommands | undefined;
-  readonly #pages = new Cache<string, Page>(CACHED_BYTES_MAX, ({ value }) => value.length);
+  readonly #pages: Cache<string, Page>;
 
-  constructor(inner: StoreReader, log: LoggedCommands | undefined) {
+  constructor(inner: StoreReader, log: LoggedCommands | undefined, cacheBytes = CACHED_BYTES_MAX) {
+    this.#pages = new Cache(cacheBytes, ({ value }) => value.length);
     this.#inner = inner;
     this.#log = log;
   }

@@ -63,7 +63,7 @@ export class PagedStore implements Store {
     this.#inner = inner;
     this.#onClosed = options.onClosed;
     this.#log = log && new LogReadCache(log, logCacheBytesMax);
-    this.#reader = new PagedReader(inner, this.#log);
+    this.#reader = new PagedReader(inner, this.#log, options.pageCacheBytes);
     const references = new LogReferences(inner);
     this.#references = references;
     const write = (make: () => Batch) => this.#queue(make);
@@ -194,7 +194,7 @@ export class PagedStore implements Store {
   }
 }
 
-interface PagedOptions {
+export interface PagedOptions {
   /** The log in which message bodies may stay. If `undefined`, all bodies are copied into the store. */
   readonly log: LoggedCommands | undefined;
   /** Resolves after a short pause that leaves the disk free for other writes. */
@@ -205,6 +205,8 @@ interface PagedOptions {
   readonly changesMax?: number;
   /** Size limit of the log command cache. The most recent command is always cached. Defaults to 4 MiB. */
   readonly logCacheBytesMax?: number;
+  /** Size limit of the cache of message pages. */
+  readonly pageCacheBytes?: number | undefined;
   /** Called at the end of `close`, when the store's file is no longer open. */
   readonly onClosed?: () => Promise<void>;
 }

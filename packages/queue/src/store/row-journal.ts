@@ -55,7 +55,7 @@ const JOURNALED = new Set<number | undefined>([
 const CHANGES_MAX = 65_536;
 
 /** Number of rows to move in one transaction. Each row can change a page, and LMDB keeps changed pages in memory. */
-const MOVED_MAX = 4096;
+const MOVED_MAX = { usual: 4096, smallJournal: 1024 };
 
 /** Number of changes between yields to the event loop, which include encoding their keys. */
 const CHANGES_PER_YIELD = 256;
@@ -75,6 +75,7 @@ export class RowJournal {
   readonly #map: StoreMap;
   readonly #yield: () => Promise<void>;
   readonly #changesMax: number;
+  readonly #movedMax: number;
   /** The journal entries, oldest first. */
   #entries: EntrySize[] = [];
   #next = 1;
@@ -89,6 +90,7 @@ export class RowJournal {
     this.#map = map;
     this.#yield = turn;
     this.#changesMax = changesMax;
+    this.#movedMax = changesMax <= CHANGES_MAX / 2 ? MOVED_MAX.smallJournal : MOVED_MAX.usual;
     this.overlay = new Overlay(map);
     for (const entry of listEntries(map)) {
       const rows = readEntry(entry);
@@ -120,10 +122,10 @@ export class RowJournal {
     append.endEntry();
     let owed = append.rows.length;
     // Moving rows does not change the state, so these transactions can precede the one that does.
-    for (; owed > MOVED_MAX && this.#isMoving; owed -= MOVED_MAX) {
+    for (; owed > this.#movedMax && this.#isMoving; owed -= this.#movedMax) {
       const none = new JournalAppend(this.#next, []);
       await (
-        await this.#commit(none, MOVED_MAX, new Arena())
+        await this.#commit(none, this.#movedMax, new Arena())
       ).flushed;
     }
     return this.#commit(append, owed, arena);

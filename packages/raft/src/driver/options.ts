@@ -102,6 +102,7 @@ export interface RaftNodeOptions<Result> {
       | 'appendsInFlightMax'
       | 'uncommittedBytesMax'
       | 'windowBytes'
+      | 'unappliedBytesMax'
       | 'learnerWindow'
     >
   >;

@@ -6,8 +6,8 @@ import { Term, dedupTermsOf, identityOf } from './job-index.ts';
 
 /** How long an outcome is kept. This covers the time between a publish and its wait, even during a failover. */
 export const OUTCOME_MS = 60_000;
-/** The estimated memory of one generation. The two generations hold up to 100,000 small outcomes. */
-export const GENERATION_BYTES = 16_777_216;
+/** The default for the estimated memory of both generations, which holds up to 100,000 small outcomes. */
+export const OUTCOME_CACHE_BYTES = 33_554_432;
 /** The estimated memory of an outcome or a flow step, without its text. */
 const OVERHEAD_BYTES = 256;
 /** The endings take 32 bytes each, and a lookup scans them. */
@@ -33,6 +33,7 @@ interface Kept {
  * first. Every node applies every entry, so a waiter can continue on any node. Commands never read these outcomes.
  */
 export class RecentOutcomes {
+  readonly bytesMax: number;
   #newer = new Map<string, Kept>();
   #older = new Map<string, Kept>();
   #bytes = 0;
@@ -43,6 +44,10 @@ export class RecentOutcomes {
   readonly #endings: Ending[] = [];
   readonly #ownFlows: number[] = [];
   #next = 0;
+
+  constructor(bytesMax = OUTCOME_CACHE_BYTES) {
+    this.bytesMax = bytesMax;
+  }
 
   /** Remembers only how a message ended, which is cheap enough for messages that no request may ever ask for. */
   addEnding(topicNumber: number, sequence: number, ending: Ending, ownFlow = 0): void {
@@ -96,7 +101,7 @@ export class RecentOutcomes {
   }
 
   #add(terms: readonly string[], kept: Kept, bytes: number): void {
-    if (this.#bytes >= GENERATION_BYTES || kept.at - this.#since > OUTCOME_MS) {
+    if (this.#bytes >= this.bytesMax / 2 || kept.at - this.#since > OUTCOME_MS) {
       [this.#older, this.#newer] = [this.#newer, new Map<string, Kept>()];
       [this.#bytes, this.#since] = [0, kept.at];
     }
