@@ -1,5 +1,5 @@
 // Warms the V8 code cache after a build, which halves startup time (see apps/node/src/compiled-program.ts). V8 keeps
-// one cache per set of flags, so this runs the node both with and without its V8 flags.
+// one cache per set of flags, so this runs the node with each set, and without any.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ const WAIT_MS_MAX = 30_000;
 
 const app = fileURLToPath(new URL('../apps/node/', import.meta.url));
 const dist = join(app, 'dist');
-const { v8Flags } = /** @type {{ v8Flags: readonly string[] }} */ (
+const { v8Flags, smallV8Flags } = /** @type {Record<'v8Flags' | 'smallV8Flags', string[]>} */ (
   JSON.parse(readFileSync(join(app, 'package.json'), 'utf8'))
 );
 
@@ -57,4 +57,4 @@ async function start(flags) {
 }
 
 for (const name of compiledFiles()) rmSync(join(dist, name));
-for (const flags of [v8Flags, []]) await start(flags);
+for (const flags of [v8Flags, smallV8Flags, []]) await start(flags);

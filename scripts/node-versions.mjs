@@ -20,16 +20,16 @@ const e2e = (...names) => names.map((name) => `apps/node/test/e2e/${name}.test.t
 
 /** Tests that use real clusters: failover, TLS and tokens, backups, the SDK, the CLI and the tarball. */
 const USUAL = [
-  ...e2e('leadership', 'retries', 'locks', 'backup', 'stream', 'tarballs'),
+  ...e2e('leadership', 'retries', 'locks', 'backup', 'stream', 'tarballs', 'memory-budget'),
   'packages/client/test/e2e/consume.test.ts',
   'apps/node/test/compiled-program.test.ts',
   'apps/cli/test/tls.test.ts',
 ];
 
-/** The subset for `npm run test:slow`: TLS with the SDK and the CLI, and leader changes under load. */
+/** The subset for `npm run test:slow`: TLS with the SDK and the CLI, leader changes under load, and the heap settings. */
 const SHORT = [
-  ...e2e('leadership', 'locks'),
-  '--testNamePattern=a rolling restart|TLS is spoken by nodes',
+  ...e2e('leadership', 'locks', 'memory-budget'),
+  '--testNamePattern=a rolling restart|TLS is spoken by nodes|heap settings',
 ];
 
 /**

@@ -11,8 +11,8 @@ import { crc32 } from 'node:zlib';
 const CHECKSUM_BYTES = 8;
 
 /**
- * Maximum number of cache files, each about 2 MB. Four are enough for two Node.js versions, each with and without the
- * V8 flags in `package.json`.
+ * Maximum number of cache files, each about 2 MB. Four are enough for both sets of V8 flags in `package.json`, no
+ * flags, and one set of the user's own.
  */
 const CACHE_FILES_MAX = 4;
 
@@ -33,6 +33,7 @@ export class CompiledProgram {
   readonly #path: string;
   /** Path of the cache file for this V8 version and set of flags. */
   readonly #file: string;
+  readonly #tag = cachedDataVersionTag();
 
   /**
    * The file at `path` must be ASCII outside of comments, as esbuild output is. It is decoded as Latin-1, which is
@@ -41,7 +42,7 @@ export class CompiledProgram {
   constructor(path: string) {
     this.#source = readFileSync(path);
     this.#path = path;
-    this.#file = `${path}.${cachedDataVersionTag()}.compiled`;
+    this.#file = `${path}.${this.#tag}.compiled`;
     // Keep the wrapper on the first line so that stack traces have correct line numbers.
     const source = this.#source.toString('latin1');
     const text = `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
@@ -68,6 +69,8 @@ export class CompiledProgram {
    */
   async saveCache(): Promise<void> {
     if (this.isCacheHit) return;
+    // The next process would reject a cache that was made after a flag had changed.
+    if (cachedDataVersionTag() !== this.#tag) return;
     const compiled = this.#script.createCachedData();
     // Several nodes may write the cache concurrently, so replace the file atomically.
     const unfinished = `${this.#file}-${randomUUID()}`;

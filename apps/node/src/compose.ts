@@ -47,6 +47,7 @@ import { startReclaiming } from './background/reclaiming.ts';
 import { DamageHandler, type Replacement } from './repair/damage-handler.ts';
 import { DataChecker } from './repair/data-checker.ts';
 import { readChain } from './settings/certificate-chain.ts';
+import { divideMemory } from './settings/memory-budget.ts';
 import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
 
@@ -137,10 +138,16 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   let certificates = readChain(tls);
   const network = new NodeNetwork(tls, resolver.lookup);
   const auth = new NodePeerAuth(secrets.clusterSecret);
-  const host = plan.overrides?.storeHost ?? new NodeStoreHost(plan.directory);
+  const memory = divideMemory(settings.memoryBytes);
+  const host = plan.overrides?.storeHost ?? new NodeStoreHost(plan.directory, memory.store);
   const files = host instanceof NodeStoreHost ? host : undefined;
   const checker = new DataChecker({ ...plan, files, intervalMs: settings.checkIntervalMs });
-  const machine = new QueueMachine({ host, onFailure: plan.onFailure, checks: checker });
+  const machine = new QueueMachine({
+    ...memory.queue,
+    host,
+    onFailure: plan.onFailure,
+    checks: checker,
+  });
   const leader = new FirstLeader();
   const refusals = new PeerRefusals();
   const timers = new NodeTimers();
@@ -178,7 +185,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     loadAws: async () => (await import('@rrmq/sqs')).awsDialect,
     lookup: resolver.lookup,
     postNotice: createAlertWebhook(settings.alertUrl),
-    limits: { ...connectionLimits(), ...plan.overrides?.httpLimits },
+    limits: { ...connectionLimits(), ...memory.http, ...plan.overrides?.httpLimits },
     log: plan.logger,
   });
   const hasOnePort = address.internalPort === address.port;
@@ -227,6 +234,7 @@ interface NodeParts {
 
 function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResult>> {
   const { directory, settings, logger, onFailure } = plan;
+  const { raft, flushBytes } = divideMemory(settings.memoryBytes);
   return RaftNode.open({
     directory,
     create: plan.create,
@@ -248,7 +256,8 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       electionTimeoutMaxMs: 2 * settings.electionTimeoutMs,
       applyDelayMs: APPLY_DELAY_MS,
     },
-    limits: { learnerWindow: LEARNER_WINDOW },
+    limits: { ...raft, learnerWindow: LEARNER_WINDOW },
+    flush: { flushBytes },
     heldVersion: plan.heldVersion,
     exemptsNewCluster: settings.holdVersion === 'current',
     keepLogBytes: Math.max(settings.keepLogBytes - UNFLUSHED_LOG_BYTES, 0),

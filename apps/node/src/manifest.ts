@@ -9,6 +9,8 @@ export interface Manifest {
    * collections per second.
    */
   readonly v8Flags: readonly string[];
+  /** The flags that replace `v8Flags` if the memory budget is small. */
+  readonly smallV8Flags: readonly string[];
 }
 
 /** Reads `package.json`, which is one level above both `src` and `dist`. */

@@ -28,6 +28,7 @@ describe('settings', () => {
       logLevel: 'info',
       logFormat: 'json',
       heartbeatMs: 50,
+      memoryBytes: expect.any(Number),
       keepLogBytes: 268_435_456,
       reserveBytes: 67_108_864,
       reclaimAfterMs: 30_000,

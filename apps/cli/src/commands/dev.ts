@@ -15,6 +15,7 @@ interface DevOptions {
   readonly nodes: number;
   readonly basePort: number;
   readonly dataDir?: string;
+  readonly memoryBytes?: number;
 }
 
 /** Maximum size of a local cluster: enough for any test, and small enough for one machine. */
@@ -35,6 +36,11 @@ export function addDevCommand(program: RrmqCommand): void {
       7001,
     )
     .option('--data-dir <dir>', 'Directory for node data and logs (default: rrmq-data/dev)')
+    .option(
+      '--memory-bytes <bytes>',
+      'Memory budget of each node, in bytes (default: 256 MiB)',
+      parseInteger(2 ** 27, 2 ** 49),
+    )
     .details(`
 The cluster runs until you press Ctrl-C.
 
@@ -55,9 +61,10 @@ Examples:
 
 const parsePort = parseInteger(1, 65_535 - NODES_MAX);
 
-function argumentsOf({ nodes, basePort, dataDir }: DevOptions): string[] {
+function argumentsOf({ nodes, basePort, dataDir, memoryBytes }: DevOptions): string[] {
   const data = dataDir === undefined ? [] : ['--data-dir', dataDir];
-  return ['dev', '--nodes', String(nodes), '--base-port', String(basePort), ...data];
+  const memory = memoryBytes === undefined ? [] : ['--memory-bytes', String(memoryBytes)];
+  return ['dev', '--nodes', String(nodes), '--base-port', String(basePort), ...data, ...memory];
 }
 
 /** Waits for the child process to exit, forwarding signals to it in the meantime. */

@@ -127,6 +127,12 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
   'Storage options:': [
     ['dataDir', 'dir', "Directory for this node's data", 'a subdirectory of ./rrmq-data'],
     [
+      'memoryBytes',
+      'bytes',
+      'Memory budget from which the node sizes its caches, buffers and heap, in bytes',
+      "the container's limit, or else the machine's memory",
+    ],
+    [
       'keepLogBytes',
       'bytes',
       'Amount of Raft log to retain so that lagging nodes can catch up without a snapshot, in bytes',

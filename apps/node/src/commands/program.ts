@@ -7,6 +7,7 @@ import {
   optionDescription,
 } from './help.ts';
 import { refuseIgnoredOptions } from './ignored-options.ts';
+import type { DevFlags } from '../dev/dev-plan.ts';
 import { readManifest } from '../manifest.ts';
 import { ExitCode } from '../process/node-failure.ts';
 
@@ -123,7 +124,8 @@ function addDev(program: Command): void {
       '7001',
     )
     .option('--data-dir <dir>', 'Directory for node data and log files', 'rrmq-data/dev')
-    .action(async (flags: { nodes: string; basePort: string; dataDir: string }) => {
+    .option('--memory-bytes <bytes>', 'Memory budget of each node, in bytes (default: 256 MiB)')
+    .action(async (flags: DevFlags) => {
       const { devCommand } = await import('../dev/dev-command.ts');
       const { exitProcess } = await import('../process/output.ts');
       // Exit explicitly so that an unfinished self-check cannot keep the process alive.

@@ -19,6 +19,7 @@ import {
 } from '../network/endpoints.ts';
 import { resolveHeldVersion } from '../storage/held-version.ts';
 import type { WantedAddress } from '../join/join-flags.ts';
+import { applyHeapSettings } from '../process/heap-settings.ts';
 import { Lifetime } from '../process/lifetime.ts';
 import { openLog, warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
@@ -37,6 +38,7 @@ import {
 import { SecretReloader, type Secrets, readSecrets } from '../settings/secrets.ts';
 import {
   type SettingSources,
+  type Settings,
   findSetting,
   resolveSettings,
   unknownKeys,
@@ -271,6 +273,7 @@ function setUp(
 ): Setup {
   const remembered = readRemembered(directory);
   const settings = resolveSettings(withoutRepeatedSecrets({ ...sources, remembered }));
+  applyHeapSettings(settings.memoryBytes, [sources.filePath, ...listSecretFiles(settings)]);
   const logger = openLog(settings, logFields);
   for (const earlier of unused) {
     const text = `${earlier} also contains data for this node's address, but the node uses ${directory}. Delete the unused directory when you no longer need its data.`;
@@ -289,6 +292,11 @@ function setUp(
   const remember = (): Promise<void> => rememberFiles(directory, settings, logger);
   const heldVersion = resolveHeldVersion(settings, directory);
   return { logger, directory, settings, secrets, heldVersion, remember };
+}
+
+function listSecretFiles({ clusterSecret, adminToken, tls }: Settings): string[] {
+  const secrets = [clusterSecret, adminToken, tls?.key, tls?.cert, tls?.ca];
+  return secrets.flatMap((secret) => (secret && 'path' in secret ? [secret.path] : []));
 }
 
 interface StartOptions extends Setup, Pick<NodePlan, 'version' | 'replacement'> {
@@ -333,7 +341,7 @@ async function run(
     const listen = settings.listen && listenAddresses(address, settings.listen).map(endpointText);
     const on = listen === undefined ? '' : `${listen.join(', ')}, advertised as `;
     logger.info(
-      { event: 'listening', ...where, listen },
+      { event: 'listening', ...where, listen, memoryBytes: settings.memoryBytes },
       `Listening on ${on}${scheme}://${ip}:${port}`,
     );
     systemd.ready();

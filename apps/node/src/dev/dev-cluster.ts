@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { hideFromGit } from '@rrmq/raft/internal';
-import { readManifest } from '../manifest.ts';
+import { chooseHeapSettings } from '../process/heap-settings.ts';
 import { SHUTDOWN_MESSAGE } from '../process/lifetime.ts';
 import { type DevPlan, configText } from './dev-plan.ts';
 
@@ -39,6 +39,7 @@ interface DevNodeOptions {
   readonly url: string;
   /** Command-line arguments for the node. */
   readonly args: readonly string[];
+  readonly memoryBytes: number;
   /** File that receives the node's output. Overwritten on each run. */
   readonly logFile: string;
   readonly onLine: (node: DevNode, line: LogLine) => void;
@@ -62,7 +63,7 @@ export class DevNode {
   readonly #onLine: DevNodeOptions['onLine'];
   readonly #tail: string[] = [];
 
-  constructor({ id, url, args, logFile, onLine }: DevNodeOptions) {
+  constructor({ id, url, args, memoryBytes, logFile, onLine }: DevNodeOptions) {
     this.id = id;
     this.url = url;
     this.logFile = logFile;
@@ -70,11 +71,12 @@ export class DevNode {
     this.#log = createWriteStream(logFile);
     this.#log.on('error', () => undefined); // Ignore write errors. If the disk is full, the node itself reports a clearer error.
     const program = process.argv[1] ?? '';
-    this.#child = spawn(process.execPath, [...readManifest().v8Flags, program, ...args], {
+    const { v8Flags, env } = chooseHeapSettings(memoryBytes);
+    this.#child = spawn(process.execPath, [...v8Flags, program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
       // Local nodes don't need extra CA certificates. Loading the certificates would more than double the startup time.
-      env: { ...process.env, NODE_EXTRA_CA_CERTS: '' },
+      env: { ...env, NODE_EXTRA_CA_CERTS: '', RRMQ_MEMORY_BYTES: String(memoryBytes) },
     });
     this.exited = this.#watchExit();
     this.#read(this.#child.stdout);
@@ -194,6 +196,7 @@ export class DevCluster {
           'json',
           '--disposable',
         ],
+        memoryBytes: plan.memoryBytes,
         logFile: `${directory}.log`,
         onLine: (node, line) => this.#handleLogLine(node, line),
       });

@@ -2,6 +2,8 @@ import { join, relative } from 'node:path';
 import type { NodeAddress } from '@rrmq/raft';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { requireFreePort } from '../network/ports.ts';
+import { SMALL_BUDGET_BYTES } from '../settings/memory-budget.ts';
+import { findSetting } from '../settings/settings.ts';
 
 /**
  * Maximum size of a local cluster. More nodes are not useful on one machine. The count must also stay below
@@ -16,6 +18,7 @@ export interface DevFlags {
   readonly nodes: string;
   readonly basePort: string;
   readonly dataDir: string;
+  readonly memoryBytes?: string;
 }
 
 /** The addresses and directories of a local cluster. */
@@ -27,6 +30,8 @@ export interface DevPlan {
    * This cluster's subdirectory of `dataDir`. Each combination of node count and base port has its own subdirectory.
    */
   readonly folder: string;
+  /** The memory budget of each node. */
+  readonly memoryBytes: number;
 }
 
 /**
@@ -38,7 +43,10 @@ export function planDevCluster(flags: DevFlags): DevPlan {
   const maxPort = 65_535 - INTERNAL_PORT_OFFSET - NODES_MAX;
   const basePort = parseInteger('--base-port', flags.basePort, { min: 1, max: maxPort });
   const folder = join(flags.dataDir, `${count}-nodes-from-${basePort}`);
-  return { addresses: addressesFrom(basePort, count), dataDir: flags.dataDir, folder };
+  const sources = { environment: process.env, file: {}, filePath: 'no file', isTerminal: false };
+  const memoryBytes =
+    findSetting('memoryBytes', { ...sources, flags: { ...flags } }) ?? SMALL_BUDGET_BYTES;
+  return { addresses: addressesFrom(basePort, count), dataDir: flags.dataDir, folder, memoryBytes };
 }
 
 /** Returns the addresses of `count` local nodes on consecutive ports, starting at `basePort`. */

@@ -9,6 +9,7 @@ import {
   isAnyAddress,
 } from '../network/endpoints.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { MEMORY_BYTES, detectMemoryBytes } from './memory-budget.ts';
 
 export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 export const logFormats = ['json', 'pretty', 'journal'] as const;
@@ -68,6 +69,8 @@ export interface Settings {
   readonly electionTimeoutMs: number;
   /** The cluster version that the leader must not exceed automatically, so that an upgrade can be rolled back. */
   readonly holdVersion: number | 'current' | undefined;
+  /** The budget from which the node sizes its caches, buffers and heap. */
+  readonly memoryBytes: number;
   /** Bytes of log retained for lagging nodes. A node that falls further behind receives a snapshot. */
   readonly keepLogBytes: number;
   /** Free disk space that the node needs in order to accept new messages. */
@@ -185,6 +188,8 @@ const holdSchema = z.union(
   HOLD_EXPECTED,
 );
 
+const MEMORY_EXPECTED = `expected a number of bytes from ${MEMORY_BYTES.min}, such as 268435456 for 256 MiB`;
+
 const schemas = {
   dataDir: pathSchema,
   logLevel: z.enum(logLevels, `expected one of ${logLevels.join(', ')}`),
@@ -192,6 +197,7 @@ const schemas = {
   heartbeatMs: integerSchema(HEARTBEAT_MS.min, HEARTBEAT_MS.max),
   electionTimeoutMs: integerSchema(ELECTION_TIMEOUT_MS.min, ELECTION_TIMEOUT_MS.max),
   holdVersion: holdSchema,
+  memoryBytes: integerSchema(MEMORY_BYTES.min, MEMORY_BYTES.max, MEMORY_EXPECTED),
   keepLogBytes: integerSchema(KEEP_LOG_BYTES.min, KEEP_LOG_BYTES.max),
   reserveBytes: integerSchema(RESERVE_BYTES.min, RESERVE_BYTES.max),
   reclaimAfterMs: integerSchema(RECLAIM_AFTER_MS.min, RECLAIM_AFTER_MS.max),
@@ -250,6 +256,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     heartbeatMs: findSetting('heartbeatMs', sources) ?? 50,
     electionTimeoutMs: findSetting('electionTimeoutMs', sources) ?? 300,
     holdVersion: findSetting('holdVersion', sources),
+    memoryBytes: findSetting('memoryBytes', sources) ?? detectMemoryBytes(),
     keepLogBytes: findSetting('keepLogBytes', sources) ?? KEEP_LOG_BYTES.default,
     reserveBytes: findSetting('reserveBytes', sources) ?? RESERVE_BYTES.default,
     reclaimAfterMs: findSetting('reclaimAfterMs', sources) ?? RECLAIM_AFTER_MS.default,
