@@ -5,6 +5,7 @@ import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
+import { HEAP_FLAGS, runHeap } from './heap.ts';
 import { IMPORT_FLAGS, runImports } from './import-start.ts';
 import { KEYS_FLAGS, runKeys } from './keys.ts';
 import { MEMORY_FLAGS, runMemory } from './memory.ts';
@@ -38,12 +39,8 @@ export function createProgram(): Command {
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);
   add('keys', 'Measure the CPU cost of keys in a backlog', KEYS_FLAGS, runKeys);
-  add(
-    'memory',
-    'Measure memory while keys, topics and connections change',
-    MEMORY_FLAGS,
-    runMemory,
-  );
+  add('heap', 'Look for leaks while keys, topics and connections change', HEAP_FLAGS, runHeap);
+  add('memory', 'Compare the peak memory and CPU time of memory budgets', MEMORY_FLAGS, runMemory);
   add(
     'output',
     'Measure the delay of job output and the memory cost of stalled readers',

@@ -52,9 +52,9 @@ describe('the bench command', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
-  it('memory samples the live heap after each part of its jobs', async () => {
+  it('heap samples the live heap after each part of its jobs', async () => {
     const sizes = ['--lone-jobs=5', '--jobs=2000', '--samples=2', '--rest-seconds=0', '--nodes=1'];
-    const { code, output } = await run(['memory', ...sizes, `--directory=${data}`]);
+    const { code, output } = await run(['heap', ...sizes, `--directory=${data}`]);
     expect(output).toMatch(/^5 lone jobs +\d.*\n1,000 jobs +\d.*\n2,000 jobs +\d/m);
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);

@@ -16,7 +16,7 @@ const JOBS = {
   startTokenWorker,
   readTokens,
   suspendJobs,
-  saveBackup: async (job: { urls: string[]; file: string; adminToken: string }) => {
+  saveBackup: async (job: { urls: string[]; file: string; adminToken?: string }) => {
     await using client = connect(job.urls, { adminToken: job.adminToken });
     await pipeline(client.backup.save(), createWriteStream(job.file));
   },
