@@ -221,6 +221,39 @@ describe('rrmq work --result', () => {
   });
 });
 
+describe('JSON that is wrapped in other text', () => {
+  const WARNING = 'is not valid JSON, so it is';
+
+  it.each([
+    ['// From legal\n{"ok":true}', true],
+    ['# From legal\r\n\r\n[1, 2]', true],
+    ['/* From\nlegal */ {"ok":true,}', true],
+    ['<!-- From legal -->\nfalse', true],
+    ['```json\n{"ok":true}\n```', true],
+    ['Here it is:\n~~~\n// From legal\n["a"]\n~~~\nThanks', true],
+    ["'{ok:true}'", true],
+    ['# Notes\n[A link](notes.md)', false],
+    ['```sh\nls\n```', false],
+    ['#42', false],
+    ['Use {name} here', false],
+  ])('%j stays text in a body and a signal (warning: %s)', async (text, warns) => {
+    const published = await run('publish T --dedup-id a', { stdin: [text] });
+    const signaled = await run('signal T dedup:a approved -', { stdin: [text] });
+    for (const { code, err } of [published, signaled])
+      expect([code, err.includes(WARNING)]).toEqual([0, warns]);
+    await using _ = topic.consume(async (job) => [job.body, await job.waitForSignal('approved')]);
+    expect(await topic.waitFor('dedup:a')).toEqual([text, text]);
+  });
+
+  it('stays text in the results of a worker, which warns once', async () => {
+    const { id } = await topic.publish('first');
+    await topic.publish('second');
+    const { err } = await work('echo "# Done"; echo "[1]"', '--result');
+    expect(err.split(WARNING)).toHaveLength(2);
+    expect(await topic.waitFor(id)).toBe('# Done\n[1]');
+  });
+});
+
 describe('other commands', () => {
   it('cancel frees a deduplication ID', async () => {
     const { id } = await topic.publish('a', { dedupId: 'once' });

@@ -1,17 +1,15 @@
-import { type FollowUp, RawJson, type SettleRequest, type Settlement } from '@rrmq/client';
+import { type FollowUp, type SettleRequest, type Settlement } from '@rrmq/client';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { topicArgument } from '../hints.ts';
 import type { Io } from '../io.ts';
-import { jsonTextOf } from '../job-values.ts';
-import { isJson } from '../message-content.ts';
+import { parseValue } from '../job-values.ts';
 import { findIssue, settleBodySchema, tokenSchema } from '../schemas.late.ts';
 import type { Session } from '../session.ts';
 import { capitalize } from '../terminal/text.ts';
 import { formatQuantity, parseDelay, parseDurationWithin, parseLongDuration } from '../units.ts';
 import { readMessageFile } from './publish/message-file.ts';
-import { textParser } from './publish/source.ts';
 
 interface SettleOptions {
   readonly delay?: number;
@@ -98,7 +96,7 @@ async function ackRequest(
     throw usageFailure('--result and --publish can only be used with a single token.', hint);
   }
   const result =
-    options.result === undefined ? undefined : valueOf(io, options.result, 'The result');
+    options.result === undefined ? undefined : parseValue(io, options.result, 'The result');
   if (options.publish === undefined) return { ack: [{ token, result }] };
   const { messages: publish } = await readMessageFile<FollowUp>(io, options.publish, {
     noun: 'Job',
@@ -114,12 +112,6 @@ async function ackRequest(
     hint: 'Nothing was acked. Write each job like {"topic": "emails", "body": {"to": "ada"}}.',
   });
   return { ack: [{ token, result, publish }] };
-}
-
-/** Converts an argument to a result or a progress value, and warns if the argument looks like malformed JSON. */
-function valueOf(io: Io, text: string, what: string): RawJson {
-  if (!isJson(text)) textParser(io, 'stored')(text, what);
-  return new RawJson(jsonTextOf(text));
 }
 
 /** The environment variable in which `rrmq work` passes the lease token to its handler. */
@@ -148,7 +140,7 @@ Examples:
         );
       }
       await settle(session, topic, 'report progress for', {
-        progress: [{ token, progress: valueOf(session.io, value, 'The progress') }],
+        progress: [{ token, progress: parseValue(session.io, value, 'The progress') }],
       });
       await session.output.note('Saved the progress.');
     });

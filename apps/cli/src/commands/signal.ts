@@ -1,9 +1,9 @@
-import { RawJson } from '@rrmq/client';
+import type { RawJson } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { ID_HELP } from '../hints.ts';
 import type { Io } from '../io.ts';
-import { jsonTextOf } from '../job-values.ts';
+import { parseValue } from '../job-values.ts';
 import { isJson } from '../message-content.ts';
 import { warn } from '../terminal/text.ts';
 import { readText } from './publish/message-file.ts';
@@ -33,6 +33,9 @@ with code 1 if the wait is over or the job has completed.
 
 With --append, the job receives every signal of the name, in order. Repeating
 the command then sends another signal, unless you pass the same --dedup-id.
+
+JSON that follows a comment or is inside a Markdown code fence is sent as text,
+with a warning.
 
 ${ID_HELP}
 
@@ -68,7 +71,7 @@ Examples:
     );
 }
 
-/** Reads the payload. A signal cannot be replaced, so a likely mistake is an error instead of being sent as text. */
+/** Reads the payload. A signal cannot be replaced, so a broken object or array is an error. */
 async function readPayload(io: Io, argument = 'null'): Promise<RawJson> {
   const text = argument === '-' ? (await readText(io, undefined)).replace(/\r?\n$/, '') : argument;
   if (text === '')
@@ -81,5 +84,5 @@ async function readPayload(io: Io, argument = 'null'): Promise<RawJson> {
       'The payload is not valid JSON.',
       'Check its quotes. To send it as text, write it as a JSON string.',
     );
-  return new RawJson(jsonTextOf(text));
+  return parseValue(io, text, 'The payload');
 }

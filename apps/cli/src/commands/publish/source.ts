@@ -4,6 +4,7 @@ import type { NewMessage } from '@rrmq/client';
 import { findJsonError } from '@rrmq/contract';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { type Io, reasonOf, toBytes, tryWrite } from '../../io.ts';
+import { describeMalformedJson } from '../../malformed-json.ts';
 import { contentOf, isJson, jsonOf } from '../../message-content.ts';
 import { ONE_PER_LINE_HINT, inputName, readAll, readBytes, readLines } from './input.ts';
 import { RECORD_BYTES_MAX, recordParser } from './record.ts';
@@ -134,27 +135,18 @@ async function* parse(
 }
 
 /**
- * Matches text that looks like a JSON object or an array of objects, even if the quotes are wrong or missing (Windows
- * shells strip quotes). Callers must trim leading whitespace first, because matching that whitespace in the pattern
- * could take seconds on large inputs.
- */
-const LOOKS_LIKE_JSON = /^'?\[?\s*\{\s*(?:["'“][^"'”]*["'”]|[\w$-]+)\s*:/;
-
-/**
  * Returns a function that converts text to a message. The function prints a warning for the first text that looks like
  * JSON but is invalid.
  */
-export function textParser(io: Io, verb = 'published'): (text: string, what: string) => NewMessage {
+function textParser(io: Io): (text: string, what: string) => NewMessage {
   let hasWarned = false;
   return (text, what) => {
     const content = contentOf(text);
-    if (content.body === text && !hasWarned && LOOKS_LIKE_JSON.test(text.trimStart())) {
+    if (content.body !== text || hasWarned) return content;
+    const warning = describeMalformedJson(text, what, 'published');
+    if (warning !== undefined) {
       hasWarned = true;
-      const { line, column, why } = findJsonError(text);
-      warn(
-        io,
-        `${what} is not valid JSON, so it is ${verb} as text (line ${line}, column ${column}: ${why}).`,
-      );
+      warn(io, warning);
     }
     return content;
   };

@@ -7,6 +7,7 @@ import { LARGE_RESULT_BYTES_MAX } from '@rrmq/contract';
 import { Failure } from '../../failure.ts';
 import { OutputClosed, reasonOf, write } from '../../io.ts';
 import { jsonTextOf } from '../../job-values.ts';
+import { describeMalformedJson } from '../../malformed-json.ts';
 import { textOf } from '../../message-content.ts';
 import { type Session, WORKER_VARIABLE } from '../../session.ts';
 import type { Attempt, Outcome, WorkerControl } from '../../worker.ts';
@@ -46,6 +47,7 @@ export class Handlers {
   readonly #session: Session;
   readonly #settings: HandlerSettings;
   #hasWarnedOfLostResults = false;
+  #hasWarnedOfMalformedJson = false;
 
   constructor(session: Session, settings: HandlerSettings) {
     this.#session = session;
@@ -152,10 +154,18 @@ export class Handlers {
       this.#hasWarnedOfLostResults = true;
       return { kind: 'done' };
     }
-    const result = jsonTextOf(output.toString().replace(/\r?\n$/, ''));
+    const text = output.toString().replace(/\r?\n$/, '');
+    const result = jsonTextOf(text);
     const isTooLarge =
       output.length > STDOUT_BYTES_MAX || Buffer.byteLength(result) > LARGE_RESULT_BYTES_MAX;
-    if (!isTooLarge && isUtf8(output)) return { kind: 'done', result };
+    if (!isTooLarge && isUtf8(output)) {
+      const warning = describeMalformedJson(text, `The result of job ${delivery.id}`, 'stored');
+      if (warning !== undefined && !this.#hasWarnedOfMalformedJson) {
+        this.#hasWarnedOfMalformedJson = true;
+        control.log(warning);
+      }
+      return { kind: 'done', result };
+    }
     const problem = isTooLarge ? `exceeds ${LARGE_RESULT_BYTES_MAX} bytes` : 'is not UTF-8 text';
     return { kind: 'dropped', reason: `The result ${problem}.` };
   }
