@@ -46,6 +46,7 @@ import { IS_WINDOWS } from './process/platform.ts';
 import { startReclaiming } from './background/reclaiming.ts';
 import { DamageHandler, type Replacement } from './repair/damage-handler.ts';
 import { DataChecker } from './repair/data-checker.ts';
+import { describeAddressMismatch } from './peers/certificate-address.ts';
 import { readChain } from './settings/certificate-chain.ts';
 import { divideMemory } from './settings/memory-budget.ts';
 import type { Secrets } from './settings/secrets.ts';
@@ -159,6 +160,11 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     ...startLeaderTasks(plan, node, machine, onHistoryPurge),
     startReclaiming(plan, node, host),
   ];
+  const findMismatch = (): string | undefined => describeAddressMismatch(node.status(), tls?.cert);
+  const logMismatch = (): void => {
+    const mismatch = findMismatch();
+    if (mismatch !== undefined) plan.logger.error({ event: 'certificate-mismatch' }, mismatch);
+  };
 
   const http = createHttpServer({
     group: node,
@@ -167,7 +173,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     node: {
       version: plan.version,
       ...node.identity,
-      refusal: () => refusals.latest,
+      refusal: () => refusals.latest ?? findMismatch(),
       certificates: () => certificates,
       data: () => damage.report(),
       repair: (step, query) => damage.respond(step, query),
@@ -201,6 +207,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   }
   const warm = warmUp(http, leader);
   damage.start();
+  logMismatch();
   const stop = async (): Promise<void> => {
     checker.stop();
     await node.handOver();
@@ -218,6 +225,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     certificates = readChain(tls);
     if (tls !== undefined) network.renew(tls);
     http.renew(renewed);
+    logMismatch();
   };
   return { address, node, queue: machine, warm, renew, stop };
 }

@@ -1,10 +1,12 @@
 import { writeFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { freePorts } from '@rrmq/test-support/free-ports';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { got } from 'got';
 import { type Issued, issue } from '../support/certificates.ts';
+import { JoinedNode } from '../support/joined-node.ts';
 
 /** Writes a node's TLS files, and returns the flags that name them. */
 function install(cluster: TestCluster, index: number, own: Issued, ca: Issued): string[] {
@@ -35,6 +37,39 @@ it('the certificates of all nodes are reported until they are renewed', async ()
   install(cluster, 0, await issue('node', -1, 364, ca), ca);
   await cluster.node(0).logged('secrets-renewed');
   expect(await readChecks()).not.toContain('expires at');
+});
+
+it('a new node says that its certificate lacks its name, until that is fixed', async () => {
+  await using cluster = await TestCluster.plan(1);
+  const ca = await issue('ca', -400, 3000);
+  const unnamed = await issue('node', -1, 364, ca);
+  await cluster.spawn(0, install(cluster, 0, unnamed, ca)).logged('listening');
+  const [port, peerPort] = await freePorts(2);
+  await using node = new JoinedNode(cluster.folder, 'joined');
+  const address = ['--advertise', `localhost:${port}:${peerPort}`, '--listen', '127.0.0.1'];
+  const tls = install(cluster, 1, unnamed, ca);
+  const program = node.spawn(['--join', urlOf(cluster), ...address, ...tls]);
+  const { msg } = await program.logged('certificate-mismatch');
+  expect(msg).toContain('Issue a certificate with DNS:localhost');
+  const options = {
+    https: { certificateAuthority: ca.cert },
+    throwHttpErrors: false,
+    retry: { limit: 0 },
+  };
+  const probe = (query = '') => got(`https://127.0.0.1:${port}/readyz${query}`, options);
+  expect(await probe().json()).toEqual({ ready: false, reason: msg });
+
+  // A certificate without DNS entries covers its common name.
+  install(cluster, 1, await issue('localhost', -1, 364, ca), ca);
+  await until('the node to be ready', async () => (await probe()).ok || undefined);
+  expect(await probe('?verbose').text()).not.toContain('does not cover');
+
+  // A renewal can lose the name, which open connections would hide.
+  install(cluster, 1, unnamed, ca);
+  await until('another error', () =>
+    program.log.filter(({ event }) => event === 'certificate-mismatch').at(1),
+  );
+  expect(await probe('?verbose').text()).toContain('does not cover');
 });
 
 it('a worker waits for an expired certificate to be renewed, and then acks its job', async () => {
