@@ -255,6 +255,16 @@ describe('JSON that is wrapped in other text', () => {
 });
 
 describe('other commands', () => {
+  it('say "job" on a terminal, and keep "message" in a pipe', async () => {
+    const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' } };
+    const { id } = await topic.publish('a');
+    expect((await run(`show T ${id}`, onTerminal)).out).toMatch(/^job +\d+-1\n/);
+    const schedule = { topic: topic.name, everyMs: 3_600_000, message: { body: 'b' } };
+    await real.client.schedules.put(topic.name, schedule);
+    expect((await run('schedule show T', onTerminal)).out).toMatch(/^body +b$/m);
+    expect((await run('schedule show T')).out).toContain('\nmessage\tb\n');
+  });
+
   it('cancel frees a deduplication ID', async () => {
     const { id } = await topic.publish('a', { dedupId: 'once' });
     await run(`cancel T ${id} --free-dedup-id`);

@@ -47,7 +47,7 @@ describe('an error in a handler', () => {
     await until(() => warned.length > 0);
     expect(warned).toMatchObject([
       [
-        expect.stringContaining('message 1-1 in topic "t" failed on attempt 1'),
+        expect.stringContaining('job 1-1 in topic "t" failed on attempt 1'),
         { code: 'RRMQ_HANDLER_FAILED', detail: expect.stringContaining('renderInvoice') },
       ],
     ]);

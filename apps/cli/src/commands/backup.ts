@@ -101,7 +101,7 @@ Examples:
         paused,
         onTokensRestored: (tokens) => warnOfTokens(io, tokens),
       });
-      await output.record(restored, [field('topics'), field('messages')]);
+      await output.record(restored, [field('topics'), field('messages', 'jobs')]);
       if (restored.paused !== undefined) warn(io, pausedText(restored.paused));
     });
 }

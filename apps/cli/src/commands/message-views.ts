@@ -193,7 +193,7 @@ export async function showMessage(session: Session, topic: string, id: string): 
   const row = (name: string, text = ''): string =>
     `${pad(onOneLine(name), width)}  ${onOneLine(text)}`;
   const lines = [
-    colors.bold(row('message', message.id)),
+    colors.bold(row('job', message.id)),
     ...shown.map(([name, text]) => row(name, text)),
     ...message.history.flatMap(({ at, kind, reason }) => [
       row(kind, at),

@@ -92,7 +92,7 @@ function posixLines(url: string, topic: string): string[] {
 }
 
 export function checkLine(): string {
-  return 'Self-check passed: published and consumed a message on a temporary topic.';
+  return 'Self-check passed: published and consumed a job on a temporary topic.';
 }
 
 /** Returns the notice that the cluster is reusing data from a previous run. */

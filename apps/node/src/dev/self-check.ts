@@ -43,7 +43,7 @@ export async function checkCluster(leaderUrl: LeaderUrl): Promise<void> {
     await call(leaderUrl, giveUpAtMs, { method: 'DELETE', path: `/v1/topics/${CHECK_TOPIC}` });
     return;
   }
-  throw checkFailure('the test message was published but never received');
+  throw checkFailure('the test job was published but never received');
 }
 
 export async function listTopics(leaderUrl: LeaderUrl): Promise<string[]> {

@@ -230,7 +230,7 @@ function timeoutError(
     const advice =
       leased === 0
         ? 'Check that the topic has a running consumer.'
-        : 'Check that each message is settled, that no handler is waiting for a fake timer, and that no follow-up message goes to a paused or full topic.';
+        : 'Check that each job is settled, that no handler is waiting for a fake timer, and that no follow-up job goes to a paused or full topic.';
     return `- Topic "${topic}" has ${ready} ready and ${leased} in flight. ${advice}`;
   });
   if (unfinished.length > NAMED_MAX) lines.push(`- ${unfinished.length - NAMED_MAX} more topics.`);

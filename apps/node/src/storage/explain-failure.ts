@@ -110,7 +110,7 @@ function wrongDirectoryFailure(error: WrongDirectory): NodeFailure {
   const message = `The data directory belongs to a different node. ${error.message}`;
   const hint = isEmbedded(error.directory)
     ? "An embedded queue created this directory. Use a config file that lists only this node, and add other nodes with --join. After a node has joined, this node's address cannot change."
-    : 'Start the node with the config file and index that were used to create the directory. A different --data-dir starts an empty node, without the messages in this directory.';
+    : 'Start the node with the config file and index that were used to create the directory. A different --data-dir starts an empty node, without the jobs in this directory.';
   return new NodeFailure(message, ExitCode.dataDirectory, hint, error);
 }
 

@@ -185,8 +185,8 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   'untrusted-certificate': 'Pass the certificate of the issuing CA to connect() as ca.',
   unreachable: 'Check that the cluster is running and that the URLs are correct.',
   'lease-lost':
-    'The message may be delivered again. Use a longer leaseMs, or extend the lease before it expires.',
-  cancelled: 'Stop processing the message. It will not be delivered again.',
+    'The job may be delivered again. Use a longer leaseMs, or extend the lease before it expires.',
+  cancelled: 'Stop processing the job. It will not be delivered again.',
   'too-many-pending':
     'Await earlier calls before making more, or raise maxPendingCalls and maxPendingBytes.',
   closed: 'Create a new client with connect().',

@@ -19,7 +19,7 @@ export function invalidMessageReporter<Body>(
   { onError }: Pick<ConsumeOptions<Body>, 'onError'>,
 ): Report<Body> {
   const warn: Report<Body> = (error, { id }) => {
-    const text = `Message ${id} in topic ${JSON.stringify(topic)} was not delivered, because it failed validation.`;
+    const text = `Job ${id} in topic ${JSON.stringify(topic)} was not delivered, because it failed validation.`;
     emitWarning(text, 'RRMQ_INVALID_MESSAGE', reasonOf(error));
   };
   return createReporter(topic, { onError: onError ?? warn }).handlerFailed;

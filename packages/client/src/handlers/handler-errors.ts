@@ -58,7 +58,7 @@ export class Snooze extends Error {
 
   /** @throws {RangeError} if `delayMs` is not a number, or is a point in time instead of a delay. */
   constructor(delayMs: number) {
-    super(`The handler postponed the message by ${delayMs} ms.`);
+    super(`The handler postponed the job by ${delayMs} ms.`);
     refuseTimestamp('Snooze', delayMs);
     if (delayOf(delayMs).delayMs === undefined)
       throw new RangeError(`Snooze expects a delay in milliseconds, but it is ${delayMs}.`);

@@ -4,8 +4,8 @@ import type { SettlementOf } from './settlements.ts';
 type Texts = ReadonlyMap<string, string>;
 
 const LEASE_TEXTS: Texts = new Map<RrmqErrorCode, string>([
-  ['lease-lost', 'The lease on this message has expired.'],
-  ['cancelled', 'The message was canceled.'],
+  ['lease-lost', 'The lease on this job has expired.'],
+  ['cancelled', 'The job was canceled.'],
   ['settled-otherwise', 'This delivery was already settled in a different way.'],
   ['invalid-token', 'The lease token is not valid for this topic.'],
 ]);

@@ -29,7 +29,7 @@ export class JobFailed extends Error {
   constructor(topic: string, job: StoredMessage) {
     const reason = reasonOfDeath(job);
     const [summary = ''] = reason.split('\n', 1);
-    super(`Message ${job.id} in topic ${JSON.stringify(topic)} failed: ${summary}`);
+    super(`Job ${job.id} in topic ${JSON.stringify(topic)} failed: ${summary}`);
     this.reason = reason;
     // The property is not enumerable, so that logging the error does not print the message body.
     Object.defineProperty(this, 'job', { value: job });
@@ -142,7 +142,7 @@ export class JobResults<Result> {
     const request = { name: 'getTopic', params: { topic: this.#topic } } as const;
     const { body } = await api.pending.runUncounted({}, (scope) => api.call(request, scope));
     if (body.settings.retention !== undefined) return this.#noteRetention();
-    const text = `Topic ${JSON.stringify(this.#topic)} has no retention, so it keeps no results. The message was not published.`;
+    const text = `Topic ${JSON.stringify(this.#topic)} has no retention, so it keeps no results. The job was not published.`;
     throw (await outdatedError(api, ['jobs', 'job results'])) ?? invalidCall('no-retention', text);
   }
 
@@ -159,7 +159,7 @@ export class JobResults<Result> {
       throw new JobFailed(this.#topic, storedMessage(job));
     if (job.droppedResult !== undefined) {
       const { reason, incidental } = job.droppedResult;
-      const text = `Message ${id} in topic ${JSON.stringify(this.#topic)} completed, but its result was not stored. ${asSentence(reason)} Publishing the job again would repeat its work.`;
+      const text = `Job ${id} in topic ${JSON.stringify(this.#topic)} completed, but its result was not stored. ${asSentence(reason)} Publishing the job again would repeat its work.`;
       // Callers of a handler that returns no data wait only for its completion.
       if (incidental !== true)
         throw new RrmqError(text, {
@@ -180,7 +180,7 @@ export class JobResults<Result> {
   #about(messageId: string, error: unknown, wasPublished: boolean): unknown {
     if (!(error instanceof RrmqError) || error.code === 'result-dropped') return error;
     const reason = wasPublished
-      ? `${asSentence(error.reason)} Message ${messageId} was published, but its result is unknown.`
+      ? `${asSentence(error.reason)} Job ${messageId} was published, but its result is unknown.`
       : error.reason;
     return amended(error, reason, { messageId, outcome: wasPublished ? 'unknown' : 'none' });
   }

@@ -145,7 +145,7 @@ describe("a handler's return value", () => {
       code: 'result-dropped',
       retryable: false,
       messageId: id,
-      message: `Message ${id} in topic "${topic.name}" completed, but its result was not stored. ${reason} Publishing the job again would repeat its work.`,
+      message: `Job ${id} in topic "${topic.name}" completed, but its result was not stored. ${reason} Publishing the job again would repeat its work.`,
     });
   });
 

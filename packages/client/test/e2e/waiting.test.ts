@@ -112,7 +112,7 @@ describe('waiting for a job', () => {
     });
     const error = await errorOf(topic.publishAndWait(7));
     if (!(error instanceof JobFailed)) throw error;
-    expect(error.message).toMatch(/^Message \d+-1 in topic "t\d+" failed: TypeError: no paper$/);
+    expect(error.message).toMatch(/^Job \d+-1 in topic "t\d+" failed: TypeError: no paper$/);
     expect(error.reason).toContain('waiting.test.ts');
     expect(error.job).toMatchObject({ body: 7, state: 'dead' });
   });

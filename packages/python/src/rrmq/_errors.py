@@ -43,7 +43,7 @@ class JobFailed(Exception):
 
     def __str__(self) -> str:
         summary = self.reason.partition("\n")[0]
-        return f'Message {self.id} in topic "{self.topic}" failed: {summary}'
+        return f'Job {self.id} in topic "{self.topic}" failed: {summary}'
 
 
 class StepFailed(Exception):

@@ -171,9 +171,10 @@ async function report(
   }
   const colors = colorsOf(io);
   const columns = io.isTerminal.stdout ? io.size().columns : PIPE_COLUMNS;
+  const jobs = output.wording({ table: 'jobs', plain: 'messages' });
   const lines = [
     colors.bold(title),
-    `${formatInteger(messages)} messages in ${seconds.toFixed(1)} s: ` +
+    `${formatInteger(messages)} ${jobs} in ${seconds.toFixed(1)} s: ` +
       `${colors.bold(`${formatInteger(perSecond)}/s`)}, ${formatBytes(perSecond * bytesEach)}/s`,
     '',
     measured,

@@ -73,7 +73,7 @@ export function showStep({ output }: Session, step: FlowStepInfo): Promise<void>
     ['step', step.name],
     [
       ['topic', step.topic],
-      ['message', step.id],
+      [output.wording({ table: 'job', plain: 'message' }), step.id],
       ['original id', step.originalId],
       ['kind', step.kind],
       ['state', step.state],

@@ -71,6 +71,7 @@ export function showSchedule(output: Output, schedule: ScheduleInfo): Promise<vo
       ['paused', `${paused ? 'yes' : 'no'}${schedule.pausedByRestore ? ' (by a restore)' : ''}`],
       ['failing', schedule.failing ? 'yes' : undefined],
       ['created', schedule.createdAt],
+      [output.wording({ table: 'body', plain: 'message' }), cellOf(schedule.message.body)],
       ...messageFacts(schedule.message),
       [
         output.wording({ table: 'totals', plain: 'so far' }),
@@ -115,7 +116,6 @@ function scheduleRecord(schedule: ScheduleInfo): object {
 function messageFacts(message: ScheduleInfo['message']): Facts {
   const { delayMs, ttlMs, attributes } = message;
   return [
-    ['message', cellOf(message.body)],
     ['content type', message.contentType],
     ['key', message.key],
     ['priority', String(message.priority)],

@@ -28,7 +28,7 @@ export function createReporter<Body>(
 ): ErrorReporter<Body> {
   const name = JSON.stringify(topic);
   const warnOfHandler: OnError<Body> = (error, { id, attempt }) => {
-    const text = `The handler for message ${id} in topic ${name} failed on attempt ${attempt}. Pass onError to consume() to handle these errors.`;
+    const text = `The handler for job ${id} in topic ${name} failed on attempt ${attempt}. Pass onError to consume() to handle these errors.`;
     emitWarning(text, 'RRMQ_HANDLER_FAILED', describeFailure(error));
   };
   let hasWarned = false;
@@ -36,7 +36,7 @@ export function createReporter<Body>(
   const warnOfSettlement: OnError<Body> = (error, { id }) => {
     if (hasWarned) return;
     hasWarned = true;
-    const text = `Message ${id} in topic ${name} could not be settled. ${asSentence(reasonOf(error))} This warning is shown once per consumer. Pass onError to consume() to handle these errors.`;
+    const text = `Job ${id} in topic ${name} could not be settled. ${asSentence(reasonOf(error))} This warning is shown once per consumer. Pass onError to consume() to handle these errors.`;
     emitWarning(text, 'RRMQ_IN_VAIN');
   };
   let hasWarnedOfValue = false;
@@ -45,7 +45,7 @@ export function createReporter<Body>(
     hasWarnedOfValue = true;
   };
   const warnOfReceive = (error: RrmqError): void => {
-    const text = `The consumer of topic ${name} cannot receive messages and will keep retrying. ${asSentence(error.message)} Pass onReceiveError to consume() to handle these errors.`;
+    const text = `The consumer of topic ${name} cannot receive jobs and will keep retrying. ${asSentence(error.message)} Pass onReceiveError to consume() to handle these errors.`;
     emitWarning(text, 'RRMQ_RECEIVE_FAILED');
   };
   return {
@@ -66,14 +66,14 @@ export function createLimitWarning(
   return ({ id }) => {
     if (isSilent) return;
     isSilent = true;
-    const text = `Message ${id} in topic ${JSON.stringify(topic)} is close to the limit of extendForMs (${extendForMs} ms). After that, its signal is aborted and it runs again. Increase extendForMs, or set jobTimeoutMs instead, to allow longer jobs.`;
+    const text = `Job ${id} in topic ${JSON.stringify(topic)} is close to the limit of extendForMs (${extendForMs} ms). After that, its signal is aborted and it runs again. Increase extendForMs, or set jobTimeoutMs instead, to allow longer jobs.`;
     emitWarning(text, 'RRMQ_LONG_JOB');
   };
 }
 
 /** Emits the warning for a result, a progress value or output that could not be stored. */
 export function warnOfLostValue(topic: string, error: unknown, { id }: Delivery): void {
-  const text = `The result, progress or output of message ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
+  const text = `The result, progress or output of job ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
   emitWarning(text, 'RRMQ_VALUE_NOT_STORED');
 }
 

@@ -324,7 +324,7 @@ export class ConsumerLeases implements DeliverySettler {
     const record = findRecord(ack);
     if (record === undefined) return;
     const error = settleError(code, ack);
-    const text = `${error.reason} The consumer keeps the message and retries the ack.`;
+    const text = `${error.reason} The consumer keeps the job and retries the ack.`;
     this.#options.onError(amended(error, text, {}), record.job);
   }
 

@@ -307,7 +307,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#lifecycle.send('abort');
     this.#completions?.abandon();
     this.#runs.suspended.hurry();
-    const text = 'The consumer stopped before the handler finished, so the message was released.';
+    const text = 'The consumer stopped before the handler finished, so the job was released.';
     for (const job of this.#jobs.slice()) {
       if (isFromHandler && job.call?.isStopping === true) continue;
       const error = new RrmqError(text, { code: 'aborted', outcome: 'none', retryable: false });

@@ -99,7 +99,7 @@ class BaseTopic(Generic[Body, Result]):
                 raise LimitReached
             return self._read_outcome(id, message)
         except LimitReached:
-            text = f'Message {id} in topic "{self.name}" did not finish in time. It was not cancelled.'
+            text = f'Job {id} in topic "{self.name}" did not finish in time. It was not cancelled.'
             failure = RrmqError(text, "timeout", retryable=True)
         except RrmqError as error:
             failure = error
@@ -138,7 +138,7 @@ class BaseTopic(Generic[Body, Result]):
 
     def _report_dropped(self, id: str, dropped: Json) -> None:
         text = (
-            f'Message {id} in topic "{self.name}" completed, but its result was not stored. '
+            f'Job {id} in topic "{self.name}" completed, but its result was not stored. '
             f"{dropped['reason'].removesuffix('.')}. Publishing the job again would repeat its work."
         )
         if not dropped.get("incidental"):

@@ -77,7 +77,7 @@ class OutputReader:
         timeout = options.get("timeout")
         self._deadline = math.inf if timeout is None else monotonic() + to_ms(timeout) / 1000
         self._transport = transport
-        self._subject = f'The output of message {id} in topic "{topic}"'
+        self._subject = f'The output of job {id} in topic "{topic}"'
         self._options = options
         self._open = partial(OutputStream, topic, id, options.get("after"), options.get("follow", True))
 
