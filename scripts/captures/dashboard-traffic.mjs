@@ -1,4 +1,5 @@
-// The traffic of a small online shop, for the dashboard screenshot.
+// The traffic of a small online shop, for the dashboard screenshot. The shop is healthy, except
+// for a bug that fails some of its invoices.
 import { setTimeout as delay } from 'node:timers/promises';
 
 /**
@@ -7,7 +8,10 @@ import { setTimeout as delay } from 'node:timers/promises';
  * @property {number} runMs Mean time that a worker needs for a batch.
  * @property {readonly string[]} workers
  * @property {readonly string[]} [errors] Reasons for failures, most frequent first.
+ * @property {number} [brokenEvery] Every nth job fails on all attempts. Other retries succeed.
  */
+
+/** @typedef {{ token: string, failures: number, body: { order: number } }} Job */
 
 /** @type {Readonly<Record<string, Workload>>} */
 const TOPICS = {
@@ -15,13 +19,13 @@ const TOPICS = {
     rate: 14,
     runMs: 120,
     workers: ['checkout-7d9f:412', 'checkout-b21c:388'],
-    errors: ['PaymentError: card declined', 'ValidationError: unknown SKU "TS-204"'],
+    errors: ['PaymentError: gateway timed out'],
   },
   'emails.transactional': {
     rate: 9,
     runMs: 300,
     workers: ['mailer-5c8e:97'],
-    errors: ['SMTP 550: mailbox unavailable'],
+    errors: ['SMTP 421: try again later'],
   },
   'webhooks.outgoing': {
     rate: 5,
@@ -30,17 +34,17 @@ const TOPICS = {
     errors: ['HTTP 503 Service Unavailable', 'Error: connect ETIMEDOUT'],
   },
   'invoices.render': {
-    rate: 4,
-    runMs: 2400,
+    rate: 0.5,
+    runMs: 900,
+    brokenEvery: 6,
     workers: ['pdf-9e77:1204'],
     errors: ['TypeError: invoice.address is undefined'],
   },
-  'search.reindex': { rate: 0.2, runMs: 0, workers: [] },
-  'exports.csv': { rate: 0.03, runMs: 0, workers: [] },
+  'search.reindex': { rate: 3, runMs: 200, workers: ['indexer-31fa:58'] },
 };
 
 /**
- * Creates the topics and a failing schedule, and runs producers and workers until `signal` is aborted.
+ * Creates the topics, and runs producers and workers until `signal` is aborted.
  * @param {string} url
  * @param {AbortSignal} signal
  */
@@ -71,16 +75,16 @@ export async function runShop(url, signal) {
   };
 
   /** @type {(topic: string, workload: Workload, worker: string) => Promise<void>} */
-  const work = async (topic, { runMs, errors = [] }, worker) => {
+  const work = async (topic, { runMs, errors = [], brokenEvery }, worker) => {
     for (;;) {
       const received = await call(`topics/${topic}/receive`, { max: 10, waitMs: 5000 }, { worker });
-      const { messages } = /** @type {{ messages: { token: string, failures: number }[] }} */ (
-        received
-      );
+      const { messages } = /** @type {{ messages: Job[] }} */ (received);
       if (messages.length === 0) continue;
       await delay(runMs * (0.5 + Math.random()), undefined, { signal });
-      const failed = messages.filter(
-        ({ failures }) => Math.random() < (failures > 0 ? 0.3 : 0.015),
+      const failed = messages.filter(({ failures, body }) =>
+        brokenEvery === undefined
+          ? errors.length > 0 && failures === 0 && Math.random() < 0.005
+          : body.order % brokenEvery === 0,
       );
       const ack = messages.filter((each) => !failed.includes(each)).map(({ token }) => token);
       const reason = `${errors[Math.floor(Math.random() ** 2 * errors.length)]}\n    at handle (worker.js:42:11)`;
@@ -92,9 +96,6 @@ export async function runShop(url, signal) {
   const settings = { maxFailures: 2, backoff: { initialMs: 10_000 } };
   for (const topic of Object.keys(TOPICS))
     await call(`topics/${topic}`, settings, { method: 'PUT' });
-  await call('topics/reports', { limits: { maxMessages: 1 } }, { method: 'PUT' });
-  const schedule = { topic: 'reports', everyMs: 20_000, message: { body: { report: 'sales' } } };
-  await call('schedules/sales-report', schedule, { method: 'PUT' });
   await Promise.all(
     Object.entries(TOPICS).flatMap(([topic, workload]) => [
       produce(topic, workload),
