@@ -16,3 +16,7 @@ it('the settings dialog shows every setting that can be changed exactly once', (
   const changeable = topicSettings.map(({ path }) => path).filter((path) => path !== 'ordering');
   expect([...grouped, ...limitFields].toSorted()).toEqual(changeable.toSorted());
 });
+
+it('the labels of the settings say "job" instead of "message"', () => {
+  expect(topicSettings.filter(({ label }) => /message/i.test(label))).toEqual([]);
+});

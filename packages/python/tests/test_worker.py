@@ -96,7 +96,7 @@ def test_a_result_that_cannot_be_stored_fails_only_a_flow_step(
         assert (raised.value.code, raised.value.retryable) == ("result-dropped", False)
         assert cluster.api("GET", f"topics/{topic.name}/messages/{raised.value.message_id}")["failures"] == 0
     flow = cluster.api("POST", "flows", messages=[{"name": "a", "topic": topic.name, "body": 1}])
-    with pytest.raises(rrmq.JobFailed, match="result is invalid"):
+    with pytest.raises(rrmq.JobFailed, match=r"^Job \d+-\d+ in topic .*result is invalid"):
         topic.wait_for(flow["messages"][0]["id"], timeout=TIMEOUT)
 
 
