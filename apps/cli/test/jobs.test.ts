@@ -256,7 +256,6 @@ describe('JSON that is wrapped in other text', () => {
 
 describe('other commands', () => {
   it('say "job" on a terminal, and keep "message" in a pipe', async () => {
-    const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' } };
     const { id } = await topic.publish('a');
     expect((await run(`show T ${id}`, onTerminal)).out).toMatch(/^job +\d+-1\n/);
     const schedule = { topic: topic.name, everyMs: 3_600_000, message: { body: 'b' } };

@@ -1,4 +1,4 @@
-import { type FollowUp, type SettleRequest, type Settlement } from '@rrmq/client';
+import type { FollowUp, SettleRequest, Settlement } from '@rrmq/client';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
