@@ -29,7 +29,8 @@ from .._steps.calls import CallState
 from .._steps.host import StepHost, parse_settings
 from .._steps.journal import Journal, Key
 from .._steps.outbox import Batch
-from .._steps.run import Run, RunState
+from .._steps.run import Run
+from .._steps.run_state import RunState
 from .._steps.watcher import Watcher
 from ._activity import Activity, Tasks, Threads
 from ._cluster import REPEATS_MAX, Cluster, StoredJob
@@ -311,7 +312,7 @@ class Execution:
             )
             and not (ledger.has_busy_function or ledger.failures.has_fresh)
             and ledger.journal.revision == self._job.steps.revision
-            and run._is_settled()
+            and run._dispatcher.is_settled()
         )
 
     def _is_in_function(self) -> bool:
@@ -386,6 +387,6 @@ class Execution:
         else:
             if settlement.kind in ("nack", "reject") and self._host.run:
                 # An error that ends the run, such as a misuse, never passes through the handler.
-                job.error = self._host.run._own_error or job.error
+                job.error = self._host.run._lifecycle.own_error or job.error
             job.settle(settlement)
             self.hooks = job.list_hooks(settlement)

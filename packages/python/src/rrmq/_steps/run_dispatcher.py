@@ -1,0 +1,180 @@
+"""Takes the handler's calls, starts its functions and passes results to it."""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from time import monotonic
+
+from .._errors import Reject
+from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
+from .differences import describe_mismatch
+from .run_context import RunContext
+from .run_slot import RunSlot
+from .run_state import RunState
+
+
+class RunDispatcher:
+    def __init__(self, run: RunContext, slot: RunSlot, on_replay: Callable[[], None]) -> None:
+        self._consumer = run.host.consumer
+        self._delivery = run.delivery
+        self._handler = run.handler
+        self._ledger = run.ledger
+        self._turns = run.turns
+        self._link = run.link
+        self._lifecycle = run.lifecycle
+        self._slot = slot
+        self._on_replay = on_replay
+        # The result that the handler is reacting to.
+        self.reacting: Finished | None = None
+        self._paused_for: Finished | None = None
+
+    def add(self, calls: Sequence[Call], latest: Finished | None) -> None:
+        if calls and latest is self.reacting:
+            self.reacting = None
+        if self._delivery.output:
+            self._delivery.output.calls += len(calls)
+        for call in calls:
+            self._ledger.add(call)
+        self._turns.schedule()
+
+    def finish(self, call: Call, outcome: Outcome) -> None:
+        if self._lifecycle.state is RunState.ENDED:
+            call.reply(Unwind())
+        elif call.inner and call.state is CallState.RUNNING and not call.inner.may_end:
+            # The function may have this outcome only because it is on another branch.
+            self.abort(call, describe_mismatch(call.inner.order, f'ended step "{call.name}"'))
+        else:
+            self._ledger.finish(call, outcome)
+            self._turns.schedule()
+
+    def cancel(self, calls: Sequence[Call], run_ms: int) -> None:
+        if self._lifecycle.state is not RunState.ENDED:
+            for call in calls:
+                self._ledger.cancel(call, run_ms)
+            if self.reacting and self.reacting.call in calls:
+                self.reacting.is_seen = True
+            self._turns.schedule()
+
+    def abort(self, call: Call, error: Exception) -> None:
+        """Ends the run because a function has snoozed, or because its result cannot be recorded."""
+        if self._lifecycle.state is RunState.ENDED:
+            call.reply(Unwind())
+        else:
+            self._ledger.stop(call)
+            self._lifecycle.abort(error)
+
+    def refuse_signal(self, signal: Finished, reason: str) -> None:
+        call = signal.call
+        if self.reacting is signal:
+            self.reacting = None
+        if self._lifecycle.state is RunState.ENDED or self._ledger.journal.is_legacy:
+            self.abort(call, Reject(f'Signal "{call.name}" is invalid: {reason}'))
+        else:
+            self._ledger.refuse_signal(call, signal.step.order, reason)
+            self._turns.schedule()
+
+    def forget_result(self) -> None:
+        self.reacting = None
+
+    def match_calls(self, *, is_nested_only: bool = False) -> None:
+        ledger = self._ledger
+        unblocked = [each for each in ledger.list_in(CallState.BLOCKED) if not each.scope.order.is_guarded]
+        for call in (*unblocked, *ledger.list_in(CallState.NEW)):
+            if is_nested_only and not call.scope.is_in_function:
+                ledger.stop(call)
+                continue
+            step = ledger.match(call)
+            if step and step.phase == "kept":
+                self._link.gather_waits()
+            elif step:
+                self._on_replay()
+            self._slot.restart_idle_period()
+        ledger.losers.send(ledger.journal)
+        while ledger.late_races and ledger.late_races[0].state is not CallState.RECORDING:
+            call = ledger.late_races.pop(0)
+            if step := ledger.journal.steps.get(call.key):
+                self.reacting = Finished(call, step, position=0)
+                call.reply(self.reacting)
+
+    def needs_slot(self) -> bool:
+        ledger = self._ledger
+        return (
+            ledger.has(CallState.QUEUED, CallState.STARTABLE)
+            or not ledger.open_count
+            or bool(ledger.find_stalled())
+        )
+
+    def awaits_missing(self) -> bool:
+        """Returns whether the run only waits for a call that the handler has yet to repeat."""
+        ledger = self._ledger
+        scope = ledger.find_stalled()
+        if scope is None or ledger.has(CallState.STARTABLE, CallState.RUNNING):
+            return False
+        if ledger.find_turn(is_nested_only=False) or not self.is_settled():
+            return False
+        return not self._turns.has_passed(self._find_deadline(scope))
+
+    def is_settled(self) -> bool:
+        """Returns whether the handler has had time to react to its latest result."""
+        if self.reacting and self._paused_for is not self.reacting:
+            self._paused_for = self.reacting
+            self._handler.pause(self.reacting, partial(self._end_pause, self.reacting))
+        return self.reacting is None
+
+    def pass_results(self, *, is_nested_only: bool) -> None:
+        ledger = self._ledger
+        if ledger.late_races:
+            return
+        while turn := ledger.find_turn(is_nested_only=is_nested_only):
+            reacting = self.reacting
+            # The handler cannot tell the results of one `call_many` apart, unless one is a failure.
+            group = reacting and not reacting.error and reacting.call.group
+            if not (group and group is turn.call.group) and not self.is_settled():
+                return
+            self.reacting = ledger.take(turn)
+            if self.reacting is None or self.reacting.error:
+                self._turns.schedule()
+        if scope := ledger.find_stalled(is_nested_only=is_nested_only):
+            self.wait_for_missing(scope)
+
+    def wait_for_missing(self, scope: Scope) -> None:
+        now = monotonic()
+        deadline = self._find_deadline(scope)
+        # A full disk or an outage can delay the result of an added step, which the missing call may follow.
+        if self._turns.has_passed(deadline) and self.is_settled() and not self._ledger.outbox.peek(now):
+            has_returned = scope is self._ledger.root and self._lifecycle.closed is not None
+            self._ledger.end_stall(scope, has_returned=has_returned)
+            self._turns.schedule()
+
+    def start_functions(self, *, is_nested_only: bool) -> None:
+        ledger = self._ledger
+        for call in ledger.list_in(CallState.STARTABLE):
+            # A running function may be waiting for a nested call, so even a run that is ending starts that.
+            is_nested = call.scope.is_in_function or (call.may_be_nested and ledger.has(CallState.RUNNING))
+            if is_nested_only and not is_nested:
+                continue
+            owner = call.scope.owner
+            journal = ledger.journal
+            if owner and owner.key not in journal.steps and not journal.is_legacy:
+                # A function's output records its step, which must not precede the enclosing step.
+                continue
+            if ledger.outbox.marks:
+                return
+            if not self._consumer.is_leased(self._delivery):
+                return self._link.start(self._link.confirm_lease)
+            if self._delivery.output:
+                self._delivery.output.restart(call.name)
+            ledger.start(call)
+
+    def is_working(self) -> bool:
+        """Returns whether a function can make progress without a result from the cluster."""
+        ledger = self._ledger
+        due = ledger.list_in(CallState.QUEUED, CallState.STARTABLE)
+        return ledger.has_busy_function or any(call.scope.is_in_function for call in due)
+
+    def _find_deadline(self, scope: Scope) -> float:
+        return scope.order.find_deadline(monotonic(), partial(self._ledger.list_stalled, scope))
+
+    def _end_pause(self, reacting: Finished) -> None:
+        if self.reacting is reacting:
+            self.reacting = None
+            self._turns.schedule()

@@ -1,0 +1,115 @@
+"""Ends a run. It records the remaining work, reports the outcome and unwinds the pending calls."""
+
+import asyncio
+
+from .._errors import Snooze
+from .calls import CallState
+from .outbox import REFUSED_SECONDS
+from .own_children import OwnChildren
+from .run_context import RunContext
+from .run_dispatcher import RunDispatcher
+from .run_output import RunOutput
+from .run_slot import RunSlot
+from .run_state import RunState
+from .run_suspender import RunSuspender
+
+
+class RunFinisher:
+    def __init__(
+        self,
+        run: RunContext,
+        slot: RunSlot,
+        dispatcher: RunDispatcher,
+        children: OwnChildren,
+        output: RunOutput,
+        suspender: RunSuspender,
+    ) -> None:
+        self._host = run.host
+        self._consumer = run.host.consumer
+        self._delivery = run.delivery
+        self._handler = run.handler
+        self._hosted = run.hosted
+        self._ledger = run.ledger
+        self._turns = run.turns
+        self._link = run.link
+        self._lifecycle = run.lifecycle
+        self._slot = slot
+        self._dispatcher = dispatcher
+        self._children = children
+        self._output = output
+        self._suspender = suspender
+
+    async def close(self, error: BaseException | None, *, is_unwinding: bool) -> BaseException | None:
+        """Records what is left after the handler has ended, and returns the error that decides the job."""
+        if not is_unwinding:
+            self._suspender.wake_job()
+        if self._lifecycle.state is not RunState.ENDED:
+            if self._delivery.output and self._output.may_repeat:
+                self._delivery.output.end_early()
+            await asyncio.shield(self._lifecycle.close(error))
+        return self._lifecycle.handler_error
+
+    def discard(self) -> None:
+        """Unwinds the handler without settling the job."""
+        if self._lifecycle.state is not RunState.ENDED:
+            self._consumer.abandon(self._delivery)
+            self.finish()
+
+    def drain(self) -> None:
+        """Takes a turn after the run's outcome is decided."""
+        ledger = self._ledger
+        has_returned = not (self._lifecycle.own_error or self._lifecycle.handler_error)
+        if not self._link.is_loaded:
+            return (
+                self._link.start(self._suspender.load)
+                if has_returned and ledger.open_count
+                else self.finish()
+            )
+        is_behind = has_returned and not ledger.may_complete()
+        self._dispatcher.match_calls(is_nested_only=not has_returned)
+        is_late = self._turns.has_passed(self._lifecycle.drain_deadline)
+        if not has_returned and not is_late:
+            self._dispatcher.start_functions(is_nested_only=True)
+            self._dispatcher.pass_results(is_nested_only=True)
+        if self._link.send_updates():
+            return
+        if is_behind:
+            if not ledger.has(CallState.RUNNING):
+                self._slot.leave_while_draining()
+            return self._dispatcher.wait_for_missing(self._ledger.root)
+        if has_returned and ledger.list_refused():
+            return self._wait_for_unsent()
+        # A job that has completed does not wait for its functions.
+        if has_returned or is_late or not self._dispatcher.is_working():
+            if has_returned:
+                self._output.send_final_progress()
+            self.finish()
+
+    def finish(self) -> None:
+        lifecycle = self._lifecycle
+        is_unfinished = lifecycle.own_error or lifecycle.handler_error or not lifecycle.closed
+        lifecycle.state = RunState.ENDED
+        self._dispatcher.forget_result()
+        self._delivery.on_change = None
+        self._consumer.note_nested_wait(self._delivery, is_waiting=False)
+        self._host.remove(self._hosted)
+        self._link.close()
+        self._turns.cancel_timer()
+        if self._link.is_loaded and is_unfinished:
+            self._suspender.remember()
+        if lifecycle.own_error:
+            self._handler.fail(lifecycle.own_error)
+            self._delivery.interrupt()
+        self._ledger.unwind()
+        if lifecycle.closed:
+            lifecycle.closed.set_result(None)
+
+    def _wait_for_unsent(self) -> None:
+        """Keeps or releases a job whose handler has returned while a topic still refuses its children."""
+        # Another run would repeat the functions that are still running.
+        keeps_job = self._ledger.has(CallState.RUNNING) and not self._consumer.is_stopping
+        if keeps_job and self._children.need_slot():
+            self._slot.leave_while_draining()
+            keeps_job = not (self._slot.is_evicted or self._children.need_lease())
+        if not keeps_job:
+            self._lifecycle.interrupt(Snooze(REFUSED_SECONDS))

@@ -1,0 +1,74 @@
+"""Holds the state and the outcome of a run, and decides which of several outcomes applies."""
+
+import asyncio
+from time import monotonic
+
+from .._errors import Snooze
+from .._messages.delivery import Delivery
+from .differences import describe_mismatch
+from .host import StepHost
+from .ledger import Ledger
+from .link import Link
+from .run_state import RunState
+from .turns import Turns
+
+
+class RunLifecycle:
+    def __init__(self, host: StepHost, delivery: Delivery, ledger: Ledger, turns: Turns, link: Link) -> None:
+        self._host = host
+        self._consumer = host.consumer
+        self._delivery = delivery
+        self._ledger = ledger
+        self._turns = turns
+        self._link = link
+        self.state = RunState.ACTIVE
+        # The error that decides the job. The run's own reason for ending overrides the handler's outcome.
+        self.handler_error: BaseException | None = None
+        self.own_error: BaseException | None = None
+        # Created when the handler ends, and resolved when the run ends.
+        self.closed: asyncio.Future[None] | None = None
+        self.drain_deadline = 0.0
+
+    @property
+    def is_away(self) -> bool:
+        return self.state in (RunState.SUSPENDING, RunState.SUSPENDED, RunState.RESUMING)
+
+    def close(self, error: BaseException | None) -> asyncio.Future[None]:
+        """Takes the handler's outcome, and returns a future for the end of the run."""
+        self.handler_error = error
+        self.closed = self._host.loop.create_future()
+        self._turns.schedule()
+        return self.closed
+
+    def abort(self, error: Exception) -> None:
+        """Interrupts the run as soon as it has a lease with which to settle the job."""
+        if self.is_away:
+            self.own_error = self.own_error or error
+            self._turns.schedule()
+        else:
+            self.interrupt(error)
+
+    def interrupt(self, error: BaseException) -> None:
+        """Ends the run without the handler, whose `except` block would take an unrecorded branch."""
+        if self.own_error is None and not (self.state is RunState.DRAINING and self.handler_error):
+            self.own_error = error
+        self.start_draining()
+
+    def start_draining(self) -> None:
+        if self.state is not RunState.DRAINING:
+            self.state = RunState.DRAINING
+            self._consumer.note_nested_wait(self._delivery, is_waiting=False)
+            self.drain_deadline = monotonic() + self._host.settings.drain
+            self._link.stop_watching()
+            if isinstance(self.own_error, Snooze):
+                self._ledger.record_sequence()
+            elif self.handler_error and not self._ledger.root.may_end:
+                # The handler may have raised only because it is on another branch.
+                self.own_error = self.own_error or describe_mismatch(self._ledger.root.order, "raised")
+            elif self.handler_error and not self.own_error:
+                # A retry must not wait for a removed cleanup step, which `release` does not know.
+                self._ledger.record_sequence()
+                failures = self._ledger.failures
+                failures.release(self._ledger.root, self.handler_error, self._ledger.journal)
+                self.handler_error = failures.to_job_error(self.handler_error)
+        self._turns.schedule()

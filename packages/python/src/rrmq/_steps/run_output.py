@@ -1,0 +1,69 @@
+"""Attributes the output of a run and holds its progress back, so that a replay repeats neither."""
+
+from .._common.log import log
+from .calls import CallState, Scope
+from .run_context import RunContext
+from .run_dispatcher import RunDispatcher
+from .run_state import RunState
+
+
+class RunOutput:
+    def __init__(self, run: RunContext, dispatcher: RunDispatcher) -> None:
+        self._consumer = run.host.consumer
+        self._delivery = run.delivery
+        self._ledger = run.ledger
+        self._turns = run.turns
+        self._link = run.link
+        self._lifecycle = run.lifecycle
+        self._dispatcher = dispatcher
+        self._has_lost_output = False
+        self._held_progress = b""
+
+    @property
+    def is_replaying(self) -> bool:
+        return not self._link.is_loaded or self._ledger.is_replaying
+
+    @property
+    def may_repeat(self) -> bool:
+        """Whether an earlier run got further, and may have stored the output that the handler emits now."""
+        # A function that its output has recorded has no place in the order, but is part of the past.
+        return self.is_replaying or bool(self._ledger.interrupted)
+
+    def emit(self, value: bytes, scope: Scope, *, is_inferred: bool) -> None:
+        """Takes a value, unless it comes from an attempt that has ended."""
+        output = self._consumer.output.open(self._delivery)
+        if scope.owner is None:
+            reacting = self._dispatcher.reacting
+            # The run that caught a failure stored the output of its reaction before it said so.
+            repeats_reaction = (
+                reacting is not None and reacting.step.phase == "caught" and not reacting.call.race
+            )
+            output.add(value, is_replaying=self.may_repeat or repeats_reaction)
+        elif scope.is_in_function and self._lifecycle.state is not RunState.ENDED:
+            output.add(value, scope.owner.name)
+            if self._ledger.note_output(scope.owner):
+                self._turns.schedule()
+        elif is_inferred and self._ledger.has(CallState.RUNNING) and not self._has_lost_output:
+            self._has_lost_output = True
+            text = "Job %s in %r dropped a value, because job.emit() ran in a failed attempt of step %r. %s"
+            fix = "If the output belongs to a running step, use step_with_context() and the context's emit()."
+            log.warning(text, self._delivery.id, self._consumer.codec.name, scope.owner.name, fix)
+
+    def report_progress(self, value: bytes, *, is_in_function: bool) -> None:
+        """Holds progress while the handler passes through recorded steps, so that it never runs backward."""
+        is_held = not is_in_function and self.is_replaying
+        self._held_progress = value if is_held else b""
+        if not is_held:
+            self._consumer.report_progress(self._delivery, value)
+
+    def send_progress(self) -> None:
+        """Sends the held progress, unless the run is still replaying."""
+        if self._held_progress and not self.is_replaying and self._dispatcher.is_settled():
+            self.report_progress(self._held_progress, is_in_function=False)
+
+    def send_final_progress(self) -> None:
+        if self._held_progress:
+            self._consumer.report_progress(self._delivery, self._held_progress)
+
+    def drop_progress(self) -> None:
+        self._held_progress = b""

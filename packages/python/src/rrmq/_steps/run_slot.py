@@ -1,0 +1,65 @@
+"""Takes and gives up the concurrency slot of a run."""
+
+import math
+from time import monotonic
+
+from .._errors import Snooze
+from .run_context import RunContext
+from .run_state import RunState
+
+# An idle handler that gets no slot within this time hands its job to another worker.
+SLOT_SECONDS_MAX = 5.0
+
+
+class RunSlot:
+    def __init__(self, run: RunContext) -> None:
+        self._host = run.host
+        self._consumer = run.host.consumer
+        self._delivery = run.delivery
+        self._hosted = run.hosted
+        self._turns = run.turns
+        self._lifecycle = run.lifecycle
+        self.idle_since = 0.0
+        self.is_evicted = False
+        self._deadline = math.inf
+        self._drains_without_slot = False
+
+    def take(self) -> bool:
+        """Returns whether the run may work. An idle run must get a slot first."""
+        if self._lifecycle.state is RunState.IDLE:
+            if self._consumer.request_slot(self._delivery):
+                self._lifecycle.state = RunState.ACTIVE
+                self._deadline = math.inf
+                self.is_evicted = False
+                self._host.note_active(self._hosted)
+            else:
+                self._deadline = min(self._deadline, monotonic() + SLOT_SECONDS_MAX)
+                if self._turns.has_passed(self._deadline):
+                    self._lifecycle.interrupt(Snooze(0))
+        return self._lifecycle.state is RunState.ACTIVE
+
+    def leave(self) -> None:
+        """Gives up the slot or the request for one, and starts the idle period."""
+        if self._lifecycle.state is RunState.ACTIVE or self._deadline < math.inf:
+            self._lifecycle.state = RunState.IDLE
+            self.idle_since = monotonic()
+            self._deadline = math.inf
+            self._release()
+
+    def leave_while_draining(self) -> None:
+        if not self._drains_without_slot:
+            self._drains_without_slot = True
+            self._release()
+
+    def restart_idle_period(self) -> None:
+        if self._lifecycle.state is RunState.IDLE:
+            self.idle_since = monotonic()
+
+    def evict(self) -> None:
+        """Makes room for other handlers by suspending and then unwinding this one."""
+        self.is_evicted = True
+        self._turns.schedule()
+
+    def _release(self) -> None:
+        self._consumer.yield_slot(self._delivery)
+        self._host.note_idle(self._hosted)
