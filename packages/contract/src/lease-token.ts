@@ -1,22 +1,19 @@
 import * as z from 'zod';
 import { TOKEN_LENGTH } from './limits.ts';
 
-const text = `must be a lease token (${TOKEN_LENGTH} base64url characters)`;
-
 // The annotation lets the SDK's web build use the rest of this file without bundling Zod.
 /**
  * A lease token is 28 bytes in base64url. It identifies one delivery or a batch of deliveries. A suffix selects
  * messages within a batch by zero-based index, as in `<token>.7` or `<token>.0-499`. The four unused bits of the last
  * character must be 0, so each token has exactly one encoding.
  */
-export const tokenSchema = /* @__PURE__ */ (() =>
-  z
+export const tokenSchema = /* @__PURE__ */ (() => {
+  const text = `must be a lease token (${TOKEN_LENGTH} base64url characters)`;
+  return z
     .string(text)
     .regex(new RegExp(`^[A-Za-z0-9_-]{${TOKEN_LENGTH - 1}}[AQgw](\\.\\d{1,3}(-\\d{1,3})?)?$`), text)
-    .refine(
-      (token) => deliveriesOf(token) > 0,
-      'must not have a range that ends before it starts',
-    ))();
+    .refine((token) => deliveriesOf(token) > 0, 'must not have a range that ends before it starts');
+})();
 
 /** An inclusive, zero-based range of messages within a batch. */
 export interface TokenPart {

@@ -33,11 +33,11 @@ export type ProducerHeaders =
 /** Request headers with lowercase names, as provided by `node:http`. */
 export type RequestHeaders = Readonly<Record<string, string | readonly string[] | undefined>>;
 
-const names = {
+const names = /* @__PURE__ */ (() => ({
   producerId: headers.producerId.toLowerCase(),
   epoch: headers.producerEpoch.toLowerCase(),
   sequence: headers.producerSequence.toLowerCase(),
-};
+}))();
 
 /** Parses the `Producer-*` headers of a publish request, which must have all three or none. */
 export function parseProducerHeaders(request: RequestHeaders): ProducerHeaders {

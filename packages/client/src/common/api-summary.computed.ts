@@ -14,7 +14,9 @@ import {
 import { type OptionContext, type OptionIn, listOptions } from '@rrmq/contract/internal';
 import type { Shape } from './shape.ts';
 
-interface Route extends Pick<V1Endpoint, 'method' | 'path' | 'answeredBy'> {
+interface Route extends Pick<V1Endpoint, 'method' | 'path'> {
+  /** Set if any node serves the route from its local state. Other routes need the leader. */
+  readonly isLocal?: true;
   readonly needsAdmin?: true;
 }
 
@@ -74,7 +76,9 @@ function listRequired(schema: Schema): string[] {
 }
 
 function summarize<Name extends string, Reply>(
-  definitions: Readonly<Record<Name, Route & Pick<V1Endpoint, 'access' | 'replies'>>>,
+  definitions: Readonly<
+    Record<Name, Route & Pick<V1Endpoint, 'access' | 'answeredBy' | 'replies'>>
+  >,
   describe: (schema: Schema) => Reply,
 ): Routes<Name, Reply> {
   const summaries = (Object.keys(definitions) as Name[]).map((name) => {
@@ -84,7 +88,12 @@ function summarize<Name extends string, Reply>(
         ? []
         : [[status, describe(schema)] as const],
     );
-    const route = { method, path, answeredBy, ...(access === 'admin' && { needsAdmin: true }) };
+    const route = {
+      path,
+      method,
+      ...(access === 'admin' && { needsAdmin: true }),
+      ...(answeredBy !== 'leader' && { isLocal: true }),
+    };
     return [name, { ...route, replies: Object.fromEntries(described) }];
   });
   return Object.fromEntries(summaries) as Routes<Name, Reply>;

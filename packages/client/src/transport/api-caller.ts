@@ -311,8 +311,7 @@ export class ApiCaller {
     // which may themselves have caused the leader change. A long poll moves on, because its node may have stalled.
     const { waitMs } = request;
     const isLeaderOnly =
-      waitMs !== undefined ||
-      (routes[request.name].answeredBy === 'leader' && !changesCluster(request.name));
+      waitMs !== undefined || (!routes[request.name].isLocal && !changesCluster(request.name));
     const dueMs = request.isNonIdempotent === true ? asked.answerTimeoutMs : (waitMs ?? 0);
     const tried = isLeaderOnly
       ? await this.#caller.askLeader(url, { ...raw, dueMs }, scope)
@@ -354,7 +353,7 @@ export class ApiCaller {
     }: Omit<Operation<Value>, 'needsLeader'> & { readonly name: V1EndpointName },
     scope: CallScope,
   ): Promise<Value> {
-    const needsLeader = routes[name].answeredBy === 'leader';
+    const needsLeader = !routes[name].isLocal;
     return this.#caller.run({ name, attempt, needsLeader, shouldRetry, earlierError }, scope);
   }
 
