@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
+import { minify } from '@swc/core';
 import { defineConfig, type Options } from 'tsup';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 import {
@@ -42,6 +43,20 @@ const realTimers: Plugin = {
       return { contents: `import { clearTimeout, setTimeout } from '${TIMERS}'; ${text}` };
     });
   },
+};
+
+/** Saves another kilobyte of the web build, because SWC inlines constants that esbuild keeps. */
+const compression: NonNullable<Options['plugins']>[number] = {
+  name: 'compression',
+  renderChunk: (code) =>
+    minify(code, {
+      module: true,
+      ecma: 2022,
+      compress: { passes: 3 },
+      // publint overlooks a minified `export` and would mistake the file for CommonJS.
+      format: { preamble: 'export {};' },
+      sourceMap: true,
+    }),
 };
 
 /** Writes the types for `require`. They refer to the ES module's types, and redeclare each exported value. */
@@ -97,8 +112,7 @@ export default defineConfig([
     target: 'es2022',
     noExternal: [/./],
     minify: true,
-    // publint overlooks a minified `export` and would mistake the file for CommonJS.
-    banner: { js: 'export {};' },
+    plugins: [compression],
     sourcemap: true,
     esbuildPlugins: [webFiles, computedFiles, licenseNotices],
   },
