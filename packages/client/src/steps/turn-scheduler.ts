@@ -11,6 +11,7 @@ export class TurnScheduler {
   readonly #onTurn: () => void;
   readonly #afterTurn: () => void;
   #isScheduled = false;
+  #isClosed = false;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
 
   /** `afterTurn` is called when the promise callbacks that a turn has caused have run, and before any timer or I/O. */
@@ -32,13 +33,26 @@ export class TurnScheduler {
 
   /** Sets the alarm, which schedules a turn at `atMs`. An earlier alarm stays, because its turn sets the later one again. */
   wakeAt(atMs: number): void {
-    if (atMs >= (this.#alarm?.atMs ?? Infinity)) return;
+    if (this.#isClosed || atMs >= (this.#alarm?.atMs ?? Infinity)) return;
     this.clearAlarm();
     const ring = (): void => {
       this.#alarm = undefined;
       this.wake();
     };
     this.#alarm = { atMs, timer: setTimeout(ring, Math.ceil(atMs - performance.now())) };
+  }
+
+  /** Returns whether the time `atMs` has come. If not, this schedules a turn for that time. */
+  isDue(atMs: number): boolean {
+    const isDue = performance.now() >= atMs;
+    if (!isDue) this.wakeAt(atMs);
+    return isDue;
+  }
+
+  /** Clears the alarm and ignores later ones, because the run has ended. */
+  close(): void {
+    this.#isClosed = true;
+    this.clearAlarm();
   }
 
   clearAlarm(): void {

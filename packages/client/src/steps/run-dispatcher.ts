@@ -1,0 +1,134 @@
+import type { ExecutionHost } from './execution-host.ts';
+import type { Operation } from './operations.ts';
+import type { RunContext } from './run-context.ts';
+import type { RunLifecycle } from './run-lifecycle.ts';
+import type { RunLink } from './run-link.ts';
+import type { RunSlot } from './run-slot.ts';
+import { type StepCall, findRace, isNested, refuse } from './step-call.ts';
+import type { StepCalls, Survey } from './step-calls.ts';
+import type { RecordedStep, StepJournal } from './step-journal.ts';
+import type { StepRecorder } from './step-recorder.ts';
+import type { TurnScheduler } from './turn-scheduler.ts';
+
+/** Takes the handler's calls, starts its step functions and passes results to it. */
+export class RunDispatcher {
+  readonly #host: ExecutionHost;
+  readonly #calls: StepCalls;
+  readonly #turns: TurnScheduler;
+  readonly #lifecycle: RunLifecycle;
+  readonly #recorder: StepRecorder;
+  readonly #link: RunLink;
+  readonly #slot: RunSlot;
+  /**
+   * The result that the latest turn passed to the handler. It is set only while the resulting
+   * promise callbacks run.
+   */
+  #freshResult: RecordedStep | undefined;
+  #repeatsCatch = false;
+
+  constructor(run: RunContext, slot: RunSlot) {
+    this.#host = run.host;
+    this.#calls = run.calls;
+    this.#turns = run.turns;
+    this.#lifecycle = run.lifecycle;
+    this.#recorder = run.recorder;
+    this.#link = run.link;
+    this.#slot = slot;
+  }
+
+  /**
+   * Whether the handler has made no call since it received a failure that an earlier run has
+   * caught. That run stored the output of its `catch` block before it recorded the catch.
+   */
+  get repeatsCatch(): boolean {
+    return this.#repeatsCatch;
+  }
+
+  /** Returns the promise for a call. It stays pending if another run continues the job. */
+  add(name: string, kind: Operation['kind'], create: () => Operation): Promise<unknown> {
+    const state = this.#lifecycle.state;
+    if (state.kind === 'ended') {
+      const error = state.rejectionsLeft-- > 0 ? state.disposal.errorOf(kind) : undefined;
+      return error === undefined ? new Promise(() => undefined) : refuse(error);
+    }
+    this.#host.output?.noteCall();
+    this.#repeatsCatch = false;
+    const promise = this.#calls.add(name, create, this.#freshResult);
+    this.#slot.noteCall();
+    this.#turns.wake();
+    return promise;
+  }
+
+  /** Forgets the latest result, whose promise callbacks have all run. */
+  endTurn(): void {
+    this.#freshResult = undefined;
+  }
+
+  /**
+   * Starts step functions, or passes one result to the handler. Returns whether there is such work,
+   * even if it must wait.
+   */
+  serve(journal: StepJournal, survey: Survey): boolean {
+    const { startable, waiting, stalled, next, isBusy } = survey;
+    if (startable.length > 0) {
+      if (!this.#mayStart(startable)) return true;
+      for (const call of startable) this.#calls.start(call);
+      if (next !== undefined || waiting.length + stalled.length > 0) this.#turns.wake();
+      return true;
+    }
+    if (isBusy) return true;
+    if (next === undefined && stalled.length === 0) return false;
+    if (next === undefined && this.awaitsMissing(survey)) return true;
+    if (!this.#slot.take()) return true;
+    const ready = next ?? this.#calls.endStall(journal, stalled);
+    if (ready !== undefined) {
+      this.#calls.deliver(journal, ready);
+      this.#freshResult = journal.steps.get(ready.key);
+      this.#slot.noteActivity();
+      this.#repeatsCatch = this.#freshResult?.phase === 'caught' && findRace(ready) === undefined;
+    }
+    this.#turns.wake();
+    return true;
+  }
+
+  /** Returns whether the run must keep waiting for calls that the handler has yet to repeat. */
+  awaitsMissing(survey: Survey): boolean {
+    // A full disk or an outage can delay the result of an added step, which the missing call may
+    // follow.
+    const untilMs = this.#recorder.hasWork
+      ? Infinity
+      : this.#calls.differences.findDeadline(survey.stalled);
+    if (this.#turns.isDue(untilMs)) return false;
+    if (this.#host.isStopping()) this.#lifecycle.handBack(0);
+    else this.#slot.stall(survey);
+    return true;
+  }
+
+  /**
+   * Returns whether step functions may start, which requires that their results can be recorded. If
+   * not, this confirms the lease, queues for a slot or ends the run. A stopping consumer starts
+   * only the nested calls of running step functions.
+   */
+  #mayStart(calls: readonly StepCall[]): boolean {
+    const host = this.#host;
+    const lease = host.checkLease();
+    const mustYield = this.#lifecycle.ending === undefined && !calls.every(isNested);
+    // The signal also aborts during an outage that the lease survives, and a function could then do
+    // nothing but fail.
+    const isGone = lease === 'lost' || lease === 'settled' || host.wasInterrupted();
+    const stopsAll = isGone || (host.isStopping() && lease !== 'held');
+    if (stopsAll || (host.isStopping() && mustYield)) {
+      for (const call of calls) if (stopsAll || !isNested(call)) call.state = 'stopped';
+      this.#lifecycle.interrupt(
+        lease === 'lost' ? { kind: 'lost' } : { kind: 'handed-back', delayMs: 0 },
+      );
+      return false;
+    }
+    if (lease === 'unconfirmed') {
+      this.#link.start(() => host.confirmLease());
+      return false;
+    }
+    if (this.#link.isDiskFull && this.#recorder.hasWork) return false;
+    return !this.#recorder.hasBarrier && this.#slot.take();
+  }
+}

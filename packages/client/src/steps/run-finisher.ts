@@ -1,0 +1,153 @@
+import { invalidCall } from '../common/error.ts';
+import type { Ending, ExecutionHost } from './execution-host.ts';
+import type { OwnChildren } from './own-children.ts';
+import type { RunContext } from './run-context.ts';
+import type { RunDispatcher } from './run-dispatcher.ts';
+import { KEEP_PENDING, type RunLifecycle } from './run-lifecycle.ts';
+import type { RunLink } from './run-link.ts';
+import type { RunOutput } from './run-output.ts';
+import type { Draining, Ended } from './run-state.ts';
+import type { Disposal, StepCalls, Survey } from './step-calls.ts';
+import type { StepFailures } from './step-failures.ts';
+import { BLOCKED_DELAY_MS, type StepRecorder } from './step-recorder.ts';
+import type { TurnScheduler } from './turn-scheduler.ts';
+
+/** Ends a run. It records the remaining work, reports the outcome and settles the pending calls. */
+export class RunFinisher {
+  readonly #host: ExecutionHost;
+  readonly #calls: StepCalls;
+  readonly #turns: TurnScheduler;
+  readonly #lifecycle: RunLifecycle;
+  readonly #recorder: StepRecorder;
+  readonly #link: RunLink;
+  readonly #failures: StepFailures;
+  readonly #dispatcher: RunDispatcher;
+  readonly #children: OwnChildren;
+  readonly #output: RunOutput;
+
+  constructor(
+    run: RunContext,
+    dispatcher: RunDispatcher,
+    children: OwnChildren,
+    output: RunOutput,
+  ) {
+    this.#host = run.host;
+    this.#calls = run.calls;
+    this.#turns = run.turns;
+    this.#lifecycle = run.lifecycle;
+    this.#recorder = run.recorder;
+    this.#link = run.link;
+    this.#failures = run.failures;
+    this.#dispatcher = dispatcher;
+    this.#children = children;
+    this.#output = output;
+  }
+
+  /** Ends the run because the handler has returned or thrown, unless the run is already ending. */
+  end(ending: Extract<Ending, { kind: 'returned' | 'threw' }>): void {
+    if (this.#lifecycle.ending !== undefined) return;
+    if (this.#output.mayRepeat) this.#host.output?.endEarly();
+    if (ending.kind === 'returned') return this.#lifecycle.decide(ending);
+    const mismatch = this.#calls.differences.findMismatch(this.#calls.root, 'threw');
+    if (mismatch !== undefined) return this.#lifecycle.decide({ kind: 'threw', error: mismatch });
+    // A retry must not wait for a removed cleanup step, which `release` does not know.
+    if (this.#link.journal !== undefined)
+      this.#calls.differences.recordSequence(this.#link.journal);
+    this.#failures.release(this.#calls.root, ending.error);
+    return this.#lifecycle.decide({
+      kind: 'threw',
+      error: this.#failures.toJobError(ending.error),
+    });
+  }
+
+  /**
+   * Ends the run at once, because the consumer has settled the job. With `error`, the pending calls
+   * reject.
+   */
+  close(error?: unknown): void {
+    if (this.#lifecycle.state.kind === 'ended') return;
+    this.#host.onClosed();
+    this.#dispose(this.#lifecycle.enterEnded(), { errorOf: () => error });
+  }
+
+  /**
+   * Records the remaining work and then ends the run. If the handler has returned, running step
+   * functions are not awaited.
+   */
+  drain({ ending, sinceMs }: Draining): void {
+    const journal = this.#link.journal;
+    const calls = this.#calls;
+    const hasReturned = ending.kind === 'returned';
+    if (journal === undefined)
+      return hasReturned && !calls.isEmpty ? this.#link.openJournal() : this.finish(ending);
+    const isBehind = hasReturned && !calls.differences.mayComplete(journal, calls.root);
+    calls.match(journal, !hasReturned);
+    if (this.#lifecycle.ending !== ending) return undefined;
+    const survey = calls.survey(journal, !hasReturned);
+    const offered = hasReturned ? { ...survey, next: undefined, stalled: [] } : survey;
+    // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has
+    // its own timeout.
+    const isTimed = ending.kind === 'threw' || ending.kind === 'lost';
+    const isOver = isTimed && this.#turns.isDue(sinceMs + this.#host.options.drainMs);
+    const hasWork = ending.kind !== 'lost' && !isOver && this.#dispatcher.serve(journal, offered);
+    if (ending.kind === 'handed-back') calls.differences.recordSequence(journal);
+    this.#link.send(journal);
+    if (this.#link.isSending) return undefined;
+    if (isBehind)
+      return this.#dispatcher.awaitsMissing(offered) ? undefined : void calls.endStall(journal, []);
+    if (hasReturned && hasWork) return survey.isBusy ? undefined : this.#turns.wake();
+    if (hasReturned && this.#recorder.unsentTopics.size > 0) return this.#waitForUnsent(survey);
+    const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
+    return isWorking && !isOver ? undefined : this.finish(ending);
+  }
+
+  /** Ends the run, and lets the consumer settle the job. */
+  finish(ending: Ending): void {
+    const host = this.#host;
+    if (ending.kind === 'returned') {
+      this.#output.sendProgress();
+      host.journals.forget(host.job.id);
+    } else if (this.#link.journal !== undefined) host.journals.keep(this.#link.journal);
+    const ended = this.#lifecycle.enterEnded();
+    // This can abort `job.signal`, whose reason the pending calls then reject with.
+    host.onEnd(ending);
+    this.#dispose(ended, chooseDisposal(ending, host));
+  }
+
+  /**
+   * Keeps or releases a job whose handler has returned while a topic still refuses its children.
+   */
+  #waitForUnsent(survey: Survey): void {
+    // Another run would repeat the step functions that are still running.
+    if (!this.#calls.hasRunning || this.#host.isStopping())
+      return this.#lifecycle.handBack(BLOCKED_DELAY_MS);
+    if (!this.#children.needSlot(survey)) return undefined;
+    this.#host.leaveSlot();
+    return this.#children.needLease(survey)
+      ? this.#lifecycle.handBack(BLOCKED_DELAY_MS)
+      : undefined;
+  }
+
+  /** Settles the pending calls of an ended run, and applies the same rule to its later calls. */
+  #dispose(ended: Ended, disposal: Disposal): void {
+    ended.disposal = disposal;
+    this.#turns.close();
+    this.#calls.end(disposal);
+    this.#link.wakeReaders();
+  }
+}
+
+/** Decides what happens to the pending and later calls of a run that has ended. */
+function chooseDisposal({ kind }: Ending, { job }: ExecutionHost): Disposal {
+  if (kind === 'handed-back') return KEEP_PENDING;
+  if (kind !== 'returned')
+    return { errorOf: (): unknown => job.signal.reason, keepsOutcomes: kind === 'threw' };
+  // A wait that lost a race stays pending, like any promise. A step that has not started rejects,
+  // to free its limiter.
+  const text = 'The handler has returned, so it cannot run further steps.';
+  return {
+    errorOf: (callKind) => (callKind === 'run' ? invalidCall('aborted', text) : undefined),
+    keepsOutcomes: true,
+    awaitsFunctions: true,
+  };
+}

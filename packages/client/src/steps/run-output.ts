@@ -1,0 +1,98 @@
+import { invalidCall } from '../common/error.ts';
+import type { Emitter } from '../output/output-writer.ts';
+import type { ExecutionHost } from './execution-host.ts';
+import type { RunContext } from './run-context.ts';
+import type { RunDispatcher } from './run-dispatcher.ts';
+import type { RunLifecycle } from './run-lifecycle.ts';
+import type { RunLink } from './run-link.ts';
+import type { Scope } from './step-call.ts';
+import type { StepCalls } from './step-calls.ts';
+import type { TurnScheduler } from './turn-scheduler.ts';
+
+/** Attributes the output of a run and holds its progress back, so that a replay repeats neither. */
+export class RunOutput {
+  readonly #host: ExecutionHost;
+  readonly #calls: StepCalls;
+  readonly #turns: TurnScheduler;
+  readonly #lifecycle: RunLifecycle;
+  readonly #link: RunLink;
+  readonly #dispatcher: RunDispatcher;
+  /** Sends the latest progress report, if `holdProgress` has postponed it. */
+  #heldProgress: (() => void) | undefined;
+  #hasDroppedOutput = false;
+
+  constructor(run: RunContext, dispatcher: RunDispatcher) {
+    this.#host = run.host;
+    this.#calls = run.calls;
+    this.#turns = run.turns;
+    this.#lifecycle = run.lifecycle;
+    this.#link = run.link;
+    this.#dispatcher = dispatcher;
+  }
+
+  /**
+   * The source to which `job.emit` attributes a value, or `undefined` if the caller belongs to a
+   * failed attempt of a step.
+   */
+  get emitter(): Emitter | undefined {
+    const emitter = this.#findEmitter(this.#calls.outputScope);
+    if (emitter !== undefined || this.#hasDroppedOutput || !this.#calls.hasRunning) return emitter;
+    this.#hasDroppedOutput = true;
+    const text =
+      'job.emit() dropped a value, because its caller has the async context of a failed attempt of a step. If a limiter or a shared connection has passed that context to another step, use the emit function in the argument of that step.';
+    this.#host.report(invalidCall('aborted', text));
+    return undefined;
+  }
+
+  /**
+   * Whether an earlier run got further than this one, and may have stored the output that the
+   * handler emits now.
+   */
+  get mayRepeat(): boolean {
+    return this.#isReplaying || this.#calls.precedesInterrupted;
+  }
+
+  get #isReplaying(): boolean {
+    if (this.#lifecycle.ending !== undefined) return false;
+    return this.#link.journal === undefined ? this.#host.hasSteps : this.#calls.isReplaying;
+  }
+
+  /** Emits a value, unless `scope` belongs to an attempt that has ended. */
+  emit(value: unknown, scope: Scope = this.#calls.root): void {
+    const emitter = this.#findEmitter(scope);
+    if (emitter !== undefined) this.#host.emit(value, emitter);
+  }
+
+  /**
+   * Postpones a progress report while the run is replaying or away, and returns whether it did.
+   * Only the latest is kept.
+   */
+  holdProgress(report: () => void): boolean {
+    const isHeld =
+      this.#lifecycle.isAway || (this.#isReplaying && this.#calls.scope === this.#calls.root);
+    this.#heldProgress = isHeld ? report : undefined;
+    if (isHeld) {
+      this.#calls.noteSkippedWork();
+      this.#turns.wake();
+    }
+    return isHeld;
+  }
+
+  /** Sends the postponed progress report, unless the run is still replaying. */
+  sendProgress(): void {
+    if (this.#heldProgress !== undefined && !this.#isReplaying) this.#heldProgress();
+  }
+
+  dropProgress(): void {
+    this.#heldProgress = undefined;
+  }
+
+  #findEmitter({ state, owner }: Scope): Emitter | undefined {
+    if (state !== 'live') return undefined;
+    if (owner !== undefined) {
+      this.#calls.noteOutput(owner);
+      return { step: owner.name };
+    }
+    return { isReplaying: this.mayRepeat || this.#dispatcher.repeatsCatch };
+  }
+}
