@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { connect } from '@rrmq/client';
 import { Cluster, parseEvents } from './cluster/cluster.ts';
-import { MIB, type Row, sum, times } from './figures.ts';
+import { MIB, sum, times } from './figures.ts';
 import { flag, namesOf, NODES_FLAG, type OptionsOf } from './flags.ts';
 import { assertNoErrors } from './load/measurement.ts';
 import { REAL_JOB } from './load/queue-client.ts';
@@ -49,30 +49,28 @@ const JOB = {
 export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS>): Promise<void> {
   const { nodes, jobs, budgetsMib } = options;
   const phases = namesOf(PHASES).filter((phase) => options.phases.includes(phase));
-  const rows: Row[] = [];
-  const firstCpuMs = new Map<string, number>();
+  const subjects: Subject[] = [];
   for (const budgetMib of budgetsMib) {
-    await run.withChildRun(async (child) => {
-      const flags = (): string[] => [`--memory-bytes=${budgetMib * MIB}`];
-      const cluster = await Cluster.start(child, { nodes, flags }, ['real', 'backlog', 'burst']);
-      const subject = { run: child, cluster, worker: new Worker(child), jobs };
-      for (const phase of phases) {
-        const { peakMib, cpuMs, seconds } = await measure(cluster, () => PHASES[phase](subject));
-        const baselineMs = firstCpuMs.get(phase) ?? cpuMs;
-        firstCpuMs.set(phase, baselineMs);
-        run.print(`The phase "${phase}" peaked at ${Math.round(peakMib)} of ${budgetMib} MiB.`);
-        rows.push({
-          phase,
-          'budget MiB': budgetMib,
-          'peak private MiB': peakMib,
-          seconds,
-          'CPU seconds': cpuMs / 1000,
-          'CPU ratio': cpuMs / baselineMs,
-        });
-      }
-    });
+    const flags = (): string[] => [`--memory-bytes=${budgetMib * MIB}`];
+    const cluster = await Cluster.start(run, { nodes, flags }, ['real', 'backlog', 'burst']);
+    subjects.push({ run, cluster, worker: new Worker(run), jobs });
   }
-  run.table(rows);
+  for (const phase of phases) {
+    // The clusters work at the same time, so that a change in the machine's speed affects them all.
+    const results = await Promise.all(
+      subjects.map((subject) => measure(subject.cluster, () => PHASES[phase](subject))),
+    );
+    run.table(
+      results.map(({ peakMib, cpuMs, seconds }, index) => ({
+        phase,
+        'budget MiB': budgetsMib[index],
+        'peak private MiB': peakMib,
+        seconds,
+        'CPU seconds': cpuMs / 1000,
+        'CPU ratio': cpuMs / (results[0]?.cpuMs ?? NaN),
+      })),
+    );
+  }
 }
 
 /** Returns the largest private memory of any node during `work`, and the CPU time of all nodes. */
@@ -105,7 +103,7 @@ async function publishBacklog({ cluster, worker, jobs }: Subject): Promise<void>
 }
 
 async function saveBackup({ run, cluster, worker }: Subject): Promise<void> {
-  await worker.call('saveBackup', { urls: cluster.urls, file: join(run.directory, 'backup') });
+  await worker.call('saveBackup', { urls: cluster.urls, file: join(run.folder('backup'), 'file') });
 }
 
 async function addNode({ run, cluster }: Subject): Promise<void> {
