@@ -1,0 +1,50 @@
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { describe, expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+
+const SMALL = ['--memory-bytes', '268435456'];
+const onLinux = process.platform === 'linux' ? it : it.skip;
+
+describe('a node with a small memory budget', () => {
+  onLinux('restarts with its heap settings under the same process ID, if Node.js can', async () => {
+    await using cluster = await TestCluster.start(1, SMALL);
+    const { pid } = cluster.node(0);
+    expect(await cluster.node(0).logged('listening')).toMatchObject({ pid, memoryBytes: 2 ** 28 });
+    const command = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+    expect(command.includes('--max-semi-space-size')).toBe('execve' in process);
+  });
+
+  onLinux('does not restart for its heap settings if its config file is a pipe', async () => {
+    await using cluster = await TestCluster.plan(1);
+    const pipe = cluster.folder.file('pipe');
+    execFileSync('mkfifo', [pipe]);
+    const node = cluster.spawnWith(0, [pipe, '0', '--log-format', 'json', ...SMALL]);
+    await writeFile(pipe, readFileSync(cluster.configFile));
+    expect(await node.logged('listening')).toMatchObject({ memoryBytes: 2 ** 28 });
+  });
+
+  it('keeps a burst of the largest bodies, which a node with another budget can read', async () => {
+    await using cluster = await TestCluster.start(1, SMALL);
+    await using client = connect(cluster.urls, { timeoutMs: 60_000 });
+    await client.topics.create('large');
+    const body = randomBytes(8 * 2 ** 20);
+    const publish = () =>
+      fetch(`${cluster.url(0)}/v1/topics/large/messages?timeoutMs=60000`, {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/octet-stream' },
+        body,
+      });
+    const responses = await Promise.all(Array.from({ length: 6 }, publish));
+    expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 201));
+    await cluster.node(0).kill();
+    await cluster.spawn(0, [], []).logged('listening');
+    for (const _ of responses) {
+      const [job] = await client.topic<Uint8Array>('large').receive();
+      expect(job && body.equals(job.body)).toBe(true);
+    }
+  });
+});
