@@ -19,6 +19,11 @@ const SMALL_ALLOCATOR = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '104857
  */
 const CHANGEABLE_FLAG = /^--(?:heap-growing-percent|expose-gc)/;
 
+/** Node.js has this function from version 22.15 on. */
+interface Replaceable {
+  execve?(file: string, args: readonly string[], env: NodeJS.ProcessEnv): never;
+}
+
 interface HeapSettings {
   readonly v8Flags: readonly string[];
   readonly env: NodeJS.ProcessEnv;
@@ -43,7 +48,11 @@ export function applyHeapSettings(memoryBytes: number, inputs: readonly string[]
   const { execPath, execArgv, argv } = process;
   if (v8Flags.every((flag) => execArgv.includes(flag))) return;
   if (canRestart(inputs))
-    process.execve?.(execPath, [execPath, ...execArgv, ...v8Flags, ...argv.slice(1)], env);
+    (process as Replaceable).execve?.(
+      execPath,
+      [execPath, ...execArgv, ...v8Flags, ...argv.slice(1)],
+      env,
+    );
   for (const flag of v8Flags) if (CHANGEABLE_FLAG.test(flag)) setFlagsFromString(flag);
 }
 

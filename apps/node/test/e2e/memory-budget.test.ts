@@ -7,10 +7,10 @@ import { connect } from '@rrmq/client';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 
 const SMALL = ['--memory-bytes', '268435456'];
-const onLinux = process.platform === 'linux' ? it : it.skip;
+const describeOnLinux = process.platform === 'linux' ? describe : describe.skip;
 
-describe('a node with a small memory budget', () => {
-  onLinux('restarts with its heap settings under the same process ID, if Node.js can', async () => {
+describeOnLinux('a node with a small memory budget', () => {
+  it('restarts with its heap settings under the same process ID, if Node.js can', async () => {
     await using cluster = await TestCluster.start(1, SMALL);
     const { pid } = cluster.node(0);
     expect(await cluster.node(0).logged('listening')).toMatchObject({ pid, memoryBytes: 2 ** 28 });
@@ -18,7 +18,7 @@ describe('a node with a small memory budget', () => {
     expect(command.includes('--max-semi-space-size')).toBe('execve' in process);
   });
 
-  onLinux('does not restart for its heap settings if its config file is a pipe', async () => {
+  it('does not restart for its heap settings if its config file is a pipe', async () => {
     await using cluster = await TestCluster.plan(1);
     const pipe = cluster.folder.file('pipe');
     execFileSync('mkfifo', [pipe]);
