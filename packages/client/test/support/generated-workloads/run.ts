@@ -241,7 +241,7 @@ class Run {
   /** Publishes at the workload's pace, and reads the list of problems. */
   async #runUntil(isDone: () => boolean, publishes = true): Promise<void> {
     const { main } = this.#simulation;
-    const { pauseMs, runMs } = this.#workload;
+    const { pauseMs, runMs, outage, size } = this.#workload;
     for (let pollMs = 0; !isDone(); await main.sleep(1000)) {
       const { nowMs } = this.#simulation;
       if (nowMs > 3 * 3_600_000)
@@ -251,7 +251,9 @@ class Run {
         if (isNightly) this.#skip(DAY_MS);
         this.#nextRoundMs =
           nowMs + (isNightly ? runMs + (this.#app.isBroken ? 120_000 : 45_000) : pauseMs);
-        await this.#publish();
+        // Single jobs can all go to one idle worker, so the broken one of three might get none.
+        const needsBatch = this.#app.isBroken && outage === 'one-worker-fails';
+        await this.#publish(needsBatch ? Math.max(size, 3) : size);
       }
       if (nowMs < pollMs) continue;
       pollMs = nowMs + POLL_MS;
