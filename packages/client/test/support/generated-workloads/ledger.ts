@@ -14,6 +14,9 @@ const DAY_MS = 86_400_000;
 const REPORT_MS = 100;
 const RECONNECT_MS = 10_000;
 
+/** A job that sleeps counts as a success once its worker has suspended it. */
+const SUSPEND_MS = 10_000;
+
 /** How old the list can be, in an active topic and in an idle one. */
 const STALE_MS = 1500;
 const IDLE_STALE_MS = 70_000;
@@ -52,6 +55,8 @@ export class Ledger {
   readonly #mayExpire = new Set<string>();
   readonly #started = new Set<string>();
   #reconnectedAtMs = 0;
+  /** When a job last started after too long a wait. The list can be older than that. */
+  #lateStartAtMs = -Infinity;
 
   constructor(clock: { readonly nowMs: number }, workload: Workload) {
     this.#clock = clock;
@@ -69,18 +74,21 @@ export class Ledger {
   }
 
   start(id: string): void {
+    const waitedMs = this.nowMs - (this.#unfinished.get(id)?.readyAtMs ?? this.nowMs);
+    if (waitedMs > this.#workload.alerts.maxWaitMs) this.#lateStartAtMs = this.nowMs;
     this.#started.add(id);
     this.#unfinished.set(id, { readyAtMs: this.nowMs, hasStarted: true });
   }
 
   attempt({ id, name }: Pick<Outcome, 'id' | 'name'>, isBad: boolean): void {
-    this.#attempts.push({ ...this.#create(id, isBad), name });
+    const sleepsNext = !isBad && this.#workload.handler !== 'plain' && this.#workload.sleepMs > 0;
+    this.#attempts.push({ ...this.#create(id, isBad, sleepsNext ? SUSPEND_MS : REPORT_MS), name });
   }
 
   /** Notes a durable wait. The cluster counts it only if it lasts until the job is suspended. */
   wait(id: string, waitMs: number): void {
     this.#jobs.push({
-      ...this.#create(id, false, 10_000),
+      ...this.#create(id, false, SUSPEND_MS),
       isCertain: waitMs > MINUTE_MS && !this.#mayExpire.has(id),
     });
   }
@@ -147,6 +155,7 @@ export class Ledger {
 
   #hasLongWait(reading: Reading): boolean {
     const { maxWaitMs } = this.#workload.alerts;
+    if (reading === 'worst' && this.nowMs - this.#lateStartAtMs < STALE_MS) return true;
     return [...this.#unfinished.values()].some(({ readyAtMs, hasStarted }) =>
       reading === 'worst'
         ? this.nowMs - readyAtMs > maxWaitMs - RECONNECT_MS
