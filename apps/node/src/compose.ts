@@ -242,7 +242,7 @@ interface NodeParts {
 
 function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResult>> {
   const { directory, settings, logger, onFailure } = plan;
-  const { raft, flushBytes } = divideMemory(settings.memoryBytes);
+  const { raft, flush } = divideMemory(settings.memoryBytes);
   return RaftNode.open({
     directory,
     create: plan.create,
@@ -265,7 +265,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       applyDelayMs: APPLY_DELAY_MS,
     },
     limits: { ...raft, learnerWindow: LEARNER_WINDOW },
-    flush: { flushBytes },
+    flush,
     heldVersion: plan.heldVersion,
     exemptsNewCluster: settings.holdVersion === 'current',
     keepLogBytes: Math.max(settings.keepLogBytes - UNFLUSHED_LOG_BYTES, 0),

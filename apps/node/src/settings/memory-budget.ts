@@ -22,7 +22,7 @@ const JOURNAL_CHANGE_BYTES = 256;
 
 export interface MemoryShares {
   readonly store: ConstructorParameters<typeof NodeStoreHost>[1];
-  readonly flushBytes: number;
+  readonly flush: NonNullable<RaftNodeOptions<unknown>['flush']>;
   readonly queue: Pick<QueueMachineOptions, 'keyCacheBytes' | 'outcomeCacheBytes'>;
   readonly raft: NonNullable<RaftNodeOptions<unknown>['limits']>;
   readonly http: Partial<HttpLimits>;
@@ -46,7 +46,8 @@ export function divideMemory(memoryBytes: number): MemoryShares {
       logCacheBytesMax: cache(4),
       changesMax: Math.round(cache(16) / JOURNAL_CHANGE_BYTES),
     },
-    flushBytes: cache(8),
+    // LMDB keeps every page that a flush changes in memory, which is many times the size of the rows.
+    flush: { flushBytes: cache(8), dirtyBytesMax: cache(16) },
     queue: { keyCacheBytes: cache(16), outcomeCacheBytes: cache(32) },
     raft: {
       windowBytes: cache(16),
