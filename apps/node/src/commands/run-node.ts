@@ -35,6 +35,7 @@ import {
   rememberFiles,
   withoutRepeatedSecrets,
 } from '../storage/secret-files.ts';
+import { SMALL_BUDGET_BYTES } from '../settings/memory-budget.ts';
 import { SecretReloader, type Secrets, readSecrets } from '../settings/secrets.ts';
 import {
   type SettingSources,
@@ -273,7 +274,8 @@ function setUp(
 ): Setup {
   const remembered = readRemembered(directory);
   const settings = resolveSettings(withoutRepeatedSecrets({ ...sources, remembered }));
-  applyHeapSettings(settings.memoryBytes, [sources.filePath, ...listSecretFiles(settings)]);
+  const memoryBytes = Math.max(settings.memoryBytes, SMALL_BUDGET_BYTES);
+  applyHeapSettings(memoryBytes, [sources.filePath, ...listSecretFiles(settings)]);
   const logger = openLog(settings, logFields);
   for (const earlier of unused) {
     const text = `${earlier} also contains data for this node's address, but the node uses ${directory}. Delete the unused directory when you no longer need its data.`;

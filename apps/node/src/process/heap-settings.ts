@@ -3,7 +3,6 @@
 import { statSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { readManifest } from '../manifest.ts';
-import { SMALL_BUDGET_BYTES } from '../settings/memory-budget.ts';
 import { startCollectingBuffers } from './buffer-collector.ts';
 import { IS_WINDOWS } from './platform.ts';
 
@@ -43,7 +42,7 @@ export function chooseHeapSettings(memoryBytes: number): HeapSettings {
  */
 export function applyHeapSettings(memoryBytes: number, inputs: readonly string[]): void {
   if (memoryBytes >= LARGE_BUDGET_BYTES) return;
-  startCollectingBuffers(Math.max(memoryBytes, SMALL_BUDGET_BYTES));
+  startCollectingBuffers(memoryBytes);
   const { v8Flags, env } = chooseHeapSettings(memoryBytes);
   const { execPath, execArgv, argv } = process;
   if (v8Flags.every((flag) => execArgv.includes(flag))) return;
