@@ -8,8 +8,14 @@ const RUNS = Number(process.env['RRMQ_WORKLOADS'] ?? 22);
 /** One process keeps part of every run in memory. */
 const RUNS_PER_PROCESS = 100;
 
+const main = new URL('../support/generated-workloads/main.ts', import.meta.url);
+
+it('a failing job name stays listed while its step crosses the threshold back and forth', async () => {
+  const workload = { outage: 'name-fails', handler: 'step-policy' };
+  expect(await runSimulation<Verdict[]>(main, '995', '1')).toMatchObject([{ workload, wrong: [] }]);
+}, 120_000);
+
 it(`the list of problems is right for ${RUNS} generated workloads from seed ${SEED}`, async () => {
-  const main = new URL('../support/generated-workloads/main.ts', import.meta.url);
   const verdicts: Verdict[] = [];
   while (verdicts.length < RUNS) {
     const range = [SEED + verdicts.length, Math.min(RUNS - verdicts.length, RUNS_PER_PROCESS)];

@@ -207,6 +207,7 @@ export class Problems {
   #record(findings: readonly Finding[], now: number, isNewTerm: boolean): void {
     const found = new Map<string, Problem>();
     const listed = new Set<string | undefined>(this.#listed.map(({ id }) => id));
+    const graceEnds = findSharedGraceEnds(this.#found.values());
     for (const finding of findings) {
       const key = JSON.stringify([finding.fields.kind, finding.fields.topic, finding.variant]);
       const known = this.#found.get(key);
@@ -217,7 +218,9 @@ export class Problems {
       // A pause or a full topic that a new leader inherits may be days old, so it gets no second grace period.
       const isInherited =
         isNewTerm && finding.since === undefined && finding.fields.topic !== undefined;
-      const graceMs = isInherited || known?.graceMs === 0 ? 0 : finding.graceMs;
+      const ownGraceMs = isInherited || known?.graceMs === 0 ? 0 : finding.graceMs;
+      const sharedGraceMs = (graceEnds.get(toTopicKey(finding)) ?? Infinity) - since;
+      const graceMs = Math.min(ownGraceMs, Math.max(sharedGraceMs, 0));
       found.set(key, { ...finding, id: known?.id ?? randomUUID(), since, graceMs });
     }
     this.#found = found;
@@ -225,6 +228,23 @@ export class Problems {
       .filter(({ since, graceMs }) => now - since >= graceMs)
       .toSorted((a, b) => rankOf(a) - rankOf(b) || a.since - b.since);
   }
+}
+
+const toTopicKey = ({ fields }: Finding): string => JSON.stringify([fields.kind, fields.topic]);
+
+/**
+ * Returns when the grace period of each topic's failures ends. One outage can switch between findings
+ * for the topic and for its job names, and would never be listed if each had its own period.
+ */
+function findSharedGraceEnds(problems: Iterable<Problem>): Map<string, number> {
+  const ends = new Map<string, number>();
+  for (const problem of problems) {
+    const { kind } = problem.fields;
+    if (kind !== 'jobs-failing' && kind !== 'dead-hook-failing') continue;
+    const key = toTopicKey(problem);
+    ends.set(key, Math.min(ends.get(key) ?? Infinity, problem.since + problem.graceMs));
+  }
+  return ends;
 }
 
 const isDormant = ({ hasChanged, changedAt, readAt }: Watched, now: number): boolean =>
