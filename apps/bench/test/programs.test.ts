@@ -52,6 +52,14 @@ describe('the bench command', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('memory reports each phase for both budgets', async () => {
+    const sizes = ['--jobs=100', '--phases=real,backlog,backup', '--nodes=1'];
+    const { code, output } = await run(['memory', ...sizes, `--directory=${data}`]);
+    expect(output.match(/^(\w+) +2,048 +\d.*\n\1 +256 +\d/gm)).toHaveLength(3);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
   it('heap samples the live heap after each part of its jobs', async () => {
     const sizes = ['--lone-jobs=5', '--jobs=2000', '--samples=2', '--rest-seconds=0', '--nodes=1'];
     const { code, output } = await run(['heap', ...sizes, `--directory=${data}`]);
