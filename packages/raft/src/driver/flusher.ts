@@ -59,7 +59,8 @@ export class Flusher {
   #dirtySinceMs: number | undefined;
   #notBeforeMs = 0;
   #nowMs = 0;
-  #computedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the applier was last not waiting for the disk. */
+  #unblockedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the state machine has no store, so that its state exists only in the log. */
   #storeless = false;
   #hitDiskFull = false;
@@ -99,7 +100,7 @@ export class Flusher {
 
   /** Whether the applier's pause may last long, so that proposals should not wait for its end. */
   get isStalled(): boolean {
-    const isOverdue = this.#nowMs - this.#computedAtMs >= WRITE_MS_MAX;
+    const isOverdue = this.#nowMs - this.#unblockedAtMs >= WRITE_MS_MAX;
     return this.isBlocked && (this.#hitDiskFull || isOverdue);
   }
 
@@ -115,7 +116,7 @@ export class Flusher {
   poke(nowMs: number): void {
     const { machine, core, lastApplied } = this.#options;
     this.#nowMs = nowMs;
-    if (this.#isComputing) this.#computedAtMs = nowMs;
+    if (!this.isBlocked) this.#unblockedAtMs = nowMs;
     if (this.#awaited !== undefined && core.durable >= this.#awaited.index) {
       this.#awaited.resolve();
       this.#awaited = undefined;

@@ -99,6 +99,19 @@ function bench() {
   };
 }
 
+describe('one entry that reaches the limit on unflushed changes', () => {
+  it('stalls proposals only if its flush takes a second', () => {
+    const { machine, flusher, apply } = bench();
+    flusher.poke(5_000);
+    apply(1);
+    machine.dirtyBytes = 4_000;
+    flusher.poke(5_999);
+    expect([flusher.isBlocked, flusher.isStalled]).toEqual([true, false]);
+    flusher.poke(6_000);
+    expect(flusher.isStalled).toBe(true);
+  });
+});
+
 describe('a partly applied entry', () => {
   function startEntry() {
     const t = bench();
