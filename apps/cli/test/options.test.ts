@@ -27,6 +27,8 @@ const SAMPLES = '3 4 0 1 3s 4s 3/s 4/s 400 401 a=1 b=2 2030-01-01T00:00Z 2031-01
   ' ',
 );
 
+const MEMORY_SIZES = ['268435456', '536870912'];
+
 /** Returns the sample values that an option or an argument accepts. */
 function samplesFor({ argChoices, parseArg }: Pick<Option, 'argChoices' | 'parseArg'>): string[] {
   const isAccepted = (text: string): boolean => {
@@ -37,7 +39,10 @@ function samplesFor({ argChoices, parseArg }: Pick<Option, 'argChoices' | 'parse
       return false;
     }
   };
-  return argChoices ?? [...SAMPLES, 'host:1', 'A'.repeat(TOKEN_LENGTH)].filter(isAccepted);
+  return (
+    argChoices ??
+    [...SAMPLES, ...MEMORY_SIZES, 'host:1', 'A'.repeat(TOKEN_LENGTH)].filter(isAccepted)
+  );
 }
 
 const valueOptions = places.flatMap(({ path, command }) =>
