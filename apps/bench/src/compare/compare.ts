@@ -5,7 +5,7 @@ import { Worker } from '../load/worker.ts';
 import type { Run } from '../run.ts';
 import { PEERS, type Peer, rrmqPeer, startPeer } from './peers.ts';
 import { comparisonRows } from './tables.ts';
-import { type Running, WORKLOADS } from './workloads.ts';
+import { type Entry, type Running, WORKLOADS } from './workloads.ts';
 
 export const COMPARE_FLAGS = {
   messages: flag.names('Message kinds to test, in order', MESSAGE_KINDS).or(['orders']),
@@ -60,10 +60,7 @@ async function compareKind(
   }));
 
   const groups = tables.map(({ rows }) => rows);
-  const warmUps = entries.flatMap(({ contender: { title, measure }, warmUp = measure }) =>
-    warmUp === 'none' ? [] : [[contender(title, warmUp)]],
-  );
-  await runRounds(run, warmUps, { ...options, rounds: 1, seconds: options.warmUpSeconds });
+  await runWarmUps(run, entries, options);
   await runRounds(run, groups, options);
   for (const entry of entries) if (entry.drains) await entry.contender.measure(DRAIN_SECONDS_MAX);
 
@@ -80,4 +77,19 @@ async function compareKind(
     run,
     entries.flatMap((entry) => (entry.isIdle ? [] : entry.contender)),
   );
+}
+
+/** The systems take turns, so that none of them has been idle for much longer than another when the rounds begin. */
+async function runWarmUps(
+  run: Run,
+  entries: readonly Entry[],
+  options: CompareOptions,
+): Promise<void> {
+  for (let round = 0; ; round++) {
+    const warmUps = entries
+      .filter(({ warmUpRounds = 1 }) => round < warmUpRounds)
+      .map(({ contender: { title, measure }, warmUp = measure }) => [contender(title, warmUp)]);
+    if (warmUps.length === 0) return;
+    await runRounds(run, warmUps, { ...options, rounds: 1, seconds: options.warmUpSeconds });
+  }
 }

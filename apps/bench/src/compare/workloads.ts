@@ -27,7 +27,9 @@ export interface Entry {
   /** Defaults to a table of throughput. */
   readonly tabulate?: Tabulate;
   /** Defaults to the contender's own load. */
-  readonly warmUp?: Contender['measure'] | 'none';
+  readonly warmUp?: Contender['measure'];
+  /** How often the warm-up runs. Defaults to 1. */
+  readonly warmUpRounds?: number;
   /** Whether the contender sends no messages, so that a round without any is valid. */
   readonly isIdle?: boolean;
   /** Whether the contender consumes what another one published, and must remove the leftovers at the end. */
@@ -43,7 +45,7 @@ const CONCURRENCIES = [1, 20];
 const IDLE_CONSUMERS = [0, 200];
 
 /** Each round connects new clients, after which V8 compiles some code again. The light warm-up therefore reconnects too. */
-const WARM_UP_PARTS = 6;
+const LIGHT_WARM_UP_ROUNDS = 6;
 
 /** Maximum number of bytes to publish in one measurement, which bounds run time and disk usage. */
 const MEASUREMENT_BYTES_MAX = 256_000_000;
@@ -107,13 +109,15 @@ function lightTrafficOf(system: Running, messages: MessageKind, options: WorkOpt
   const job = { ...REAL_JOB, messages, topic: TOPICS.real, messagesMax: Infinity };
   const run = async (seconds: number) =>
     rejectSharedWrites(await measureLight(system, { ...job, seconds }));
-  const warmUp = async () => {
-    const seconds = options.warmUpJobs / LIGHT_JOBS_PER_SECOND / WARM_UP_PARTS;
-    for (let part = 1; part < WARM_UP_PARTS; part++) await run(seconds);
-    return run(seconds);
-  };
-  const table = 'light traffic';
-  return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUp }];
+  return [
+    {
+      table: 'light traffic',
+      contender: contender(system.title, run),
+      tabulate: lightRows,
+      warmUp: () => run(options.warmUpJobs / LIGHT_JOBS_PER_SECOND / LIGHT_WARM_UP_ROUNDS),
+      warmUpRounds: LIGHT_WARM_UP_ROUNDS,
+    },
+  ];
 }
 
 /** Measures real jobs at a low rate, on servers and a client process that are started for each round. */
@@ -128,7 +132,7 @@ function lightTrafficOnNewOf(system: Running, messages: MessageKind): Entry[] {
       );
     });
   const table = 'light traffic on new servers';
-  return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUp: 'none' }];
+  return [{ table, contender: contender(system.title, run), tabulate: lightRows, warmUpRounds: 0 }];
 }
 
 async function measureLight(system: Running, job: Job): Promise<Measurement> {
@@ -149,7 +153,7 @@ function idleConsumersOf(system: Running, messages: MessageKind): Entry[] {
   return IDLE_CONSUMERS.map((consumers) => ({
     ...timed(system, counted(consumers, 'idle consumer'), { ...job, consumers }),
     tabulate: idleRows,
-    ...(consumers > 0 && { warmUp: 'none' }),
+    ...(consumers > 0 && { warmUpRounds: 0 }),
     isIdle: true,
   }));
 }
