@@ -74,6 +74,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'up-to-date-by-length',
     what: 'the up-to-date check compares log length before the last term (§5.4.1)',
+    families: ['usurpation', 'transfers', 'processes'],
     patches: [
       {
         file: 'raft/src/core/raft-log.ts',

@@ -68,6 +68,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'own-write-of-replaced-entries',
     what: 'when a write completes after its entries were truncated, the entries that replaced them count as durable (scenario R10)',
+    families: ['usurpation', 'partitions', 'slow-disks'],
     patches: [
       {
         file: OUTBOX,
@@ -205,6 +206,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'apply-what-was-replaced',
     what: 'entries read from disk are applied even though a pending write truncates them',
+    families: ['usurpation', 'partitions', 'slow-disks', 'processes'],
     patches: [
       {
         file: 'raft/src/driver/applier.ts',

@@ -38,6 +38,7 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-keeps-conflicting-suffix',
     what: 'entries after a snapshot are kept although the log conflicts with the snapshot’s last entry (figure 13, step 6)',
+    families: ['installs', 'usurpation', 'partitions', 'transfers'],
     patches: [
       {
         file: STATE,
