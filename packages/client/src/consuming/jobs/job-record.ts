@@ -117,12 +117,6 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
     return this.job.maxCrashes ?? this.#origin.maxCrashes;
   }
 
-  /** Whether one more crash makes the job a dead letter. */
-  get diesOfCrash(): boolean {
-    const limit = this.crashLimit;
-    return limit === undefined ? this.isLastAttempt() === true : this.job.crashes + 1 >= limit;
-  }
-
   get controller(): JobController {
     return (this.#controller ??= new JobController());
   }

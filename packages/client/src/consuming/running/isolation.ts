@@ -82,7 +82,7 @@ export class Isolation {
   }
 
   #isProtected(record: JobRecord): boolean {
-    return this.#isExclusive || record.diesOfCrash || isSuspect(record);
+    return this.#isExclusive || diesOfCrash(record) || isSuspect(record);
   }
 
   #review(): void {
@@ -138,7 +138,7 @@ export class Isolation {
   }
 
   #canSpare(record: JobRecord): boolean {
-    const isInDanger = record.diesOfCrash && !isSuspect(record);
+    const isInDanger = diesOfCrash(record) && !isSuspect(record);
     return isInDanger && hasFailed(record) && !this.#spared.has(record);
   }
 
@@ -169,7 +169,13 @@ const RIVALS: Record<Role, readonly Role[]> = {
 function roleOf(record: JobRecord): Role {
   if (isSuspect(record)) return 'suspect';
   if (isAtRisk(record)) return 'at-risk';
-  return record.diesOfCrash && !hasFailed(record) ? 'once' : 'other';
+  return diesOfCrash(record) && !hasFailed(record) ? 'once' : 'other';
+}
+
+/** Returns whether one more crash makes the job a dead letter. */
+function diesOfCrash(record: JobRecord): boolean {
+  const limit = record.crashLimit;
+  return limit === undefined ? record.isLastAttempt() === true : record.job.crashes + 1 >= limit;
 }
 
 /** Returns whether anything has counted toward the limit that a crash of the job counts toward. */
@@ -179,12 +185,12 @@ const hasFailed = (record: JobRecord): boolean =>
 function isSuspect(record: JobRecord): boolean {
   if (record.expiredLeases < 2) return false;
   // If every start of a job is announced and none has failed, the job was only prefetched when its leases expired.
-  const isAnnounced = record.crashLimit !== undefined || record.diesOfCrash;
+  const isAnnounced = record.crashLimit !== undefined || diesOfCrash(record);
   return !isAnnounced || hasFailed(record);
 }
 
 const isAtRisk = (record: JobRecord): boolean =>
-  record.expiredLeases === 1 && record.diesOfCrash && hasFailed(record);
+  record.expiredLeases === 1 && diesOfCrash(record) && hasFailed(record);
 
 const isLeased = (record: JobRecord): boolean => record.lease !== undefined;
 
