@@ -44,7 +44,10 @@ export type SettlementOf<Owner> = (
 /** The lease shared by deliveries that were received or extended together. Times are from `performance.now()`. */
 export interface LeaseOf<Owner> {
   readonly sinceMs: number;
+  /** Time at which the lease ends. This is an estimate until the first extension. */
   readonly endsMs: number;
+  /** Time until which the lease is certain to last, because it cannot have started before it was requested. */
+  readonly certainMs: number;
   /** Time at which the cluster last confirmed the lease. */
   confirmedMs: number;
   /**

@@ -57,8 +57,11 @@ export interface ExecutionHost {
   hasFreeRetry(): boolean;
   /** Returns whether the handler may have stopped early because `job.signal` was aborted. */
   wasInterrupted(): boolean;
-  /** `unconfirmed` means that the lease may have run out, and `settled` that the handler has settled the job itself. */
-  checkLease(): 'held' | 'unconfirmed' | 'lost' | 'settled';
+  /**
+   * `unconfirmed` means that the lease may have run out, `overdue` that it was not extended in time, and `settled` that
+   * the handler has settled the job itself.
+   */
+  checkLease(): 'held' | 'unconfirmed' | 'overdue' | 'lost' | 'settled';
   /** Asks the cluster whether the lease is held. Never rejects. */
   confirmLease(): Promise<void>;
   onLeaseLost(error: RrmqError): void;

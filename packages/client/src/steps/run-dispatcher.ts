@@ -116,7 +116,7 @@ export class RunDispatcher {
     // The signal also aborts during an outage that the lease survives, and a function could then do
     // nothing but fail.
     const isGone = lease === 'lost' || lease === 'settled' || host.wasInterrupted();
-    const stopsAll = isGone || (host.isStopping() && lease !== 'held');
+    const stopsAll = isGone || (host.isStopping() && lease === 'overdue');
     if (stopsAll || (host.isStopping() && mustYield)) {
       for (const call of calls) if (stopsAll || !isNested(call)) call.state = 'stopped';
       this.#lifecycle.interrupt(
@@ -124,7 +124,7 @@ export class RunDispatcher {
       );
       return false;
     }
-    if (lease === 'unconfirmed') {
+    if (lease !== 'held') {
       this.#link.start(() => host.confirmLease());
       return false;
     }

@@ -247,6 +247,9 @@ export class ScenarioRun {
         'the proxy refuses',
         () => workers.disk.refusals >= action.untilRefusals || undefined,
       );
+    if ('deliveries' in action) return (workers.deliveries.isSlow = action.deliveries === 'slow');
+    if ('untilSlowDelivery' in action)
+      return until('a delivery begins', () => workers.deliveries.hasBegun || undefined);
     if ('open' in action) return workers.setGate(action.open, 'open');
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);

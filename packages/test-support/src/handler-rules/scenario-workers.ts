@@ -3,6 +3,7 @@ import { FullDisk } from './full-disk.ts';
 import type { Host } from './host.ts';
 import { createLimiter } from './limiter.ts';
 import type { Scenario, WorkerSpec } from './scenario.ts';
+import { SlowDeliveries } from './slow-deliveries.ts';
 import type { Command, WorkerProcess, WorkerSetup } from './worker-process.ts';
 
 /** A killed worker's job waits this long. A shorter lease could expire by accident on a busy machine. */
@@ -22,6 +23,7 @@ export class ScenarioWorkers implements Disposable {
   readonly effects: unknown[] = [];
   readonly proxy: TestProxy;
   readonly disk = new FullDisk();
+  readonly deliveries = new SlowDeliveries();
   readonly #host: Host;
   readonly #scenario: Scenario;
   readonly #prefix: string;
@@ -47,7 +49,7 @@ export class ScenarioWorkers implements Disposable {
 
   async start(spec: WorkerSpec): Promise<void> {
     this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
-    if (spec.process === 'proxied') this.proxy.intercept = (each) => this.disk.intercept(each);
+    if (spec.process === 'proxied') this.proxy.intercept = (each) => (this.deliveries.appliesTo(each) ? this.deliveries : this.disk).intercept(each);
     const isDirect = spec.process === undefined || spec.process === 'own';
     const target = (isDirect ? this.#host : await this.proxy.listen()).url;
     await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));

@@ -149,6 +149,9 @@ const action = z.union([
   z.strictObject({ disk: z.enum(['full', 'free']) }),
   /** Waits until the proxy has refused this many requests in total. */
   z.strictObject({ untilRefusals: z.number() }),
+  /** Makes that proxy pass on deliveries very slowly, or ends that. */
+  z.strictObject({ deliveries: z.enum(['slow', 'fast']) }),
+  z.strictObject({ untilSlowDelivery: yes }),
 
   z.strictObject({ open: name }),
   z.strictObject({ close: name }),

@@ -134,9 +134,9 @@ export class LeaseExtender {
    * Creates the lease for `count` deliveries that just arrived in response to a request sent at `sentMs`. The lease's
    * start time is an estimate, because the request may have waited for messages or the response may have been slow.
    */
-  grant(count: number, sentMs: number, recall: Lease['recall']): Lease {
+  grant(count: number, sentMs: number, recall: Lease['recall'], leaseMs = this.#leaseMs): Lease {
     const sinceMs = Math.max(sentMs, this.#now() - this.#leaseMs * LATE_SHARE);
-    const lease = newLease(sinceMs, sinceMs + this.#leaseMs);
+    const lease = newLease(sinceMs, sinceMs + this.#leaseMs, sentMs + leaseMs);
     // The response may have gone unread for longer than the lease while the event loop was blocked.
     if (sentMs < this.#resumedMs) lease.confirmedMs = sentMs;
     if (count >= RECALL_MIN) lease.recall = recall;
@@ -201,7 +201,7 @@ export class LeaseExtender {
   restart(record: JobRecord): void {
     const { lease } = record;
     if (lease !== undefined && this.#leave(record))
-      this.keep(record, newLease(performance.now(), lease.endsMs));
+      this.keep(record, newLease(performance.now(), lease.endsMs, lease.certainMs));
   }
 
   /** Extends every lease now, because the clock of an embedded queue is about to jump. */
@@ -276,7 +276,7 @@ export class LeaseExtender {
     }
   }
 
-  /** Returns the time until which a lease is certain to last. */
+  /** Returns the time until which a lease is expected to last. */
   #endOf({ endsMs }: Lease): number {
     return Math.max(endsMs, this.#resumedMs + this.#leaseMs * THREAD_SHARE);
   }
@@ -365,9 +365,10 @@ const isHandled = (record: JobRecord): boolean => record.tableIndex !== undefine
 const holdersOf = ({ records }: Lease): JobRecord[] =>
   records.filter((record) => record !== undefined);
 
-const newLease = (sinceMs: number, endsMs: number): Lease => ({
+const newLease = (sinceMs: number, endsMs: number, certainMs = endsMs): Lease => ({
   sinceMs,
   endsMs,
+  certainMs,
   confirmedMs: performance.now(),
   records: [],
   held: 0,

@@ -447,7 +447,7 @@ export class Prefetcher<Body> {
     this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
     const origin = { settler: this.leases, maxFailures, maxCrashes, retains };
     const recall = recallFrom(reply, settled.length, origin);
-    const lease = extender.grant(messages.length, sentMs, recall);
+    const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
     // bodies.

@@ -188,7 +188,9 @@ class RunHost implements ExecutionHost {
   checkLease(): ReturnType<ExecutionHost['checkLease']> {
     const lease = this.#record.lease;
     if (lease === undefined) return this.#record.wasAborted ? 'lost' : 'settled';
-    return performance.now() < lease.endsMs ? 'held' : 'unconfirmed';
+    const nowMs = performance.now();
+    if (nowMs >= lease.endsMs) return 'overdue';
+    return nowMs < lease.certainMs ? 'held' : 'unconfirmed';
   }
 
   confirmLease(): Promise<void> {

@@ -60,7 +60,7 @@ class Leases:
         self.timeout_preference = "" if seconds == math.inf else f"job-timeout={math.ceil(seconds * 1000)}"
 
     def is_valid(self, delivery: Delivery) -> bool:
-        age = monotonic() - delivery.confirmed_at
+        age = monotonic() - delivery.requested_at
         return age < self.seconds * LEASE_TRUSTED and not delivery.is_extension_due
 
     def needs_announcement(self, delivery: Delivery) -> bool:
@@ -195,6 +195,7 @@ class Leases:
             each.is_extension_due = lease != self.seconds or (each.is_spared and not is_ahead)
             if result["ok"]:
                 each.confirmed_at = max(each.confirmed_at, sent_at)
+                each.requested_at = max(each.requested_at, sent_at)
             elif not each.is_decided:
                 if result["code"] == "lease-lost" and not each.is_revocable:
                     log.warning("Job %s in %r lost its lease and may run again.", each.id, self._topic)

@@ -235,6 +235,7 @@ class Receiver:
     async def _send(
         self, body: bytes, preferences: str, wait: float, on_interim: OnInterim | None
     ) -> tuple[list[Delivery], Json]:
+        sent_at = monotonic()
         response = await self._transport.request(
             topic_path(self._topic, "receive"),
             body,
@@ -244,7 +245,7 @@ class Receiver:
             urgent=True,
             on_interim=on_interim,
         )
-        return parse_received(response)
+        return parse_received(response, sent_at)
 
     def _return_acks(self, poll: _Poll, results: list[Json] | None) -> bool:
         """Passes the carried acks back to the settler, and returns whether there were any."""

@@ -46,6 +46,8 @@ class Delivery:
     keeps_result: bool
     max_failures: int | None
     confirmed_at: float
+    # When the worker requested the lease or its latest extension. The lease cannot have started earlier.
+    requested_at: float
     max_crashes: int | None = None
     started_at: float = 0
     # A task's own timeout in seconds, and the only exceptions for which it is retried.
@@ -160,10 +162,10 @@ class Delivery:
         if notify := self.on_change:
             notify()
 
-    def renew(self, token: str, confirmed_at: float) -> None:
+    def renew(self, token: str, sent_at: float) -> None:
         """Adopts the lease of a job that the worker has taken back after a suspension."""
         self.fields, self.position = {**self.fields, "id": self.id, "token": token}, None
-        self.confirmed_at = confirmed_at
+        self.confirmed_at = self.requested_at = sent_at
 
 
 current_delivery: ContextVar[Delivery | None] = ContextVar("current_delivery", default=None)
@@ -175,7 +177,7 @@ def note_wait(topic: str) -> None:
         delivery.awaited |= {topic}
 
 
-def parse_received(response: Response) -> tuple[list[Delivery], Json]:
+def parse_received(response: Response, sent_at: float) -> tuple[list[Delivery], Json]:
     """Returns the deliveries, and the response's JSON, which has some of the topic's settings."""
     data = io.BytesIO(response.content)
     is_binary = response.headers.get("Content-Encoding") == BYTES_CODING
@@ -185,7 +187,7 @@ def parse_received(response: Response) -> tuple[list[Delivery], Json]:
     for fields in reply["messages"]:
         keeps_result = "retains" in reply or "flow" in fields or "originalId" in fields
         max_crashes = fields.get("maxCrashes", reply.get("maxCrashes"))
-        shared = (keeps_result, fields.get("maxFailures", reply.get("maxFailures")), now, max_crashes)
+        shared = (keeps_result, fields.get("maxFailures", reply.get("maxFailures")), now, sent_at, max_crashes)
         sizes = fields.pop("bodyBytes", None)
         if isinstance(sizes, list) or "bodies" in fields:
             bodies = fields.pop("bodies") if sizes is None else map(data.read, sizes)

@@ -119,7 +119,8 @@ class StoredJob:
             **({"hasSteps": True} if self.steps.by_key else {}),
             **({"flow": {}} if self.on_end else {}),
         }
-        return Delivery(fields, None, _read_body(self.message), True, self.max_failures, monotonic())
+        now = monotonic()
+        return Delivery(fields, None, _read_body(self.message), True, self.max_failures, now, now)
 
     def settle(self, settlement: Settlement) -> None:
         item = json.loads(settlement.item or b"{}")
