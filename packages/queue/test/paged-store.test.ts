@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { MemoryStoreHost, type Store, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { messageKey } from '../src/store/keys.ts';
@@ -59,6 +59,20 @@ const pagedOn = (map: StoreMap): PagedStore =>
   new PagedStore(map, { log: undefined, rest: async () => undefined, turn: async () => undefined });
 
 describe('a paged store', () => {
+  it('reuses the memory of a write while further writes are queued', async () => {
+    const inner = await openInner();
+    const write = jest.spyOn(inner, 'write');
+    const store = pagedOn(inner);
+    const changes = Array.from({ length: 200 }, (_, at) => {
+      const key = messageKey(1, at + 1);
+      return { key, value: valueOf(key, [100]) };
+    });
+    await Promise.all(changes.map(async (change) => store.write([change]).flushed));
+    const pages = write.mock.calls.flatMap(([written]) => written.flatMap(({ value }) => value ?? []));
+    expect(new Set(pages.map(({ buffer }) => buffer)).size).toBe(1);
+    for (const { key, value } of changes) expect(store.get(key)).toEqual(value);
+  });
+
   it('behaves like an ordered map, including for messages written by an earlier release', async () => {
     const someWrite = fc.array(fc.record({ key: someKey, isThere: fc.boolean() }), {
       maxLength: 60,

@@ -150,10 +150,10 @@ export class PagedStore implements Store {
   async #trackWrite({ committed, flushed }: WriteLevels): Promise<void> {
     this.#pendingWrites += 1;
     await Promise.allSettled([committed, flushed]);
-    this.#pendingWrites -= 1;
-    if (this.#pendingWrites > 0) return;
-    this.#writing = undefined;
+    // The next write has not started yet. Under load, there is always one in the queue.
     this.#arena.reuse();
+    this.#pendingWrites -= 1;
+    if (this.#pendingWrites === 0) this.#writing = undefined;
   }
 
   async #write({ changes, references }: Batch, rows: Iterable<RowChange>): Promise<WriteLevels> {
