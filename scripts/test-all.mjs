@@ -42,9 +42,9 @@ function tryRecommendedNode() {
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
   if (status === 0) {
     passedTests += 1;
-    // The simulator needs a third less CPU time on this version than on Node.js 20.
+    // The tests that only compute need a third less CPU time on this version than on Node.js 20.
     const version = readFileSync(join(root, '.node-version'), 'utf8').trim();
-    process.env['RRMQ_SIMULATOR_NODE'] = fetchNode(version).path;
+    process.env['RRMQ_BACKGROUND_NODE'] = fetchNode(version).path;
   } else if (status !== 2) failedSteps.push('node-version');
 }
 

@@ -2,6 +2,8 @@
  * Keeps both cores busy without disturbing the tests that use real clocks. Those tests often wait, so a second pool of
  * workers runs the tests that only compute, at a low priority.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import childProcess from 'node:child_process';
 import runner from 'jest-runner';
 
 /** @import { Test } from 'jest-runner' */
@@ -46,6 +48,26 @@ function isListed(prefixes, { path, context }) {
   return prefixes.some((prefix) => relative.startsWith(prefix));
 }
 
+/**
+ * The Node.js executable of the current pool's workers, including those that Jest restarts. Jest has no option for it.
+ * @type {AsyncLocalStorage<string | undefined>}
+ */
+const workerNode = new AsyncLocalStorage();
+const { fork } = childProcess;
+
+/**
+ * @param {string} file
+ * @param {readonly string[]} args
+ * @param {import('node:child_process').ForkOptions} options
+ */
+function forkWorker(file, args, options) {
+  const execPath = workerNode.getStore();
+  if (execPath === undefined) return fork(file, args, options);
+  // This flag saves CPU time on Node.js 20, but can cost much more on Node.js 26.
+  const execArgv = options.execArgv?.filter((flag) => flag !== '--single-threaded-gc');
+  return fork(file, args, { ...options, execPath, execArgv });
+}
+
 export default class TestRunner extends JestRunner {
   #background;
 
@@ -87,9 +109,12 @@ export default class TestRunner extends JestRunner {
     const foreground = sorted.filter((test) => !isListed(BACKGROUND, test));
     if (options.serial || background.length === 0 || foreground.length === 0)
       return super.runTests(sorted, watcher, options);
+    Reflect.set(childProcess, 'fork', forkWorker);
     await Promise.all([
       super.runTests(foreground, watcher, options),
-      this.#background.runTests(background, watcher, options),
+      workerNode.run(process.env['RRMQ_BACKGROUND_NODE'], () =>
+        this.#background.runTests(background, watcher, options),
+      ),
     ]);
   }
 }

@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { MUTANTS } from '../src/mutants.ts';
-import { SIMULATOR_NODE } from './support/simulator-node.ts';
 
 const program = join(import.meta.dirname, '../dist/main.js');
 
@@ -73,7 +72,7 @@ const SEEDS = 100;
 const TIMEOUT_MS = 40 * 60_000;
 
 function mutants(...args: string[]): { status: number | null; output: string } {
-  const { status, stdout, stderr } = spawnSync(SIMULATOR_NODE, [program, 'mutants', ...args], {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [program, 'mutants', ...args], {
     encoding: 'utf8',
     timeout: TIMEOUT_MS,
   });

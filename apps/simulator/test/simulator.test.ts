@@ -22,11 +22,10 @@ import {
   workflowSeed,
 } from '../src/seeds.ts';
 import { readRegressions, replay } from '../src/shrink.ts';
-import { SIMULATOR_NODE } from './support/simulator-node.ts';
 
 // Run all seeds in a single child process of the built simulator. Jest slows down every promise, and the first seeds in
 // a new process take several times longer than later ones.
-const worker = new Worker(join(import.meta.dirname, '../dist/main.js'), SIMULATOR_NODE);
+const worker = new Worker(join(import.meta.dirname, '../dist/main.js'));
 afterAll(() => worker[Symbol.dispose]());
 
 async function runShort(request: SeedRequest) {

@@ -63,17 +63,12 @@ process.once('exit', () => {
  */
 export class Worker implements Disposable {
   readonly #program: string;
-  readonly #execPath: string;
   #child: ChildProcess | undefined;
   #lastRequest: Promise<unknown> = Promise.resolve();
 
-  /**
-   * @param program Path of a simulator build. Defaults to the running program.
-   * @param execPath Path of the Node.js binary that runs it.
-   */
-  constructor(program = process.argv[1] ?? '', execPath = process.execPath) {
+  /** @param program Path of a simulator build. Defaults to the running program. */
+  constructor(program = process.argv[1] ?? '') {
     this.#program = program;
-    this.#execPath = execPath;
   }
 
   run(request: SeedRequest): Promise<SeedResult> {
@@ -85,7 +80,6 @@ export class Worker implements Disposable {
   #connect(): ChildProcess {
     if (this.#child !== undefined && children.has(this.#child)) return this.#child;
     const child = fork(this.#program, ['worker'], {
-      execPath: this.#execPath,
       execArgv: WORKER_FLAGS,
       serialization: 'advanced',
     });
