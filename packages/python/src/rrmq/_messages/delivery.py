@@ -187,7 +187,8 @@ def parse_received(response: Response, sent_at: float) -> tuple[list[Delivery], 
     for fields in reply["messages"]:
         keeps_result = "retains" in reply or "flow" in fields or "originalId" in fields
         max_crashes = fields.get("maxCrashes", reply.get("maxCrashes"))
-        shared = (keeps_result, fields.get("maxFailures", reply.get("maxFailures")), now, sent_at, max_crashes)
+        max_failures = fields.get("maxFailures", reply.get("maxFailures"))
+        shared = (keeps_result, max_failures, now, sent_at, max_crashes)
         sizes = fields.pop("bodyBytes", None)
         if isinstance(sizes, list) or "bodies" in fields:
             bodies = fields.pop("bodies") if sizes is None else map(data.read, sizes)
