@@ -123,8 +123,17 @@ export function decodeContent(
   }
   const parts = codingOf(request) === BYTES_CODING ? splitPayload(bytes) : { json: bytes };
   if (parts === undefined) return WRONG_LENGTH;
-  return bytes.length < LARGE_BYTES ? decodeJson(parse, parts) : decodeLargeJson(parse, parts);
+  if (bytes.length < LARGE_BYTES) return decodeJson(parse, parts);
+  const decoded = nextTurn.then(async () => decodeLargeJson(parse, parts));
+  nextTurn = decoded.catch(() => undefined).then(async () => setImmediate());
+  return decoded;
 }
+
+/**
+ * Large bodies are decoded one at a time. Otherwise, a burst of them would be parsed in one iteration of the event
+ * loop, and the leader would miss its heartbeats.
+ */
+let nextTurn: Promise<void> = Promise.resolve();
 
 interface BodyParts {
   readonly json: Buffer;
@@ -141,6 +150,8 @@ function decodeJson(parse: Parser, parts: BodyParts, ends?: KnownEnds): Content 
 
 async function decodeLargeJson(parse: Parser, parts: BodyParts): Promise<Content | ErrorReply> {
   const ends = await findEnds(stripBom(parts.json));
+  // The scan cannot pause inside a long string.
+  await setImmediate();
   const content = 'kind' in ends ? contentOf(ends) : decodeJson(parse, parts, ends);
   if (!('bodies' in content)) return content;
   const { bytes } = content.bodies;
