@@ -20,6 +20,12 @@ interface Subject {
   readonly jobs: number;
 }
 
+interface Usage {
+  readonly peakMib: number;
+  readonly cpuMs: number;
+  readonly seconds: number;
+}
+
 /** The phases run in this order, so the backup and the snapshot contain the backlog. */
 const PHASES = {
   real: runRealJobs,
@@ -57,9 +63,13 @@ export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS
   }
   for (const phase of phases) {
     // The clusters work at the same time, so that a change in the machine's speed affects them all.
-    const results = await Promise.all(
-      subjects.map((subject) => measure(subject.cluster, () => PHASES[phase](subject))),
-    );
+    // Bursts take turns, because one burst would starve the other cluster until it loses its leader.
+    const groups = phase === 'burst' ? subjects.map((subject) => [subject]) : [subjects];
+    const results: Usage[] = [];
+    for (const group of groups) {
+      const measuring = group.map((each) => measure(each.cluster, () => PHASES[phase](each)));
+      results.push(...(await Promise.all(measuring)));
+    }
     run.table(
       results.map(({ peakMib, cpuMs, seconds }, index) => ({
         phase,
@@ -77,7 +87,7 @@ export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS
 async function measure(
   cluster: Cluster,
   work: () => Promise<void>,
-): Promise<{ peakMib: number; cpuMs: number; seconds: number }> {
+): Promise<Usage> {
   const readCpuMs = (): number => sum(cluster.pids().map((pid) => readUsage(pid).cpuMs));
   let peakMib = 0;
   const sample = (): void => {
