@@ -84,10 +84,7 @@ export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS
 }
 
 /** Returns the largest private memory of any node during `work`, and the CPU time of all nodes. */
-async function measure(
-  cluster: Cluster,
-  work: () => Promise<void>,
-): Promise<Usage> {
+async function measure(cluster: Cluster, work: () => Promise<void>): Promise<Usage> {
   const readCpuMs = (): number => sum(cluster.pids().map((pid) => readUsage(pid).cpuMs));
   let peakMib = 0;
   const sample = (): void => {

@@ -68,7 +68,9 @@ describe('a paged store', () => {
       return { key, value: valueOf(key, [100]) };
     });
     await Promise.all(changes.map(async (change) => store.write([change]).flushed));
-    const pages = write.mock.calls.flatMap(([written]) => written.flatMap(({ value }) => value ?? []));
+    const pages = write.mock.calls.flatMap(([written]) =>
+      written.flatMap(({ value }) => value ?? []),
+    );
     expect(new Set(pages.map(({ buffer }) => buffer)).size).toBe(1);
     for (const { key, value } of changes) expect(store.get(key)).toEqual(value);
   });

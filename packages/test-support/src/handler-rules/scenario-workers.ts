@@ -49,7 +49,9 @@ export class ScenarioWorkers implements Disposable {
 
   async start(spec: WorkerSpec): Promise<void> {
     this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
-    if (spec.process === 'proxied') this.proxy.intercept = (each) => (this.deliveries.appliesTo(each) ? this.deliveries : this.disk).intercept(each);
+    if (spec.process === 'proxied')
+      this.proxy.intercept = (each) =>
+        (this.deliveries.appliesTo(each) ? this.deliveries : this.disk).intercept(each);
     const isDirect = spec.process === undefined || spec.process === 'own';
     const target = (isDirect ? this.#host : await this.proxy.listen()).url;
     await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));
