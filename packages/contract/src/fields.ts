@@ -157,12 +157,15 @@ export const wellFormedText = z
   .string('must be a string')
   .refine(isWellFormed, 'must be well-formed Unicode');
 
+/** Checks the padding separately, because V8 is several times slower on random data if the character class lacks `=`. */
+const isBase64 = (text: string): boolean =>
+  text.length % 4 === 0 &&
+  !/[^A-Za-z0-9+/=]/.test(text) &&
+  !text.slice(0, text.endsWith('==') ? -2 : -1).includes('=');
+
 export const base64Schema = z
   .string('must be base64')
-  .refine(
-    (text) => text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text),
-    'must be base64 with padding',
-  );
+  .refine(isBase64, 'must be base64 with padding');
 
 /** Name-value metadata on a message, visible to consumers and subscription filters. */
 export const attributesSchema = z.custom<Readonly<Record<string, string>>>(

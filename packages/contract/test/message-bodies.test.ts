@@ -62,6 +62,10 @@ describe('a message to be published', () => {
       'contentType must be a media type of at most 256 printable ASCII characters',
     ],
     [{ bodyBase64: 'AA=A' }, 'bodyBase64 must be base64 with padding'],
+    [{ bodyBase64: 'A===' }, 'bodyBase64 must be base64 with padding'],
+    [{ bodyBase64: 'AA==AA==' }, 'bodyBase64 must be base64 with padding'],
+    [{ bodyBase64: 'AA-_' }, 'bodyBase64 must be base64 with padding'],
+    [{ bodyBase64: 'AAA\n' }, 'bodyBase64 must be base64 with padding'],
     [{ bodyBase64: 'AAE' }, 'bodyBase64 must be base64 with padding'],
     [{ body: 1, dedupId: 7 }, 'dedupId must be a string'],
     [
