@@ -213,6 +213,14 @@ describe('A large publish', () => {
 
   it.each([
     ['several', JSON.stringify({ messages })],
+    [
+      'long strings',
+      JSON.stringify({
+        body: JSON.stringify(large),
+        bodyBase64: 'A'.repeat(LARGE_BYTES),
+        key: 'k',
+      }),
+    ],
     ['one, with white space', JSON.stringify({ key: 'k', body: large }, null, 1)],
   ])('is parsed the same way after a scan in slices: %s', async (_, text) => {
     const bytes = Buffer.from(text);

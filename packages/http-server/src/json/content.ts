@@ -153,6 +153,8 @@ async function decodeLargeJson(parse: Parser, parts: BodyParts): Promise<Content
   // The scan cannot pause inside a long string.
   await setImmediate();
   const content = 'kind' in ends ? contentOf(ends) : decodeJson(parse, parts, ends);
+  // The handler needs about as long as the parser, so it gets its own iteration of the event loop.
+  await setImmediate();
   if (!('bodies' in content)) return content;
   const { bytes } = content.bodies;
   return { ...content, bodies: { bytes, json: await findJson(content.value, bytes) } };

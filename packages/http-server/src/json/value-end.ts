@@ -48,24 +48,25 @@ export interface ValueScan {
   readonly ends: Map<number, KnownEnd> | undefined;
 }
 
-/** The recorded end of an object or array. Ends are recorded only for large objects and arrays near the top level. */
+/** The recorded end of a large object, array or string near the top level. */
 export interface KnownEnd {
   readonly at: number;
-  /** Number of values in the container, including the container itself. */
+  /** Number of values, including this value and all nested ones. */
   readonly values: number;
 }
 
-/**
- * Minimum size of an object or array whose end offset is recorded. Smaller objects and arrays are simply scanned again.
- */
+/** Minimum size of a value whose end offset is recorded. Smaller values are simply scanned again. */
 const KNOWN_BYTES_MIN = 256;
 /**
- * Maximum depth at which end offsets are recorded. A message body in a list is three levels deep, so deeper objects and
- * arrays are never looked up.
+ * Maximum depth at which end offsets are recorded. A message body in a list is three levels deep, so deeper values
+ * are never looked up.
  */
 const KNOWN_DEPTH_MAX = 3;
 
-/** Creates the state for a scan that starts at `at`. The ends of large containers are recorded in `ends`. */
+const isRecorded = (depth: number, length: number): boolean =>
+  depth <= KNOWN_DEPTH_MAX && length >= KNOWN_BYTES_MIN;
+
+/** Creates the state for a scan that starts at `at`. The ends of large values are recorded in `ends`. */
 export function beginScan(at: number, ends?: Map<number, KnownEnd>): ValueScan {
   return {
     at,
@@ -124,7 +125,11 @@ export function scan(bytes: Buffer, state: ValueScan, until: number): void {
         continue;
       }
       at += 1;
-    } else at = first === 0x22 /* " */ ? stringEnd(bytes, at) : literalEnd(bytes, at);
+    } else if (first === 0x22 /* " */) {
+      const start = at;
+      at = stringEnd(bytes, at);
+      if (ends !== undefined && isRecorded(depth, at - start)) ends.set(start, { at, values: 1 });
+    } else at = literalEnd(bytes, at);
     // Skip closing brackets until the next value starts.
     while (at >= 0 && depth > 0) {
       at = spaceEnd(bytes, at);
@@ -139,7 +144,7 @@ export function scan(bytes: Buffer, state: ValueScan, until: number): void {
         depth -= 1;
         at += 1;
         const start = starts[depth] ?? 0;
-        if (ends !== undefined && depth <= KNOWN_DEPTH_MAX && at - start >= KNOWN_BYTES_MIN) {
+        if (ends !== undefined && isRecorded(depth, at - start)) {
           ends.set(start, { at, values: values - (valuesBefore[depth] ?? 0) });
         }
       }
