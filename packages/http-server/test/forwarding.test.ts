@@ -347,6 +347,31 @@ describe('a read from a follower', () => {
   });
 });
 
+describe('an upload that waits for its turn while the leader changes', () => {
+  it.each([
+    ['buffered', 400_000],
+    ['streamed', 2_000_000],
+  ])('reaches the new leader as a %s body', async (_, length) => {
+    await using leader = await Leader.start();
+    await using node = await startNode({ transferBytesMax: 1 });
+    const text = JSON.stringify({ body: 'x'.repeat(length) });
+    const head = `POST /v1/topics/t/messages HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: ${text.length}\r\nExpect: 100-continue\r\n\r\n`;
+    const [stalled, waiting] = [node.connect(), node.connect()];
+    for (const socket of [stalled, waiting]) {
+      socket.write(head);
+      await once(socket, 'data');
+    }
+    waiting.write(text);
+    follow(node, leader);
+    stalled.destroy();
+    const asked = await leader.asked();
+    expect((await textOf(asked.request)) === text).toBe(true);
+    say(asked, 201, {});
+    expect(String(await once(waiting, 'data'))).toMatch(/^HTTP\/1\.1 201 /);
+    waiting.destroy();
+  });
+});
+
 describe('a client of a follower', () => {
   it('aborts its request to the leader by disconnecting', async () => {
     await using leader = await Leader.start();

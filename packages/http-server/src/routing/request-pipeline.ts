@@ -57,16 +57,22 @@ export class RequestPipeline {
   #chooseNode(call: Call, verdict: Verdict, isCurrent = false): void {
     if (!(verdict instanceof ErrorReply)) call.grant = verdict;
     else if (verdict !== UNKNOWN_TOKEN) return call.respond(verdict);
-    const { api, row, checkSupport } = call.route;
-    const unsupported = checkSupport?.(call);
+    const unsupported = call.route.checkSupport?.(call);
     if (unsupported?.code === 'member-outdated' && !isCurrent)
       return this.#confirmVersion(call, verdict);
     if (unsupported) return call.respond(verdict instanceof ErrorReply ? verdict : unsupported);
     call.reforward = this.#reforward;
+    if (this.#canServe(call)) this.#admit(call);
+    else this.#sendToLeader(call);
+  }
+
+  #canServe({ route: { api, row } }: Call): boolean {
     const needsLeader = api.forwards && row.answeredBy === 'leader';
-    if (!needsLeader || this.#node.group.status().role === 'leader') this.#admit(call);
-    else if (mayForward(call))
-      this.#forwarder.forward(call, (buffered) => this.#admit(call, buffered));
+    return !needsLeader || this.#node.group.status().role === 'leader';
+  }
+
+  #sendToLeader(call: Call): void {
+    if (mayForward(call)) this.#forwarder.forward(call, (buffered) => this.#admit(call, buffered));
     else this.#redirectToLeader(call);
   }
 
@@ -132,8 +138,9 @@ export class RequestPipeline {
     if (isTooLarge || !largeUploads.needsTurn(bytes)) return read();
     request.pause();
     largeUploads.enqueue(bytes, call, () => {
-      read();
-      request.resume();
+      // This node may have lost its leadership during the wait.
+      if (this.#canServe(call)) read();
+      else this.#sendToLeader(call);
     });
   }
 

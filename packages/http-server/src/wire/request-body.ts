@@ -76,6 +76,8 @@ export function readBody(
     else if (budget.bytes > budget.bytesMax) finish(BODY_BUDGET_EXCEEDED);
     else if (bytes === announced) finish(Buffer.concat(chunks));
   });
+  // A `data` listener does not resume a request that was paused while it waited for its turn.
+  request.resume();
 }
 
 export const isArriving = (request: IncomingMessage): boolean =>
