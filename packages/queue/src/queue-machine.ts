@@ -205,10 +205,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   openSnapshot(): MachineSnapshot {
-    const { checks, chunkPayloadBytes: payloadBytes } = this.#options;
+    const { checks, host, chunkPayloadBytes: payloadBytes } = this.#options;
     const { store } = this.#get();
     if (checks === undefined) return openView(store, this.#read.bind(this), payloadBytes);
-    return openCheckedView(store, { checks, payloadBytes, flushedIndex: this.#flushedIndex });
+    return openCheckedView(store, { checks, host, payloadBytes, flushedIndex: this.#flushedIndex });
   }
 
   async receive(generation: number): Promise<SnapshotSink> {

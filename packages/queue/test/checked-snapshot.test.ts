@@ -1,3 +1,4 @@
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, protocolOfBackup } from '@rrmq/queue';
 import { type SnapshotChecks, SnapshotDamaged } from '@rrmq/queue/internal';
@@ -34,7 +35,37 @@ function checksLasting(
   };
 }
 
+/** Opens a snapshot of many chunks, with a host that yields to the real event loop. */
+async function openLongSnapshot() {
+  const host = new MemoryStoreHost();
+  host.turn = async () => nextIteration();
+  const options = { host, checks: checksLasting(0), chunkPayloadBytes: 64 };
+  const machine = await machineAfter([create('t'), publish('t', 'a'.repeat(1000))], options);
+  await machine.flush();
+  return machine.openSnapshot();
+}
+
 describe('a checked snapshot', () => {
+  it('lets the event loop run between two chunks', async () => {
+    const snapshot = await openLongSnapshot();
+    const events: string[] = [];
+    for await (const _ of snapshot.chunks()) {
+      events.push('chunk');
+      setImmediate(() => events.push('other'));
+    }
+    snapshot.close();
+    expect(events.join(' ')).toMatch(/^(?:chunk other ?){10,}$/);
+  });
+
+  it('stops reading the store if it is closed between two chunks', async () => {
+    const snapshot = await openLongSnapshot();
+    const chunks = snapshot.chunks()[Symbol.asyncIterator]();
+    await chunks.next();
+    const second = chunks.next();
+    snapshot.close();
+    await expect(second).rejects.toMatchObject({ name: 'AbortError' });
+  });
+
   it('sends chunks during a long check, which a follower and a restore both accept', async () => {
     const plain = await machineWithEveryRow();
     const checked = await machineWithEveryRow({ checks: checksLasting(3) });

@@ -2,7 +2,7 @@ import { LogCorrupt, type LogIndex, type MachineSnapshot, logIndex, logTime } fr
 import { decodeMeta } from '../state/persistence/meta-record.ts';
 import { META_KEY } from '../store/keys.ts';
 import { StoreCorrupt, type StoreView, codeOf } from '../store/store-map.ts';
-import type { Store } from '../store/store.ts';
+import type { Store, StoreHost } from '../store/store.ts';
 import { walkStore } from '../verify/store-walk.ts';
 import { encodeSnapshot } from './snapshot-transfer.ts';
 
@@ -25,6 +25,7 @@ export class SnapshotDamaged extends Error {
 
 interface CheckedViewOptions {
   readonly checks: SnapshotChecks;
+  readonly host: Pick<StoreHost, 'turn'>;
   /** The snapshot's index if the store cannot tell. Such a snapshot fails before its first chunk. */
   readonly flushedIndex: LogIndex;
   readonly payloadBytes: number | undefined;
@@ -86,6 +87,9 @@ async function* checkedChunks(
     const next = chunks.next();
     if (next.done === true) return;
     yield next.value;
+    // A learner's window holds many chunks. A leader that built them all at once would miss its heartbeats.
+    await options.host.turn();
+    signal.throwIfAborted();
   }
 }
 
