@@ -24,7 +24,7 @@ const SECTIONS = {
   'light-new-one-node': `${LIGHT_NEW} --nodes 1`,
   idle: IDLE,
   'idle-one-node': `${IDLE} --nodes 1`,
-  memory: 'memory --nodes 1',
+  memory: 'memory',
   import: 'import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',
