@@ -48,6 +48,7 @@ import { DamageHandler, type Replacement } from './repair/damage-handler.ts';
 import { DataChecker } from './repair/data-checker.ts';
 import { describeAddressMismatch } from './peers/certificate-address.ts';
 import { readChain } from './settings/certificate-chain.ts';
+import { collectBuffersIfNeeded } from './process/buffer-collector.ts';
 import { divideMemory } from './settings/memory-budget.ts';
 import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
@@ -140,7 +141,9 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const network = new NodeNetwork(tls, resolver.lookup);
   const auth = new NodePeerAuth(secrets.clusterSecret);
   const memory = divideMemory(settings.memoryBytes);
-  const host = plan.overrides?.storeHost ?? new NodeStoreHost(plan.directory, memory.store);
+  const host =
+    plan.overrides?.storeHost ??
+    new NodeStoreHost(plan.directory, { ...memory.store, beforeLargeRead: collectBuffersIfNeeded });
   const files = host instanceof NodeStoreHost ? host : undefined;
   const checker = new DataChecker({ ...plan, files, intervalMs: settings.checkIntervalMs });
   const machine = new QueueMachine({

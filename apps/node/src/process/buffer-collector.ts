@@ -6,25 +6,41 @@ import { runInNewContext } from 'node:vm';
 const CHECK_MS = 25;
 
 /** The rest of the budget is for native memory, and for the buffers allocated between two checks. */
-const BUDGET_SHARE = 0.55;
+const BUDGET_SHARE = 0.45;
 
 /** Buffers that are still in use must not cause one collection after another. */
 const GROWTH_BYTES_MIN = 16 * 2 ** 20;
 
+/** The size of the heap and the buffers at which collections begin, or `undefined` with a large budget. */
+let thresholdBytes: number | undefined;
+/** The lowest size of the buffers since the last full collection. */
+let lowestBytes = Infinity;
+let collect = globalThis.gc;
+
 /** Collects garbage whenever new buffers bring the process close to its budget. Needs `--expose-gc`. */
 export function startCollectingBuffers(memoryBytes: number): void {
-  let collect = globalThis.gc;
-  let lowestBytes = Infinity;
-  setInterval(() => {
-    const { external_memory: bufferBytes, total_heap_size: heapBytes } = getHeapStatistics();
-    lowestBytes = Math.min(lowestBytes, bufferBytes);
-    if (bufferBytes - lowestBytes < GROWTH_BYTES_MIN) return;
-    if (heapBytes + bufferBytes < BUDGET_SHARE * memoryBytes) return;
-    // If the flag was set after startup, only a new context has the function.
-    collect ??= runInNewContext('gc') as NodeJS.GCFunction;
-    collect();
-    // V8 frees the buffers in the background, but finishes that before the next minor collection.
-    collect({ type: 'minor' });
-    lowestBytes = getHeapStatistics().external_memory;
-  }, CHECK_MS).unref();
+  thresholdBytes = BUDGET_SHARE * memoryBytes;
+  setInterval(collectBuffersIfNeeded, CHECK_MS).unref();
+}
+
+/** Code that allocates many large buffers without yielding must call this, because the timer cannot run. */
+export function collectBuffersIfNeeded(): void {
+  if (!needsCollection()) return;
+  // If the flag was set after startup, only a new context has the function.
+  collect ??= runInNewContext('gc') as NodeJS.GCFunction;
+  // A minor collection is much shorter, and finds the buffers that were used only briefly. V8 frees
+  // the buffers of any collection in the background, but finishes that before the next minor one.
+  collect({ type: 'minor' });
+  collect({ type: 'minor' });
+  if (!needsCollection()) return;
+  collect();
+  collect({ type: 'minor' });
+  lowestBytes = getHeapStatistics().external_memory;
+}
+
+function needsCollection(): boolean {
+  if (thresholdBytes === undefined) return false;
+  const { external_memory: bufferBytes, total_heap_size: heapBytes } = getHeapStatistics();
+  lowestBytes = Math.min(lowestBytes, bufferBytes);
+  return bufferBytes - lowestBytes >= GROWTH_BYTES_MIN && heapBytes + bufferBytes >= thresholdBytes;
 }

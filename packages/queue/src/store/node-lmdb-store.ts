@@ -232,14 +232,14 @@ type Lmdb = RootDatabase<Buffer, Buffer>;
  * Opens an LMDB file. `overlappingSync`, `noSync` and `useWritemap` stay off, so that a committed transaction is
  * durable. The memory map grows automatically.
  */
-export async function openLmdb(file: string): Promise<Lmdb> {
+export async function openLmdb(file: string, beforeLargeRead?: () => void): Promise<Lmdb> {
   await checkFile(file);
   return open<Buffer, Buffer>({
     path: file,
     noSubdir: true,
     encoding: 'binary',
     keyEncoder: KEYS,
-    encoder: VALUES,
+    encoder: createValueEncoder(beforeLargeRead),
     maxDbs: 1,
     overlappingSync: false,
     eventTurnBatching: false,
@@ -290,10 +290,22 @@ const KEYS = {
   readKey: copyOf,
 };
 
-const VALUES = {
-  encode: (value: Buffer): Buffer => value,
-  decode: (bytes: Uint8Array): Buffer => copyOf(bytes, 0, bytes.length),
-};
+export const LARGE_READ_BYTES_MIN = 262_144;
+
+interface ValueEncoder {
+  encode(value: Buffer): Buffer;
+  decode(bytes: Uint8Array): Buffer;
+}
+
+function createValueEncoder(beforeLargeRead?: () => void): ValueEncoder {
+  return {
+    encode: (value) => value,
+    decode(bytes) {
+      if (bytes.length >= LARGE_READ_BYTES_MIN) beforeLargeRead?.();
+      return copyOf(bytes, 0, bytes.length);
+    },
+  };
+}
 
 /** Throws `StoreCorrupt` if the file exists but LMDB could not open it safely. */
 async function checkFile(file: string): Promise<void> {

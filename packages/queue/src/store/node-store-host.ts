@@ -3,7 +3,7 @@ import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
 import { checkStoreFile } from './node-file-check.ts';
-import { LmdbStore, openLmdb } from './node-lmdb-store.ts';
+import { LARGE_READ_BYTES_MIN, LmdbStore, openLmdb } from './node-lmdb-store.ts';
 import { type PagedOptions, PagedStore } from './paged-store.ts';
 import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
 import { StoreCorrupt, codeOf } from './store-map.ts';
@@ -36,20 +36,26 @@ const rest = async (): Promise<void> => setTimeout(PAUSE_MS);
 const turn = async (): Promise<void> => setImmediate();
 
 /** The limits of a store's memory. */
-type StoreSizes = Pick<PagedOptions, 'pageCacheBytes' | 'logCacheBytesMax' | 'changesMax'>;
+interface StoreMemory extends Pick<
+  PagedOptions,
+  'pageCacheBytes' | 'logCacheBytesMax' | 'changesMax'
+> {
+  /** Called before a large value is read from the file or the log. One query can read many of them without yielding to the event loop. */
+  readonly beforeLargeRead?: () => void;
+}
 
 /** Manages the LMDB files in a data directory. The directory must exist and be locked by this process. */
 export class NodeStoreHost implements StoreHost {
   readonly #directory: string;
-  readonly #sizes: StoreSizes;
+  readonly #memory: StoreMemory;
   #compactor: StoreCompactor | undefined;
   #newestFile: string | undefined;
   /** Includes the file of a replaced store until that store is closed. */
   readonly #openFiles = new Set<string>();
 
-  constructor(directory: string, sizes: StoreSizes = {}) {
+  constructor(directory: string, memory: StoreMemory = {}) {
     this.#directory = directory;
-    this.#sizes = sizes;
+    this.#memory = memory;
   }
 
   get compactor(): StoreCompactor | undefined {
@@ -62,17 +68,24 @@ export class NodeStoreHost implements StoreHost {
     const file = stateFile(this.#directory, generation);
     const isNew = generation === 1 && !(await this.#hasState());
     if (!isNew && !(await exists(file))) throw new StoreCorrupt(`${file} is missing`);
-    const lmdb = await openLmdb(file);
+    const { beforeLargeRead, ...sizes } = this.#memory;
+    const lmdb = await openLmdb(file, beforeLargeRead);
     this.#newestFile = file;
     this.#openFiles.add(file);
     await this.#removeUnused();
     // A killed process may have left data that is visible but not yet on disk.
     await syncFile(file);
     await disk.syncDirectory(this.#directory);
-    const files = { createCopy: async () => createCopy(file), rest, turn };
+    const files = { createCopy: async () => createCopy(file, beforeLargeRead), rest, turn };
     this.#compactor = new StoreCompactor(new LmdbStore(file, lmdb), files);
     const onClosed = async (): Promise<void> => this.#handleClosed(file);
-    return new PagedStore(this.#compactor, { ...this.#sizes, log, rest, turn, onClosed });
+    return new PagedStore(this.#compactor, {
+      ...sizes,
+      log: log && announceLargeReads(log, beforeLargeRead),
+      rest,
+      turn,
+      onClosed,
+    });
   }
 
   /** Checks the open store's file, if it still has a name. See `checkStoreFile`. */
@@ -103,7 +116,7 @@ export class NodeStoreHost implements StoreHost {
     const file = temporaryFile(kept);
     await remove(kept);
     await remove(file);
-    const map = new LmdbStore(file, await openLmdb(file));
+    const map = new LmdbStore(file, await openLmdb(file, this.#memory.beforeLargeRead));
     const store = new PagedStore(map, { log: undefined, rest, turn });
     return {
       store,
@@ -142,6 +155,16 @@ export class NodeStoreHost implements StoreHost {
   }
 }
 
+function announceLargeReads(log: LoggedCommands, beforeLargeRead?: () => void): LoggedCommands {
+  return {
+    read(index, part) {
+      // The size of a whole command is not known in advance.
+      if (part === undefined || part.to - part.from >= LARGE_READ_BYTES_MIN) beforeLargeRead?.();
+      return log.read(index, part);
+    },
+  };
+}
+
 function stateFile(directory: string, generation: number): string {
   return path.join(directory, `state-${generation}.mdb`);
 }
@@ -154,7 +177,7 @@ function temporaryFile(file: string): string {
   return file.replace(/\.mdb$/, '.receiving.mdb');
 }
 
-async function createCopy(file: string): Promise<FileCopy> {
+async function createCopy(file: string, beforeLargeRead?: () => void): Promise<FileCopy> {
   const temporary = temporaryFile(file);
   // After the rename, this handle is the only way to truncate the original file.
   const original = await fs.open(file, 'r+');
@@ -164,7 +187,7 @@ async function createCopy(file: string): Promise<FileCopy> {
   };
   try {
     await remove(temporary);
-    const copy = new LmdbStore(file, await openLmdb(temporary));
+    const copy = new LmdbStore(file, await openLmdb(temporary, beforeLargeRead));
     return {
       file: copy,
       rename: async () => {
