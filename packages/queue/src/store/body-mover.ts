@@ -1,6 +1,6 @@
 import { NotInLog } from '@rrmq/raft';
-import { messageKey, slotKey, readU64 } from './keys.ts';
-import { blockOf } from './message-block.ts';
+import { SLOT_KEY_BYTES, messageKey, slotKey, readU64 } from './keys.ts';
+import { BLOCK_MESSAGES, blockOf } from './message-block.ts';
 import { Page, isPageKey, pageKeyOf } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
 import { ensureComplete, openValue, sealed } from './sealing.ts';
@@ -19,8 +19,7 @@ const TOPICS_PER_STEP_MAX = 256;
 /** Number of pauses to wait after a move fails because the disk is full. They add up to about one second. */
 const DISK_FULL_PAUSES = 20;
 
-/** Limits for a single range read. */
-const PORTION = { entries: 32, bytes: 65_536 };
+const ONE_ENTRY = { entries: 1, bytes: 1 };
 
 interface BodyMoverOptions {
   /** The underlying store, in which a page is a single entry. */
@@ -149,13 +148,24 @@ export class BodyMover {
 
   /** Yields the topic's batches whose bodies are in the log, starting at sequence `from`. */
   *#loggedRuns(slot: number, from: number): Generator<MessageRun> {
-    const { store } = this.#options;
-    const start = pageKeyOf({ slot, start: blockOf(from) });
-    for (const entry of entriesIn(store, start, messageKey(slot + 1, 0), PORTION)) {
-      for (const run of isPageKey(entry.key) ? new Page(store, entry).runs() : []) {
+    for (const page of pagesFrom(this.#options.store, slot, from)) {
+      for (const run of page.runs()) {
         if (run.last >= from && run.isLogged) yield run.within(from, run.last);
       }
     }
+  }
+}
+
+/** Yields a topic's pages, starting at the block of message `from`. Skips the messages between them, which can be large. */
+function* pagesFrom(store: StoreReader, slot: number, from: number): Generator<Page> {
+  const end = messageKey(slot + 1, 0);
+  for (let start = blockOf(from); ; start += BLOCK_MESSAGES) {
+    const [entry] = store.range(pageKeyOf({ slot, start }), end, ONE_ENTRY);
+    if (entry === undefined) return;
+    start = blockOf(readU64(entry.key, SLOT_KEY_BYTES));
+    // The first message of a block sorts before the block's page.
+    const page = isPageKey(entry.key) ? new Page(store, entry) : Page.find(store, { slot, start });
+    if (page !== undefined) yield page;
   }
 }
 

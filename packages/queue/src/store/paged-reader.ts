@@ -63,7 +63,8 @@ export class PagedReader implements StoreReader {
 
   /** See `Store.runs`. */
   runs({ place: slot, from, through }: MessageRange): MessageRun[] {
-    for (const found of this.#scan(this.#portionsFrom(slot, from, through))) {
+    const portions = this.#portions(messageKey(slot, from), messageKey(slot, through + 1), PORTION);
+    for (const found of this.#scan(portions)) {
       const runs = found
         .filter((item) =>
           'run' in item
@@ -85,7 +86,7 @@ export class PagedReader implements StoreReader {
     const entries: StoreEntry[] = [];
     let bytes = 0;
     const end = isPageKey(to) ? keyAfter(to) : to;
-    for (const found of this.#scan(portionsOf(this.#inner, startOf(from), end, portion))) {
+    for (const found of this.#scan(this.#portions(from, end, portion))) {
       for (const entry of entriesOf(found)) {
         if (entries.length === 0 && entry.key.compare(from) < 0) continue;
         if (entry.key.compare(to) >= 0) return entries;
@@ -99,15 +100,15 @@ export class PagedReader implements StoreReader {
     return entries;
   }
 
-  /** Reads the page of the first block and the entries from message `from` on. The messages between them can be large. */
-  *#portionsFrom(slot: number, from: number, through: number): Generator<readonly StoreEntry[]> {
-    const start = blockOf(from);
-    if (from > start) {
-      const key = pageKeyOf({ slot, start });
+  /** Reads the page that may contain the message at `from`, and the entries from there on. The messages between them can be large. */
+  *#portions(from: Buffer, to: Buffer, portion: RangeLimit): Generator<readonly StoreEntry[]> {
+    const location = messageLocationOf(from) ?? messageLocationOf(from.subarray(0, -1));
+    const key = location && pageKeyOf(location);
+    if (key !== undefined && key.compare(from) < 0) {
       const value = this.#inner.get(key);
       if (value !== undefined) yield [{ key, value }];
     }
-    yield* portionsOf(this.#inner, messageKey(slot, from), messageKey(slot, through + 1), PORTION);
+    yield* portionsOf(this.#inner, from, to, portion);
   }
 
   /**
@@ -187,11 +188,3 @@ class PagedEntry implements StoreEntry {
 
 /** The key range that contains all messages. */
 const MESSAGES = { start: Buffer.from([KeyKind.message]), end: Buffer.from([KeyKind.message + 1]) };
-
-/** Returns a start key that is early enough to include the page that may contain the message at `from`. */
-function startOf(from: Buffer): Buffer {
-  const location = messageLocationOf(from) ?? messageLocationOf(from.subarray(0, -1));
-  if (location === undefined) return from;
-  const start = pageKeyOf(location);
-  return Buffer.compare(start, from) < 0 ? start : from;
-}
