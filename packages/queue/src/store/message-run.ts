@@ -390,3 +390,9 @@ export function sealAlone(slot: number, sequence: number, paged: Buffer): StoreE
   const writer = begin(messageKey(slot, sequence), paged.length - VERSION_BYTES, VERSION);
   return seal(writer.copy(paged, VERSION_BYTES, paged.length), MESSAGE_KEY_BYTES);
 }
+
+/** Works like `sealAlone` for a batch of one message, and copies its body only once. */
+export function sealRun(slot: number, run: MessageRun): StoreEntry {
+  const writer = begin(messageKey(slot, run.sequence), run.valueBytes - VERSION_BYTES, VERSION);
+  return seal(writer.bytes(run.head()).bytes(run.body()), MESSAGE_KEY_BYTES);
+}

@@ -11,7 +11,7 @@ import {
   pageKeyOf,
   remainderChange,
 } from './message-page.ts';
-import { MessageRun, sealAlone } from './message-run.ts';
+import { MessageRun, sealRun } from './message-run.ts';
 import type { Arena } from './sealing.ts';
 import type { Change, RowChange, StoreReader } from './store-map.ts';
 import type { AnyChange } from './store.ts';
@@ -161,9 +161,8 @@ class BlockChange {
       return this.#put(MessageRun.of(run.sequence, run.value(), run.count));
     }
     for (const one of each) {
-      const value = one.value();
-      if (!this.take(one.sequence, value))
-        this.#entries.push(sealAlone(this.slot, one.sequence, value));
+      if (one.valueBytes <= PAGED_BYTES_MAX) this.#put(MessageRun.of(one.sequence, one.value()));
+      else this.#entries.push(sealRun(this.slot, one));
     }
   }
 
