@@ -30,6 +30,8 @@ export interface RecordStreamState {
   readonly complete: boolean;
   /** The buffered start of an incomplete record. */
   readonly rest: Buffer;
+  /** For a record that spans many chunks, a buffer that begins with `rest` and has room for the remaining chunks. */
+  readonly reserved?: Buffer;
 }
 
 export const STREAM_START: RecordStreamState = {
@@ -47,13 +49,13 @@ export interface RecordStreamStep {
 
 /**
  * Parses the next chunk of a stream. Returns `undefined` if the chunk is malformed. The returned `state.rest` is a
- * copy.
+ * copy. Each state can be continued only once, because it may share its buffer with the next state.
  */
 export function readRecords(
   before: RecordStreamState,
   piece: Buffer,
 ): RecordStreamStep | undefined {
-  const bytes = before.rest.length === 0 ? piece : Buffer.concat([before.rest, piece]);
+  const bytes = appendPiece(before, piece);
   const entries: StoreEntry[] = [];
   let { checksum, complete } = before;
   let start = 0;
@@ -77,11 +79,31 @@ export function readRecords(
     start = end;
   }
   if (complete && start < bytes.length) return undefined;
-  const rest = Buffer.from(bytes.subarray(start));
+  const { reserved } = before;
+  const isInPlace = start === 0 && bytes.buffer === reserved?.buffer;
+  const buffered = isInPlace ? { rest: bytes, reserved } : copyRest(bytes.subarray(start));
   return {
-    state: { records: before.records + entries.length, checksum, complete, rest },
+    state: { records: before.records + entries.length, checksum, complete, ...buffered },
     entries,
   };
+}
+
+function appendPiece({ rest, reserved }: RecordStreamState, piece: Buffer): Buffer {
+  if (rest.length === 0) return piece;
+  const length = rest.length + piece.length;
+  if (reserved === undefined || length > reserved.length) return Buffer.concat([rest, piece]);
+  piece.copy(reserved, rest.length);
+  return reserved.subarray(0, length);
+}
+
+/** Copies the start of a record. A large record gets its whole buffer now, so that later chunks do not copy it again. */
+function copyRest(rest: Buffer): Pick<RecordStreamState, 'rest' | 'reserved'> {
+  const recordBytes =
+    rest.length < HEADER_BYTES ? 0 : HEADER_BYTES + rest.readUInt16LE(0) + rest.readUInt32LE(2);
+  if (recordBytes <= CHUNK_BYTES_MAX) return { rest: Buffer.from(rest) };
+  const reserved = Buffer.allocUnsafeSlow(recordBytes + CHUNK_BYTES_MAX);
+  rest.copy(reserved);
+  return { rest: reserved.subarray(0, rest.length), reserved };
 }
 
 /**
