@@ -36,7 +36,12 @@ describe('records that span many chunks', () => {
   );
 
   it('are read intact if the node restarts after every chunk', () => {
-    const { isIntact } = readInPieces(stream, 100_000, ({ reserved: _, ...stored }) => stored);
+    const { isIntact } = readInPieces(stream, 100_000, ({ records, checksum, complete, rest }) => ({
+      records,
+      checksum,
+      complete,
+      rest,
+    }));
     expect(isIntact).toBe(true);
   });
 
