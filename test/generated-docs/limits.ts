@@ -92,7 +92,7 @@ export const limitSections = {
     'Root causes per response': count(causes.CAUSES_MAX),
     'Job names per root cause': `The ${reasons.NAMES_SHOWN_MAX} most frequent of the first ${reasons.NAMES_COUNTED_MAX}`,
     'Blocked jobs counted per dead letter': count(BLOCKED_MAX),
-    'Messages per sample in a diagnosis': count(SAMPLE_SIZE),
+    'Messages per sample in a diagnosis': `${count(SAMPLE_SIZE)}, or fewer for keys with large bodies`,
   }),
   fixed: renderLimits({
     'Message body': `${BODY}. A JSON body counts as its text, including quotes and escapes.`,

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type NewMessage, NodeStoreHost, QueueMachine } from '@rrmq/queue';
 import { chunksOf, create, install, openMachine, run } from './support/commands.ts';
+import { receiveOf } from './support/script.ts';
 import { tempFolder } from './support/temp-folder.ts';
 import { TestLog, openLogged } from './support/test-log.ts';
 
@@ -46,6 +47,20 @@ describe('large bodies', () => {
     opened.counts.largeReads = 0;
     await chunksOf(opened.machine);
     expect(opened.counts.largeReads).toBe(COUNT);
+  });
+
+  it('make the search for a blocked key read fewer messages', async () => {
+    const message = { contentType: 'a', body: Buffer.alloc(4 * 2 ** 20), key: 'k' };
+    await using opened = await openWith(Array.from({ length: 8 }, () => message));
+    await opened.moveBodies();
+    run(opened.machine, receiveOf(1));
+    opened.counts.largeReads = 0;
+    expect(opened.machine.obstacles.blockedKey('t')).toMatchObject({
+      key: 'k',
+      ready: 7,
+      holder: 1,
+    });
+    expect(opened.counts.largeReads).toBeLessThanOrEqual(5);
   });
 
   it('are moved and copied intact between small bodies and blocks without a page', async () => {

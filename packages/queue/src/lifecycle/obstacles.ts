@@ -20,6 +20,8 @@ import { refusalOf } from './capacity.ts';
 
 /** Number of messages in a sample. Each can cost a read from the disk. */
 export const SAMPLE_SIZE = 32;
+/** A sample of keys has fewer messages if their bodies would exceed this, because reading a key can copy the body. */
+const KEY_SAMPLE_BYTES = 8 * 2 ** 20;
 /** Number of leases that are searched for a key. Leases are in memory. */
 const LEASES_MAX = 1000;
 
@@ -55,13 +57,17 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
 }
 
 /** Returns the first sequences that `next` finds, followed by others that are spread over the rest of the topic. */
-function sample({ lastSequence }: Topic, next: (after: number) => number | undefined): number[] {
+function sample(
+  { lastSequence }: Topic,
+  next: (after: number) => number | undefined,
+  size = SAMPLE_SIZE,
+): number[] {
   const sequences: number[] = [];
-  for (let left = SAMPLE_SIZE, after = 0; left > 0 && after < lastSequence; left -= 1) {
+  for (let left = size, after = 0; left > 0 && after < lastSequence; left -= 1) {
     const found = next(after);
     if (found === undefined) break;
     sequences.push(found);
-    after = left > SAMPLE_SIZE / 2 ? found : found + Math.floor((lastSequence - found) / left);
+    after = left > size / 2 ? found : found + Math.floor((lastSequence - found) / left);
   }
   return sequences;
 }
@@ -84,13 +90,16 @@ function findLongestWait(topic: Topic): LongestWait | undefined {
 
 function findLargestBlockedKey(topic: Topic): string | undefined {
   const { live, leases, ready, lastSequence } = topic;
+  const averageBytes = ready.bytes / Math.max(ready.count, 1);
+  const size = Math.min(Math.ceil(KEY_SAMPLE_BYTES / averageBytes), SAMPLE_SIZE);
   const sequences = [
     ...sample(
       topic,
       (after) => (live.find(after + 1) ?? live.first(after + 1, lastSequence))?.sequence,
+      size,
     ),
-    ...leases.above(0, SAMPLE_SIZE),
-    ...sampleRetries(topic),
+    ...leases.above(0, size),
+    ...sampleRetries(topic).slice(0, size),
   ];
   let largest: { readonly key?: string; readonly count: number } = { count: 0 };
   for (const key of new Set(sequences.flatMap((sequence) => keyAt(topic, sequence) ?? []))) {
