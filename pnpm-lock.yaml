@@ -457,6 +457,9 @@ importers:
       '@types/pg':
         specifier: 'catalog:'
         version: 8.23.1
+      rrmq-node:
+        specifier: workspace:*
+        version: link:../apps/node
       tsx:
         specifier: 'catalog:'
         version: 4.21.0

@@ -49,14 +49,49 @@ async function follow(page: string, system: 'Linux' | 'Windows' = 'Linux'): Prom
   await promisify(execFile)(process.execPath, args, { cwd: THIS_RELEASE, env });
 }
 
+/** The commands of this section share one shell, so it has its own test. */
+const CURL_SECTION = /^## A replicated queue with curl$.*?(?=^## )/ms;
+
 describe('the first pages', () => {
   it.each(['README.md', 'docs/getting-started/quick-start.md'])(
     '%s prints the output that it shows',
     async (page) => {
       expect(read(page)).toContain('```text\nSent an email to ada@example.com\n');
-      await expect(follow(read(page))).resolves.toBeUndefined();
+      await expect(follow(read(page).replace(CURL_SECTION, ''))).resolves.toBeUndefined();
     },
   );
+
+  it("the README's message survives the death of the leader", async () => {
+    using folder = new TempFolder();
+    mkdirSync(folder.file('node_modules/.bin'), { recursive: true });
+    // pnpm's launcher finds the server relative to its own path, so a link to it would not work.
+    const launcher = join(THIS_RELEASE, 'examples/node_modules/.bin/rrmq-node');
+    const wrapper = `#!/bin/sh\nexec "${launcher}" "$@" ${STEADY_LEADER.join(' ')}\n`;
+    writeFileSync(folder.file('node_modules/.bin/rrmq-node'), wrapper, { mode: 0o755 });
+    // The commands append a node's index to the first digits of its port.
+    const prefix = Math.ceil((await freePortRow(12, 100)) / 10);
+    const section = (CURL_SECTION.exec(read('README.md'))?.[0] ?? '').replaceAll(
+      /\b7[23]0/g,
+      (digits) => String(prefix + Number(digits) - 720),
+    );
+    const [config = '', ...commands] = Array.from(
+      section.matchAll(/^```\w+\n(.*?)^```$/gms),
+      ([, code]) => code,
+    );
+    writeFileSync(folder.file('config.json'), config);
+    const stop = /run `(kill .*)`/.exec(section)?.[1];
+    const script = [`trap '${stop}; wait' EXIT`, ...commands].join('\n');
+    const options = { cwd: folder.path, timeout: 120_000 };
+    const { stdout } = await promisify(execFile)('bash', ['-c', script], options);
+    expect(stdout.match(/\{.*?\}/g)).toEqual([
+      expect.stringContaining('"Leader"'),
+      '{"success":true}',
+      '{"success":true}',
+      '{"success":true,"topics":["greetings"]}',
+      expect.stringContaining('"Leader"'),
+      /responds with `(.*)`/.exec(section)?.[1],
+    ]);
+  });
 
   it('the quick start works with the rules of Windows', async () => {
     const suggestion = '```text\n  npx rrmq topic create orders --url http://127.0.0.1:7001\n```\n';
