@@ -1,4 +1,4 @@
-# Publishes the tag that `pnpm release` has created. CONTRIBUTING.md describes the one-time setup.
+# Publishes the tag that `pnpm release` has created. docs/internals/releasing.md describes the one-time setup.
 name: Release
 
 on:

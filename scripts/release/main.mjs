@@ -101,7 +101,7 @@ exitOnError(() => {
   git('tag', '--annotate', `v${version}`, '--message', `Release ${version}`);
   console.log('Committed and tagged.');
   if (isFirst) {
-    console.log('Before you push, complete "The first release" in CONTRIBUTING.md.');
+    console.log('Before you push, complete "The first release" in docs/internals/releasing.md.');
   }
   console.log(`To start the release workflow, run: git push origin HEAD v${version}`);
 });
