@@ -26,9 +26,18 @@ const ALWAYS = ['test/docs.test.ts', 'test/repository.test.ts'];
 const MENTIONS = [
   { files: /\.md$|^(?:docs|site)\//, text: String.raw`\.md\b|docs[/'-]` },
   { files: /^packages\/python\//, text: 'python|handler-rules' },
+  { files: /^\.github\//, text: String.raw`\.github/` },
   { files: /^deploy\//, text: "deploy[/']" },
   { files: /^examples\//, text: "examples[/']" },
 ];
+
+/** For each app that only its own tests exercise, what those tests mention if they are in another folder. */
+const APP_MENTIONS = new Map([
+  ['apps/bench', 'apps/bench'],
+  ['apps/cli', String.raw`/cli/(bin|dist|src|test)|@rrmq/cli\b|program: 'rrmq'|npx rrmq`],
+  ['apps/dashboard', String.raw`apps/dashboard|/ui\b`],
+  ['apps/simulator', 'apps/simulator'],
+]);
 
 const packages = readPackages().filter(({ folder }) => folder.includes('/'));
 
@@ -58,13 +67,14 @@ function listMentions(pattern) {
   const paths = ['test/*.ts', '*/test/*.ts'];
   const { stdout } = attempt('git', ['grep', '--untracked', '-ilE', pattern, '--', ...paths]);
   const files = String(stdout).split('\n').filter(Boolean);
-  return files.length === 0 ? [] : listImporters(files);
+  return files.length === 0 ? [] : listTests('--findRelatedTests', ...files);
 }
 
-/** @param {string[]} files */
-function listImporters(files) {
-  const args = ['node_modules/jest/bin/jest.js', '--listTests', '--json', '--findRelatedTests'];
-  const { stdout } = attempt(process.execPath, [...args, ...files]);
+/** @param {string[]} selection The arguments with which Jest selects the tests. */
+function listTests(...selection) {
+  const args = ['node_modules/jest/bin/jest.js', '--listTests', '--json', ...selection];
+  const { status, stdout, stderr } = attempt(process.execPath, args, { stdio: 'pipe' });
+  if (status !== 0) throw new Error(`Jest could not list the tests: ${String(stderr)}`);
   const paths = /** @type {string[]} */ (JSON.parse(String(stdout)));
   return paths.map((path) => path.slice(root.length).replaceAll('\\', '/'));
 }
@@ -74,8 +84,10 @@ function selectTests(changed) {
   const selected = [...ALWAYS];
   /** @type {Set<string>} */
   const patterns = new Set();
+  let needsSmokeTests = false;
   for (const file of changed) {
     const owner = findOwner(file);
+    const appMention = APP_MENTIONS.get(owner?.folder ?? '');
     const mention = MENTIONS.find(({ files }) => files.test(file));
     if (file.endsWith('.test.ts')) selected.push(file);
     else if (mention !== undefined) patterns.add(mention.text);
@@ -84,8 +96,13 @@ function selectTests(changed) {
     else if (file.startsWith(`${owner.folder}/test/`)) {
       selected.push(`${owner.folder}/test/`);
       patterns.add(`${owner.folder.split('/')[1]}/test/`);
+    } else if (appMention !== undefined) {
+      selected.push(`${owner.folder}/test/`);
+      patterns.add(appMention);
+      needsSmokeTests = true;
     } else selected.push('test/', ...listDependentTests(owner.manifest.name));
   }
+  if (needsSmokeTests) selected.push(...listTests('--selectProjects', 'smoke'));
   if (patterns.size > 0) selected.push(...listMentions([...patterns].join('|')));
   return [...new Set(selected)].filter((path) => existsSync(join(root, path))).toSorted();
 }
