@@ -25,18 +25,34 @@ const SMOKE = [
   'packages/outbox/test/e2e/basics',
 ];
 
-/** The longest tests. `npm run test:slow` runs them together with the integration tests. */
-const SLOW = [
-  // Real clusters, programs and builds
-  'apps/node/test/{chaos,e2e}/*',
-  'packages/*/test/e2e/*',
+/** The slow tests that best protect jobs and data. Every change must pass them. */
+const CORE = [
+  'apps/node/test/chaos/kill-storm',
+  'apps/node/test/e2e/{backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
+  'apps/node/test/e2e/{power-cut,python-sdk,restore,snapshot,tokens,upgrade}',
+  'apps/simulator/test/seed-sample',
+  'packages/client/test/e2e/{consume,handler-rules,publishing,steps}',
+];
+
+/** Tests with browsers, proxies, other languages and runtimes, and of the guides, the CLI and the packaging. */
+const ECOSYSTEM = [
   'apps/bench/test/{programs,e2e/*}',
   'apps/cli/test/{cascades,completion,config,control-characters,exact-bodies,hints,incidents,job-output}',
   'apps/cli/test/{many-subscribers,notices,reference,steps,top,topic-losses,work}',
+  'apps/node/test/e2e/{*-example,api-examples,conversations-guide,guides,standby-runbook}',
+  'apps/node/test/e2e/{dashboard,dashboard-*,monitoring,proxies,sqs-*,tools,web-pages,windows}',
+  'apps/node/test/e2e/{foreign-clients,languages,other-runtimes,python-oldest,root-api-clients}',
+  'apps/node/test/e2e/{raft-package,tarballs}',
+  'packages/client/test/e2e/{reference,runtimes}',
+  'packages/{nestjs,outbox}/test/e2e/*',
   'test/{node-range,python-wheels,release,site}',
+];
 
+/** Long tests of Raft, the queue, the HTTP server and the step engine, which mostly compute. */
+const ENGINE = [
   // Random campaigns
   'apps/simulator/test/{campaign,fifo-monitor,lease-monitor,lease-search,mutants,simulator}',
+  'packages/client/test/e2e/{consumer-properties,generated-*,problems}',
   'packages/http-server/test/{fuzz,generated/*,generated-cascades,message-fast-path}',
   'packages/queue/test/{changed-messages,deferred-rows,flushing,held-families,job-records,journaled-rows}',
   'packages/queue/test/{key-histories,machine,mixed-bodies,model,packed-dedup,ready-times,restore,runs}',
@@ -51,11 +67,28 @@ const SLOW = [
   'packages/queue/test/{crafted-backups,every-row,planted-damage,recorded-logs}',
 
   // Large data and slow connections
-  'packages/client/test/slow-connections',
   'packages/http-server/test/{fast-http,slow-clients,transfers,v1-backup,v1-large-results,wait-costs}',
   'packages/queue/test/{backlog,bounded-reads,deleted-topics,entry-budget,job-footprint,store-compactor}',
   'packages/queue/test/semantics/{dead-letters,durable-steps,key-review,settling,step-records,time}',
 ];
+
+/** The remaining tests of real nodes and of the SDK. */
+const CLUSTER = [
+  'apps/node/test/{chaos,e2e}/*',
+  'packages/*/test/e2e/*',
+  'packages/client/test/slow-connections',
+];
+
+/** A test file belongs to the first suite that matches it. `scripts/test-parts.json` assigns the suites to the parts of CI. */
+const SUITES = Object.entries({
+  smoke: SMOKE,
+  core: CORE,
+  ecosystem: ECOSYSTEM,
+  engine: ENGINE,
+  cluster: CLUSTER,
+  unit: UNIT,
+  integration: ['test/**/*'],
+});
 
 /** @param {string} pattern */
 const include = (pattern) => `**/${pattern}.test.ts`;
@@ -96,17 +129,10 @@ const suite = (displayName, testMatch) => ({
 
 /** @type {import("jest").Config} */
 const config = {
-  projects: [
-    suite('unit', [...UNIT.map(include), ...SLOW.map(exclude)]),
-    suite('smoke', SMOKE.map(include)),
-    // This suite is the remainder, so every test file belongs to a suite.
-    suite('integration', [
-      '<rootDir>/{packages,apps}/*/test/**/*.test.ts',
-      '<rootDir>/test/**/*.test.ts',
-      ...[...UNIT, ...SMOKE, ...SLOW].map(exclude),
-    ]),
-    suite('slow', [...SLOW.map(include), ...SMOKE.map(exclude)]),
-  ],
+  projects: SUITES.map(([name, patterns], index) => {
+    const taken = SUITES.slice(0, index).flatMap(([, earlier]) => earlier);
+    return suite(name, [...patterns.map(include), ...taken.map(exclude)]);
+  }),
   reporters: ['default', '<rootDir>/scripts/count-reporter.mjs'],
   // Some tests start real clusters, so more workers would only slow them down.
   maxWorkers: 2,

@@ -1,8 +1,9 @@
 /**
  * Runs the steps of `npm test`: the installation, the build, and the unit and smoke suites. With `--slow`, runs the steps of
  * `npm run test:slow` instead: the build with type declarations, the static checks, a short run on the recommended Node.js
- * version, and all other suites. A failed step fails the run, but only a static check stops it. Other arguments are passed
- * to Jest, can select tests of any suite, and skip the short run.
+ * version, and all other suites. Each `--part=<name>` selects a part of CI, and only the part `required` has the checks and the
+ * short run. A failed step fails the run, but only a static check stops it. Other arguments are passed to Jest, can select
+ * tests of any suite, and skip the short run.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -18,8 +19,24 @@ if (VIRTUAL_ENV) process.env['PATH'] = join(VIRTUAL_ENV, 'bin') + delimiter + PA
 const failedSteps = [];
 /** Number of passed steps that count as one test each. */
 let passedTests = 0;
-const isSlow = process.argv.includes('--slow');
-const jestArguments = process.argv.slice(2).filter((argument) => argument !== '--slow');
+const OWN_FLAG = /^--(?:slow$|part=)/;
+const isSlow = process.argv.some((each) => OWN_FLAG.test(each));
+const jestArguments = process.argv.slice(2).filter((each) => !OWN_FLAG.test(each));
+
+/** The suites of each part, apart from those of `npm test`. */
+const PARTS = /** @type {Record<string, string[]>} */ (
+  JSON.parse(readFileSync(join(root, 'scripts/test-parts.json'), 'utf8'))
+);
+const chosenParts = process.argv.flatMap((each) => /^--part=(.*)/.exec(each)?.[1] ?? []);
+const parts = chosenParts.length > 0 ? chosenParts : Object.keys(PARTS);
+const unknownPart = parts.find((part) => !Object.hasOwn(PARTS, part));
+if (unknownPart !== undefined) {
+  console.error(
+    `There is no part named "${unknownPart}". Use one of these: ${Object.keys(PARTS).join(', ')}.`,
+  );
+  process.exit(2);
+}
+const hasChecks = isSlow && parts.includes('required');
 
 /**
  * @param {string} step
@@ -40,12 +57,18 @@ function run(step, args) {
 function tryRecommendedNode() {
   const args = ['scripts/node-versions.mjs', '--short'];
   const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
-  if (status === 0) {
-    passedTests += 1;
-    // The tests that only compute need a third less CPU time on this version than on Node.js 20.
-    const version = readFileSync(join(root, '.node-version'), 'utf8').trim();
+  if (status === 0) passedTests += 1;
+  else if (status !== 2) failedSteps.push('node-version');
+}
+
+/** Runs the tests that only compute on the recommended version, which needs a third less CPU time than Node.js 20. */
+function chooseBackgroundNode() {
+  const version = readFileSync(join(root, '.node-version'), 'utf8').trim();
+  try {
     process.env['RRMQ_BACKGROUND_NODE'] = fetchNode(version).path;
-  } else if (status !== 2) failedSteps.push('node-version');
+  } catch {
+    console.error(`Node.js ${version} is not available, so all tests run on ${process.version}.`);
+  }
 }
 
 installDependencies();
@@ -59,15 +82,22 @@ const isBuilt = run('build', [
   ...tasks,
   '--continue=dependencies-successful',
 ]);
-if (isSlow && !run('check', ['run', 'check'])) {
+if (hasChecks && !run('check', ['run', 'check'])) {
   console.log(`Failed before the tests: ${failedSteps.join(', ')}`);
   console.log(`0 passed, ${failedSteps.length} failed`);
   process.exit(1);
 }
-if (isSlow && isBuilt && jestArguments.length === 0) tryRecommendedNode();
+if (hasChecks && isBuilt && jestArguments.length === 0) tryRecommendedNode();
+if (isSlow && jestArguments.length === 0) chooseBackgroundNode();
 if (isQuick)
   process.env['RRMQ_CLOSING_HINT'] =
     'These were the quick tests. To run all other tests, the type check and the linter, use "npm run test:slow".';
-const suites = [isSlow ? '--ignoreProjects' : '--selectProjects', 'unit', 'smoke'];
-run('tests', ['run', 'jest', ...(jestArguments.length > 0 ? jestArguments : suites)]);
+const suites = isSlow ? parts.flatMap((part) => PARTS[part] ?? []) : ['unit', 'smoke'];
+const selectsSuites = jestArguments.length === 0 || chosenParts.length > 0;
+run('tests', [
+  'run',
+  'jest',
+  ...jestArguments,
+  ...(selectsSuites ? ['--selectProjects', ...suites] : []),
+]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;

@@ -29,8 +29,10 @@ const BACKGROUND = [
 const LONGEST = [
   'apps/cli/test/reference.test.ts',
   'apps/node/test/chaos/mixed.test.ts',
-  'apps/node/test/e2e/python-sdk.test.ts',
+  'apps/node/test/e2e/python-',
+  'apps/node/test/e2e/upgrade.test.ts',
   'apps/simulator/test/mutants.test.ts',
+  'apps/simulator/test/seed-sample.test.ts',
   'apps/simulator/test/short-run.test.ts',
   'apps/simulator/test/simulator.test.ts',
   'packages/client/test/e2e/generated-handlers.test.ts',

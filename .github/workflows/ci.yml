@@ -2,7 +2,8 @@ name: CI
 
 on:
   push:
-    branches: [main]
+    # The release workflow calls this one for a tag.
+    branches: ['**']
   pull_request:
   workflow_call:
 
@@ -12,7 +13,11 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 100
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [required, engine, cluster, ecosystem]
     # .ci/run installs Debian packages as root. The tests kill processes, which --init then reaps.
     container:
       image: node:20-bookworm
@@ -24,6 +29,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-go@v6
+        if: matrix.part == 'ecosystem'
         with:
           go-version: '1.26'
           cache: false
@@ -33,7 +39,7 @@ jobs:
           init-shell: none
       # The checkout belongs to the runner's user, but the container runs as root.
       - run: git config --system --add safe.directory '*'
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   workflows:
     runs-on: ubuntu-24.04

@@ -34,8 +34,8 @@ async function runShort(request: SeedRequest) {
   return result;
 }
 
-/** The seeds that the test suite runs. Use `pnpm simulate --seeds 2000` to run more. */
-const SEEDS = Array.from({ length: 50 }, (_, n) => n + 1);
+/** `seed-sample.test.ts` runs the first ten seeds. Use `pnpm simulate --seeds 2000` to run more. */
+const SEEDS = Array.from({ length: 40 }, (_, n) => n + 11);
 
 describe('simulated clusters', () => {
   it.each(SEEDS)('pass all checks for seed %i', async (seed) => {

@@ -1,0 +1,42 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { relative } from 'node:path';
+import { describe, expect, it } from '@jest/globals';
+import { files, read, root } from './repository-files.ts';
+
+const PARTS = JSON.parse(read('scripts/test-parts.json')) as Record<string, string[]>;
+
+/** The part `required` also calls `npm test`, which runs these suites. */
+const QUICK_SUITES = ['unit', 'smoke'];
+
+function listTests(suites: string[]): string[] {
+  const args = [
+    'node_modules/jest/bin/jest.js',
+    '--listTests',
+    '--json',
+    '--selectProjects',
+    ...suites,
+  ];
+  const json = execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8', stdio: 'pipe' });
+  return (JSON.parse(json) as string[]).map((path) => relative(root, path));
+}
+
+describe('the parts of CI', () => {
+  it('run each test file exactly once', () => {
+    const listed = [QUICK_SUITES, ...Object.values(PARTS)].flatMap(listTests);
+    const tests = files.filter((file) => /\.(?:test|spec)\.[cm]?[jt]sx?$/.test(file));
+    expect(listed.toSorted()).toEqual(tests.toSorted());
+  });
+
+  it('all run on GitHub', () => {
+    expect(read('.github/workflows/ci.yml')).toContain(`part: [${Object.keys(PARTS).join(', ')}]`);
+  });
+
+  it('are listed if an argument names none of them', () => {
+    const { status, stderr } = spawnSync('bash', ['.ci/run', 'engin'], {
+      cwd: root,
+      encoding: 'utf8',
+    });
+    expect(stderr).toContain(Object.keys(PARTS).join(' '));
+    expect(status).toBe(2);
+  });
+});
