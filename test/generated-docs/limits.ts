@@ -102,7 +102,7 @@ export const limitSections = {
     'Failure history': `Last ${queue.HISTORY_MAX} entries per message, of which only one can have a reason over ${size(api.REASON_BYTES_MAX)}`,
     'Remembered settlements': `Last ${count(queue.SETTLEMENTS_MAX)} per topic`,
     // A node keeps two generations of outcomes.
-    'Remembered outcomes of removed jobs and flows': `${size(outcomes.OUTCOME_CACHE_BYTES)} per node (less with a small [memory budget](../operate/deploy.md#plan-memory)), for ${duration(outcomes.OUTCOME_MS)}`,
+    'Remembered outcomes of removed jobs and flows': `${size(outcomes.OUTCOME_CACHE_BYTES)} per node, for ${duration(outcomes.OUTCOME_MS)}`,
     'Remembered idempotency keys': `Last ${count(queue.REQUESTS_MAX)} per cluster, for ${duration(queue.REQUEST_MS)}`,
     'Remembered receive, pop and settle responses': `${size(queue.INITIAL_BUDGET.resultBytes)} per cluster, or ${size(LOW_SPACE_RESULT_BYTES)} while the disk is full`,
     'Remembered producers': `${count(queue.PRODUCERS_MAX)} per cluster, with the last ${queue.RESULTS_PER_PRODUCER_MAX} publish requests of each`,

@@ -23,7 +23,7 @@ const JOURNAL_CHANGE_BYTES = 256;
 export interface MemoryShares {
   readonly store: ConstructorParameters<typeof NodeStoreHost>[1];
   readonly flush: NonNullable<RaftNodeOptions<unknown>['flush']>;
-  readonly queue: Pick<QueueMachineOptions, 'keyCacheBytes' | 'outcomeCacheBytes'>;
+  readonly queue: Pick<QueueMachineOptions, 'keyCacheBytes'>;
   readonly raft: NonNullable<RaftNodeOptions<unknown>['limits']>;
   readonly http: Partial<HttpLimits>;
 }
@@ -48,7 +48,8 @@ export function divideMemory(memoryBytes: number): MemoryShares {
     },
     // LMDB keeps every page that a flush changes in memory, which is many times the size of the rows.
     flush: { flushBytes: cache(8), dirtyBytesMax: cache(16) },
-    queue: { keyCacheBytes: cache(16), outcomeCacheBytes: cache(32) },
+    // The cache of recent outcomes keeps its size, because it decides what a late waiter gets.
+    queue: { keyCacheBytes: cache(16) },
     raft: {
       windowBytes: cache(16),
       // One or two large bodies must not make the leader refuse all other commands.

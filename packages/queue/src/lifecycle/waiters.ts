@@ -1,4 +1,5 @@
 // Informs the requests that wait for jobs. Nothing in this file changes the replicated state or spends the budget.
+import { BytePiece, pieceOf } from '../bytes/byte-writer.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { encodeHead, headFieldsIn, withOwnFlow } from '../message/message-encoding.ts';
 import type { Ack } from '../state/jobs/attempts.ts';
@@ -80,7 +81,7 @@ export function keepCompleted(
     topic: topic.name,
     topicNumber: topic.number,
     end: 'completed',
-    record: record.toString('latin1', 0, record.length - (bytes - resultBytes)),
+    record: new BytePiece(record, 0, record.length - (bytes - resultBytes)),
   });
 }
 
@@ -113,7 +114,7 @@ function keep(
     topic: topic.name,
     topicNumber: topic.number,
     end,
-    record: record.toString('latin1'),
+    record: pieceOf(record),
   };
   recentOutcomes.addJob(at, headFieldsIn(head, sequence), job);
 }

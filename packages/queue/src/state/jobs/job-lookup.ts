@@ -173,7 +173,7 @@ function findRecent({ recentOutcomes, at: now }: QueueState, term: string): Foun
   const job = recentOutcomes.job(term, now);
   if (job === undefined) return undefined;
   const { record, end, ...location } = job;
-  const stored = readCompleted(new ByteReader(Buffer.from(record, 'latin1')));
+  const stored = readCompleted(new ByteReader(record.bytes, record.start, record.end));
   const peeked = describeCompleted(stored);
   if (end === 'completed') return { ...location, peeked };
   const { completion: _completion, ...dead } = { ...peeked, state: 'dead' } as const;

@@ -1,3 +1,5 @@
+import { type BytePiece, pieceOf } from '../../bytes/byte-writer.ts';
+import { BYTES_PER_UNIT, PackedMap } from '../../collections/packed-map.ts';
 import type { JobId } from '../../message/job-fields.ts';
 import type { Message } from '../../message/message.ts';
 import type { FlowSnapshot, Removal } from '../../views/job-view.ts';
@@ -18,14 +20,17 @@ export interface RemovedJob {
   readonly topic: string;
   readonly topicNumber: number;
   readonly end: 'completed' | Removal | Death;
-  /** A record of `completed-page.ts` without its body, in Latin-1. Unlike a buffer, a string keeps no larger buffer alive. */
-  readonly record: string;
+  /** A record of `completed-page.ts` without its body. */
+  readonly record: BytePiece;
 }
 
-interface Kept {
-  readonly at: number;
-  readonly job?: RemovedJob;
-  readonly flow?: FlowSnapshot;
+/** The size of `| u64 at | u64 topic number | field topic | field end | field record |` without its texts and its record. */
+const JOB_BYTES = 28;
+
+/** The outcomes of one period. Every job on a topic with retention ends up here, so the jobs stay off the heap. */
+class Generation {
+  readonly jobs = new PackedMap();
+  readonly flows = new Map<number, { readonly at: number; readonly flow: FlowSnapshot }>();
 }
 
 /**
@@ -34,8 +39,8 @@ interface Kept {
  */
 export class RecentOutcomes {
   readonly bytesMax: number;
-  #newer = new Map<string, Kept>();
-  #older = new Map<string, Kept>();
+  #newer = new Generation();
+  #older = new Generation();
   #bytes = 0;
   #since = 0;
   /** A ring buffer in columns, so that a purge allocates no object per message. */
@@ -79,38 +84,50 @@ export class RecentOutcomes {
     message: Pick<Message, 'sequence' | 'key' | 'dedupId' | 'job'>,
     job: RemovedJob,
   ): void {
-    const { topicNumber } = job;
+    const { topic, topicNumber, end, record } = job;
     const identity = identityOf(topicNumber, message);
     const terms = [Term.id(identity), ...dedupTermsOf(identity)];
     if (message.job?.links?.original)
       terms.push(Term.id({ topicNumber, sequence: message.sequence }));
-    this.#add(terms, { at, job }, job.record.length);
+    this.#count(at, record.length + terms.length * OVERHEAD_BYTES);
+    const endJson = end === 'completed' ? '' : JSON.stringify(end);
+    const bytesMax = JOB_BYTES + BYTES_PER_UNIT * (topic.length + endJson.length) + record.length;
+    this.#newer.jobs.add(terms, bytesMax, (to) => {
+      to.u64(at).u64(topicNumber).field(topic).field(endJson).field(record);
+    });
   }
 
   addFlow(at: number, flow: FlowSnapshot): void {
     const bytes = flow.steps.length * OVERHEAD_BYTES + JSON.stringify(flow).length;
-    this.#add([String(flow.flow.number)], { at, flow }, bytes);
+    this.#count(at, bytes + OVERHEAD_BYTES);
+    this.#newer.flows.set(flow.flow.number, { at, flow });
   }
 
   job(term: string, now: number): RemovedJob | undefined {
-    return this.#find(term, now)?.job;
+    const from = this.#newer.jobs.find(term) ?? this.#older.jobs.find(term);
+    if (from === undefined || now - from.u64() > OUTCOME_MS) return undefined;
+    const topicNumber = from.u64();
+    const topic = from.text();
+    const endJson = from.text();
+    const end = endJson === '' ? 'completed' : (JSON.parse(endJson) as RemovedJob['end']);
+    // The caller gets a copy, because a later generation reuses the buffer.
+    return { topic, topicNumber, end, record: pieceOf(Buffer.from(from.field())) };
   }
 
   flow(number: number, now: number): FlowSnapshot | undefined {
-    return this.#find(String(number), now)?.flow;
+    const kept = this.#newer.flows.get(number) ?? this.#older.flows.get(number);
+    return kept !== undefined && now - kept.at <= OUTCOME_MS ? kept.flow : undefined;
   }
 
-  #add(terms: readonly string[], kept: Kept, bytes: number): void {
-    if (this.#bytes >= this.bytesMax / 2 || kept.at - this.#since > OUTCOME_MS) {
-      [this.#older, this.#newer] = [this.#newer, new Map<string, Kept>()];
-      [this.#bytes, this.#since] = [0, kept.at];
+  /** Counts a new outcome. If the newer generation is full or old, it first replaces the older one. */
+  #count(at: number, bytes: number): void {
+    if (this.#bytes >= this.bytesMax / 2 || at - this.#since > OUTCOME_MS) {
+      [this.#older, this.#newer] = [this.#newer, this.#older];
+      this.#newer.jobs.clear();
+      this.#newer.flows.clear();
+      this.#bytes = 0;
+      this.#since = at;
     }
-    for (const term of terms) this.#newer.set(term, kept);
-    this.#bytes += bytes + terms.length * OVERHEAD_BYTES;
-  }
-
-  #find(term: string, now: number): Kept | undefined {
-    const kept = this.#newer.get(term) ?? this.#older.get(term);
-    return kept !== undefined && now - kept.at <= OUTCOME_MS ? kept : undefined;
+    this.#bytes += bytes;
   }
 }
