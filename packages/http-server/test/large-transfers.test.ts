@@ -20,8 +20,13 @@ function enqueue(...sizes: number[]) {
   const started: number[] = [];
   const ends: (() => void)[] = [];
   for (const [at, bytes] of sizes.entries())
-    transfers.enqueue(bytes, { onDone: (end) => void ends.push(end) }, () => void started.push(at));
-  return { started, end: (at: number) => ends[at]?.() };
+    transfers.enqueue(
+      'publish',
+      bytes,
+      { onDone: (end) => void ends.push(end) },
+      () => void started.push(at),
+    );
+  return { transfers, started, end: (at: number) => ends[at]?.() };
 }
 
 describe('large transfers', () => {
@@ -36,6 +41,19 @@ describe('large transfers', () => {
     expect(started).toEqual([0, 1, 2]);
     end(2);
     expect(started).toEqual([0, 1, 2, 3]);
+  });
+
+  it('let another group overtake with one moderate transfer at a time', () => {
+    const { transfers } = enqueue(10, 10);
+    const started: string[] = [];
+    const others = [
+      ['documents', 3_000_000],
+      ['ack', 1_000_000],
+      ['ack', 1_000_000],
+    ] as const;
+    for (const [group, bytes] of others)
+      transfers.enqueue(group, bytes, { onDone: () => undefined }, () => void started.push(group));
+    expect(started).toEqual(['ack']);
   });
 
   it('never start after their client has left', () => {

@@ -118,7 +118,9 @@ describe('a response that its client does not read', () => {
     await using t = await JobCalls.start(settings, { unsentBytesMax: body.length });
     using stream = await EventClient.open(t.node.port, '/v1/topics/mails/stream');
     using slow = await stall(t);
-    expect(await t.send('POST', 'topics/mails/receive', {})).toMatchObject({ code: 'overloaded' });
+    await t.ok('POST', 'topics/failed/messages', { body: body.slice(0, 200_000) });
+    const refusal = await t.send('POST', 'topics/failed/receive?timeoutMs=200', { waitMs: 0 });
+    expect(refusal).toMatchObject({ code: 'overloaded' });
     await t.ok('POST', 'topics/mails/messages', { body: body.slice(0, 20_000) });
     const { machine } = t.node.group;
     await until(() => stream.isOver && machine.stats('mails')?.ready === 1);

@@ -393,6 +393,11 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return found === undefined ? 0 : availableIn(found, this.#state());
   }
 
+  measureReady(topic: string): { readonly count: number; readonly bytes: number } | undefined {
+    const ready = this.#state().topics.get(topic)?.ready;
+    return ready && { count: ready.count, bytes: ready.bytes };
+  }
+
   poppable(topic: string): boolean {
     const found = this.#state().topics.get(topic);
     return found !== undefined && isPoppable(found, this.#state());

@@ -10,15 +10,12 @@ import type {
 } from '@rrmq/queue';
 import type { AccessGuard } from '../access/guard.ts';
 import type { Call } from '../request/call.ts';
-import { receiveError } from '../calls/consuming/receive.ts';
+import { explainTimeout, receiveError } from '../calls/consuming/receive.ts';
 import { confirm, propose, retrySoon } from '../request/proposals.ts';
-import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
 import { leadershipMoved } from '../request/leader-errors.ts';
 import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
 import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
 import type { NodeInfo, Scheme } from '../node/serving-node.ts';
-import { estimateDeliveryBytes } from '../request/delivery-size.ts';
-import { SEND_BUDGET_EXCEEDED } from '../wire/slow-clients/send-budget.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;
@@ -61,6 +58,7 @@ export class AwsCall {
   readonly #call: Call;
   /** Starts renewing the leases in a response that has just been written. */
   #onSent: ((bytes: number) => void) | undefined;
+  #freeRoom: (() => void) | undefined;
 
   constructor(call: Call, body: Buffer) {
     this.#call = call;
@@ -136,19 +134,10 @@ export class AwsCall {
     const call = this.#call;
     const { node } = call;
     const { topic, waitMs } = request;
-    const bytes = estimateDeliveryBytes(node.queue, topic, request.max);
-    if (node.largeDeliveries.needsTurn(bytes)) {
-      call.clearDeadline();
-      const { version } = node.queue.tokens;
-      await new Promise<void>((start) => node.largeDeliveries.enqueue(bytes, call, start));
-      // The client may have lost access in the meantime, which its next request checks.
-      if (node.queue.tokens.version !== version) return EMPTY;
-    }
     return new Promise((resolve, reject) => {
-      if (!node.sendBudget.admitsReceives) call.respond(SEND_BUDGET_EXCEEDED);
       if (call.isDone) return;
       node.workers.opened(call, topic);
-      call.setDeadline(waitMs + GRACE_MS, NOT_COMMITTED_IN_TIME);
+      call.setDeadline(waitMs + GRACE_MS, () => explainTimeout(call, request));
       const cancelWait = node.receives.receive(request, (outcome) => {
         if (outcome.kind === 'received') {
           try {
@@ -191,12 +180,20 @@ export class AwsCall {
   /** Sends the response, and renews the leases of any received messages until the response has reached the client. */
   respond(reply: Reply): undefined {
     this.#call.respond(reply);
+    this.#freeRoom?.();
     this.#onSent?.(lengthOf(reply.body));
   }
 
   #track({ topic, leaseMs }: ReceiveRequest, { deliveries }: LeasedBatch): void {
     const { node } = this.#call;
     node.workers.delivered(this.#call, topic, deliveries);
+    this.#call.deliveredTopic = topic;
+    // The messages stay in memory until their response has been built, which happens in a later turn.
+    const bodyBytes = deliveries.reduce((sum, { message }) => sum + message.body.length, 0);
+    this.#freeRoom = this.#call.isDone
+      ? undefined
+      : node.deliveryRoom.reserveBytes(topic, bodyBytes);
+    if (this.#freeRoom !== undefined) this.#call.onDone(this.#freeRoom);
     this.#onSent = (bytes) =>
       node.leaseRenewer.sent(this.request, bytes, {
         topic,

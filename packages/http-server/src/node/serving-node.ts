@@ -27,6 +27,7 @@ import { Workers } from '../observations/workers.ts';
 import { OutcomeWaits } from './outcome-waits.ts';
 import { ProducerOrder } from './producer-order.ts';
 import { ReadPacer } from './read-pacer.ts';
+import { DeliveryRoom } from '../wire/slow-clients/delivery-room.ts';
 import { LargeTransfers } from '../wire/slow-clients/large-transfers.ts';
 import type { BodyBudget } from '../wire/request-body.ts';
 import { LeaseRenewer } from '../wire/slow-clients/lease-renewer.ts';
@@ -87,7 +88,9 @@ export type ServingNode = Readonly<ReturnType<typeof newServingNode>>;
 export function newServingNode(parts: NodeParts) {
   const { group, queue, limits, guard } = parts;
   const timers = new NodeTimers();
-  const receives = new WaitingReceives({ group, queue, timers, newSecret });
+  const sendBudget = new SendBudget(limits.unsentBytesMax);
+  const deliveryRoom = new DeliveryRoom(queue, sendBudget, limits.transferBytesMax);
+  const receives = new WaitingReceives({ group, queue, timers, newSecret, room: deliveryRoom });
   const responses = new ResponseTracker(limits.streamIdleMs);
   const bodyBudget: BodyBudget = { bytes: 0, bytesMax: limits.arrivingBytesMax };
   const defaultTimeouts = [limits.commitTimeoutMs, V1_TIMEOUT_MS];
@@ -108,10 +111,11 @@ export function newServingNode(parts: NodeParts) {
     publishes: new PublishBatcher(group, queue),
     outcomeWaits: new OutcomeWaits(queue, limits),
     readPacer: new ReadPacer(),
-    sendBudget: new SendBudget(limits.unsentBytesMax),
+    sendBudget,
+    deliveryRoom,
     // These are separate, so that producers cannot starve the consumers.
     largeUploads: new LargeTransfers(timers, limits.transferBytesMax),
-    largeDeliveries: new LargeTransfers(timers, limits.transferBytesMax),
+    largePops: new LargeTransfers(timers, limits.transferBytesMax),
     producerOrder: new ProducerOrder(timers, limits.heldBytesMax),
     leaderChanges: new LeaderChanges(group, limits.retryMs),
     openCalls: new OpenCalls({ guard, group, queue }),

@@ -10,7 +10,7 @@ export interface HttpLimits {
   readonly unsentBytesMax: number;
   /** Maximum total size of the requests that wait for their turn, and of those kept to be forwarded again. */
   readonly heldBytesMax: number;
-  /** Total size of the large bodies that are transferred at a time, in each direction. See `LargeTransfers`. */
+  /** Total size of the large bodies that are transferred at a time, in each direction. See `LargeTransfers` and `DeliveryRoom`. */
   readonly transferBytesMax: number;
   /** How long a root API request may take after it has fully arrived. The node then responds with 408. */
   readonly commitTimeoutMs: number;

@@ -103,6 +103,8 @@ export class Call implements DeadlineEntry {
   bodyHash: string | undefined;
   /** The `Idempotency-Key` header, if the endpoint supports it. */
   idempotencyKey: string | undefined;
+  /** The topic whose messages the response delivers. */
+  deliveredTopic: string | undefined;
   /**
    * The error that caused this request to wait for a retry. If the deadline passes during the wait, the root API sends
    * this error instead of a 408.
@@ -204,7 +206,7 @@ export class Call implements DeadlineEntry {
     const body = typeof given === 'string' ? Buffer.from(given) : given;
     this.route.api.send(request, response, { status, head, body });
     if (request.socket.writableLength === 0 && response.writableLength === 0) return;
-    const release = node.sendBudget.hold(request.socket, body);
+    const release = node.sendBudget.hold(request.socket, body, this.deliveredTopic);
     if (release !== undefined) this.onDone(release);
     if (!(response instanceof FastHttpResponse)) endWhenIdle(response, node.limits.streamIdleMs);
   }

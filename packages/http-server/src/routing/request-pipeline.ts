@@ -2,7 +2,6 @@ import type { ServerResponse } from 'node:http';
 import { UNIDENTIFIED, UNKNOWN_TOKEN, type Verdict } from '../access/guard.ts';
 import { NO_ACCESS } from '../access/tokens.ts';
 import { Call, type PathParams, type Route } from '../request/call.ts';
-import { estimateResponseBytes } from '../request/delivery-size.ts';
 import { checkEpoch } from '../node/cluster-epoch.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import { allowsForwarding } from '../wire/hop-headers.ts';
@@ -137,7 +136,7 @@ export class RequestPipeline {
     const isTooLarge = bytes > (route.encodedBytesMax ?? route.bodyBytesMax);
     if (isTooLarge || !largeUploads.needsTurn(bytes)) return read();
     request.pause();
-    largeUploads.enqueue(bytes, call, () => {
+    largeUploads.enqueue(nameTransferGroup(call), bytes, call, () => {
       // This node may have lost its leadership during the wait.
       if (this.#canServe(call)) read();
       else this.#sendToLeader(call);
@@ -163,13 +162,18 @@ export class RequestPipeline {
   }
 }
 
+const nameTransferGroup = ({ route, params }: Call): string =>
+  `${route.name} ${params.topic ?? ''}`;
+
 function handle(call: Call, content?: Content | ErrorReply): void {
   if (content instanceof ErrorReply) return call.respond(content);
   call.content = content;
-  const { largeDeliveries } = call.node;
-  const bytes = largeDeliveries.isLimited ? estimateResponseBytes(call) : 0;
-  if (largeDeliveries.needsTurn(bytes))
-    largeDeliveries.enqueue(bytes, call, () => runHandler(call));
+  if (call.route.name !== 'seed.pop') return runHandler(call);
+  // A pop has no lease and a short timeout, so it waits before that timeout starts.
+  const { largePops, deliveryRoom } = call.node;
+  const bytes = deliveryRoom.estimate(call.params.topic ?? '', 1);
+  if (largePops.needsTurn(bytes))
+    largePops.enqueue(nameTransferGroup(call), bytes, call, () => runHandler(call));
   else runHandler(call);
 }
 

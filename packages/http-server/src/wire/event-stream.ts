@@ -48,11 +48,12 @@ export class EventStream {
 
   /**
    * Writes formatted events, each ending in a blank line. Calls `done` once the operating system has accepted the data.
+   * `topic` is given if the events deliver its messages.
    */
-  write(events: Buffer | string, done?: () => void): void {
+  write(events: Buffer | string, done?: () => void, topic?: string): void {
     const { socket } = this.#response;
     this.writtenBytes += Buffer.byteLength(events);
-    const release = this.#sendBudget.hold(this.#response.req.socket, events);
+    const release = this.#sendBudget.hold(this.#response.req.socket, events, topic);
     this.#response.write(events, () => {
       release?.();
       // Node.js calls this callback without an error even if the connection broke while the data was still pending.

@@ -35,7 +35,7 @@ export interface ReceiveRequest {
   /** Called once `settle` has been applied, which can be long before the wait ends. */
   readonly onSettled?: (settled: readonly Settled[]) => void;
   /**
-   * Called when the wait has timed out, `settle` has been applied and the topic has no available message. Returns how
+   * Called when the wait has timed out, `settle` has been applied and no message can be delivered. Returns how
    * much longer to wait, or `undefined` to end the request.
    */
   readonly renew?: ((settled: readonly Settled[]) => number | undefined) | undefined;

@@ -30,7 +30,7 @@ import {
 /** Maximum number of waiting requests. This matches a port's connection limit. Each request uses about 1 KB of memory. */
 export const WAITERS_MAX = 10_000;
 
-/** Delay before retrying when a quorum has not confirmed the leader yet. */
+/** Delay before retrying when a quorum has not confirmed the leader yet, or the node lacks memory. */
 const RETRY_MS = 20;
 
 /**
@@ -60,6 +60,15 @@ export interface WaitingReceivesOptions {
   readonly newSecret: () => Uint8Array;
   /** Maximum number of pending receive requests across all topics. Defaults to 10,000. */
   readonly waitersMax?: number;
+  /** Limits the memory that deliveries use. Settlements never wait for it. */
+  readonly room?: {
+    /** Whether some deliveries have to wait. */
+    readonly isScarce: boolean;
+    /** Returns how many of `max` messages a command may lease now. */
+    fit(topic: string, max: number): number;
+    /** Reserves memory for a large delivery until the returned function is called. */
+    reserve(topic: string, max: number): (() => void) | undefined;
+  };
 }
 
 /**
@@ -74,6 +83,8 @@ export class WaitingReceives {
   readonly #topics = new WaiterQueues();
   /** The queues that have a waiter whose command or read must be retried. */
   readonly #retrying = new Set<WaiterQueue>();
+  /** The queues whose messages wait for memory, starting with the one that was served longest ago. */
+  readonly #withoutRoom = new Set<WaiterQueue>();
   readonly #endWatch: () => void;
   #count = 0;
   #term: Term | undefined;
@@ -96,6 +107,15 @@ export class WaitingReceives {
     return this.#topics.find(topic)?.waiting ?? 0;
   }
 
+  /** Returns whether a request has outlasted its wait for lack of memory, and has leased nothing. */
+  lacksRoom(request: ReceiveRequest): boolean {
+    const waitList = this.#topics.find(request.topic);
+    if (waitList === undefined || !this.#withoutRoom.has(waitList)) return false;
+    for (const waiter of waitList.overdue)
+      if (waiter.request === request) return waiter.state === 'waiting';
+    return false;
+  }
+
   /** Starts a receive request and returns a function that cancels it. Calls `done` once, possibly synchronously. */
   receive(request: ReceiveRequest, done: (outcome: ReceiveOutcome) => void): () => void {
     const refusal = this.#refusal();
@@ -114,7 +134,9 @@ export class WaitingReceives {
   publishing(topic: string, count: number): void {
     const waitList = this.#topics.find(topic);
     if (waitList === undefined || waitList.waiting === 0) return;
-    const { queue } = this.#options;
+    const { queue, room } = this.#options;
+    // The size of the messages is known once the publish has been applied.
+    if (room?.isScarce === true) return;
     const { settings, paused } = queue.topic(topic) ?? {};
     const leased = queue.stats(topic)?.leased ?? 0;
     if (settings === undefined || paused?.receiving === true || queue.isPurging(topic)) return;
@@ -180,8 +202,8 @@ export class WaitingReceives {
   #renews(waiter: Waiter): boolean {
     const { request, waitList, settled } = waiter;
     if (request.renew === undefined || settled === undefined) return false;
-    if (this.#mayHaveMessages(waitList) || this.#queueRefusal(waitList.topic) !== undefined)
-      return false;
+    if (this.#mayHaveMessages(waitList) && !this.#withoutRoom.has(waitList)) return false;
+    if (this.#queueRefusal(waitList.topic) !== undefined) return false;
     const waitMs = request.renew(settled);
     if (waitMs === undefined) return false;
     waitList.overdue.delete(waiter);
@@ -198,7 +220,8 @@ export class WaitingReceives {
   #settleFirst(waiter: Waiter): void {
     const { waitList } = waiter;
     const mayLease = waitList.waiting === 1 && !this.#options.queue.isPurging(waitList.topic);
-    this.#propose(waiter, mayLease ? waitList.findShare(waiter, this.#unrequested(waitList)) : 0);
+    const share = mayLease ? waitList.findShare(waiter, this.#unrequested(waitList)) : 0;
+    this.#propose(waiter, this.#fit(waitList, share));
   }
 
   /** Serves a new waiter. Skips scanning the queue if all other waiters already have a command in flight. */
@@ -206,7 +229,7 @@ export class WaitingReceives {
     const { waitList } = waiter;
     if (waitList.waiting > 1) return this.#serve(waitList);
     const count = this.#unrequested(waitList);
-    const share = count > 0 ? waitList.findShare(waiter, count) : 0;
+    const share = count > 0 ? this.#fit(waitList, waitList.findShare(waiter, count)) : 0;
     return share > 0 ? this.#propose(waiter, share) : undefined;
   }
 
@@ -214,7 +237,30 @@ export class WaitingReceives {
   #serve(waitList: WaiterQueue): void {
     if (waitList.waiting === 0) return;
     for (const [waiter, share] of waitList.deal(this.#unrequested(waitList))) {
-      this.#propose(waiter, share);
+      const max = this.#fit(waitList, share);
+      if (max === 0) return;
+      this.#propose(waiter, max);
+    }
+  }
+
+  /** Reduces a share to what fits in memory. If nothing does, the queue is served again later. */
+  #fit(waitList: WaiterQueue, share: number): number {
+    const { room } = this.#options;
+    if (room === undefined || share === 0) return share;
+    const max = room.fit(waitList.topic, share);
+    if (max > 0) this.#withoutRoom.delete(waitList);
+    else {
+      this.#withoutRoom.add(waitList);
+      this.#pollSoon(waitList);
+    }
+    return max;
+  }
+
+  /** Makes the next poll start with the queues that wait for memory, so that topics take turns. */
+  #offerRoom(): void {
+    for (const waitList of this.#withoutRoom) {
+      if (waitList.waiting === 0) this.#withoutRoom.delete(waitList);
+      else this.#topics.update(waitList);
     }
   }
 
@@ -225,7 +271,7 @@ export class WaitingReceives {
   }
 
   #propose(waiter: Waiter, wanted: number): void {
-    const { queue, newSecret } = this.#options;
+    const { queue, room, newSecret } = this.#options;
     const { topic, isAhead = false, lane } = waiter.request;
     const { leaseMs = isAhead ? queue.topic(topic)?.settings.leaseMs : undefined } = waiter.request;
     const settle = waiter.settled === undefined ? waiter.request.settle : [];
@@ -243,7 +289,14 @@ export class WaitingReceives {
       ...(queue.hasSecret ? {} : { secret: newSecret() }),
     };
     waiter.waitList.proposed(waiter, max);
-    proposeWhole(this.#options, command, 'shrinks', (end) => this.#ended(waiter, max, end));
+    const release = room?.reserve(topic, max);
+    proposeWhole(this.#options, command, 'shrinks', (end) => {
+      if (release !== undefined) {
+        release();
+        this.#offerRoom();
+      }
+      this.#ended(waiter, max, end);
+    });
   }
 
   /**
@@ -392,6 +445,7 @@ export class WaitingReceives {
       this.#cancelRetry = undefined;
       const waitLists = [...this.#retrying];
       this.#retrying.clear();
+      this.#offerRoom();
       for (const waitList of waitLists) {
         for (const waiter of waitList.all()) this.#tryAgain(waiter);
         this.#topics.update(waitList);
@@ -418,7 +472,7 @@ export class WaitingReceives {
   #maybeEnd(waiter: Waiter): void {
     const { waitList, state, confirmed } = waiter;
     if (state !== 'waiting' || !waitList.overdue.has(waiter) || !confirmed) return;
-    if (this.#mayHaveMessages(waitList) || this.#renews(waiter)) return;
+    if (this.#renews(waiter) || this.#mayHaveMessages(waitList)) return;
     this.#finish(waiter, { kind: 'empty', settled: waiter.settled ?? [] });
   }
 

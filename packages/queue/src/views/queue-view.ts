@@ -104,6 +104,8 @@ export interface QueueView extends ClockOffsets {
    * in-flight limit does not apply to pops.
    */
   poppable(topic: string): boolean;
+  /** Returns the number of a topic's ready messages, and the total size of their bodies. */
+  measureReady?(topic: string): { readonly count: number; readonly bytes: number } | undefined;
   /**
    * Returns whether a purge of ready messages is running, or whether `isCancelling` may concern the topic. The remaining
    * messages are still stored but must not be delivered. Returns false if the topic does not exist.

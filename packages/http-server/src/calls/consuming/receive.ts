@@ -42,7 +42,8 @@ import { newSecret } from '../../node/serving-node.ts';
 import type { LaneRequest } from '../../wire/slow-clients/receive-lanes.ts';
 import { SEND_BUDGET_EXCEEDED } from '../../wire/slow-clients/send-budget.ts';
 import type { Input } from '../../request/handler-types.ts';
-import { afterPurge, commit, propose } from '../../request/proposals.ts';
+import { afterPurge, commit, propose, retrySoon } from '../../request/proposals.ts';
+import { toStoredKey } from '../../request/request-hash.ts';
 import { maxFailuresBody } from '../../json/retry-fields.ts';
 import { HeldReceive } from './held-receive.ts';
 import { settledText } from './settle.ts';
@@ -70,8 +71,7 @@ interface Receive extends ReceiveRequest {
 /** Applies any settlements in the request, then leases messages. */
 export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply {
   const { max = 1, waitMs = RECEIVE_WAIT_MS_DEFAULT, settle = {}, sameKey, ...lease } = input.body;
-  const { queue, workers, sendBudget, leaseRenewer } = call.node;
-  if (!sendBudget.admitsReceives) return SEND_BUDGET_EXCEEDED;
+  const { queue, workers, leaseRenewer } = call.node;
   const { topic } = input;
   const settlements = settlementsOf(call, { topic, body: settle, path: 'settle.' });
   if (settlements instanceof ErrorReply) return settlements;
@@ -115,7 +115,7 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
     if (wantsNoLease(call) && settlements.length === 0 && call.node.leaderChanges.isUpToDateLeader)
       return jsonTextReply(200, '{"settled":[],"messages":[]}');
     workers.opened(call, topic);
-    if (call.idempotencyKey !== undefined) return receiveOnce(call, request);
+    if (call.idempotencyKey !== undefined) return receiveOnce(call, request, input.waitMs);
     return waitForMessages(call, request, Math.max(input.waitMs, GRACE_MS_MIN));
   });
 }
@@ -163,13 +163,14 @@ function settingsText(
 function waitForMessages(call: Call, request: Receive, graceMs: number): undefined {
   const { node } = call;
   const [{ lanes }, { lane }] = [node.leaseRenewer, request];
-  call.setDeadline(request.waitMs + graceMs, NOT_COMMITTED_IN_TIME);
+  const late = (): ErrorReply => explainTimeout(call, request);
+  call.setDeadline(request.waitMs + graceMs, late);
   const held = HeldReceive.open(call, request.topic, request.waitMs);
   if (held !== undefined)
     request.renew = (settled) => {
       if (lane !== undefined && !lanes.keep(lane)) return undefined;
       const waitMs = held.renew(() => settledText(request.tokens, settled, node.queue));
-      if (waitMs !== undefined) call.setDeadline(HOLD.intervalMs + graceMs, NOT_COMMITTED_IN_TIME);
+      if (waitMs !== undefined) call.setDeadline(HOLD.intervalMs + graceMs, late);
       return waitMs;
     };
   const cancelWait = node.receives.receive(request, (outcome) => {
@@ -206,17 +207,27 @@ function waitForMessages(call: Call, request: Receive, graceMs: number): undefin
  * Handles a receive request that has an idempotency key. The request never waits for messages, because the result must
  * be stored under the key immediately, even if the result is empty.
  */
-function receiveOnce(call: Call, request: Receive): MaybeReply {
-  const { queue } = call.node;
+function receiveOnce(call: Call, request: Receive, timeoutMs: number): MaybeReply {
+  const { queue, deliveryRoom } = call.node;
   const { topic, max, settle, leaseMs, sameKey } = request;
   const lease = leaseTerms(queue.version, leaseMs, false);
   const command = { kind: 'receive', topic, max, settle, ...lease, ...keyTerms(sameKey) } as const;
-  const receive = () =>
-    commit(call, command, 'received', (result) => {
+  call.setDeadline(timeoutMs, () =>
+    call.waitReason === SEND_BUDGET_EXCEEDED ? SEND_BUDGET_EXCEEDED : NOT_COMMITTED_IN_TIME,
+  );
+  const receive = (): MaybeReply => {
+    // Every retry must produce the same command, so it cannot lease fewer messages or only settle.
+    if (settle.length === 0 && deliveryRoom.fit(topic, max) < max && !isRepeated(call))
+      return retrySoon(call, receiveAfterPurge, SEND_BUDGET_EXCEEDED);
+    const release = call.isDone ? undefined : deliveryRoom.reserve(topic, max);
+    if (release !== undefined) call.onDone(release);
+    return commit(call, command, 'received', (result) => {
+      release?.();
       // A stored result has no `leased`, and its settlements were already counted.
       if (result.leased !== undefined) request.onSettled?.(result.settled);
       return deliver(call, request, result);
     });
+  };
   const receiveAfterPurge = () => afterPurge(call, () => queue.isPurging(topic), receive);
   if (queue.hasSecret) return receiveAfterPurge();
   // Every retry must produce the same command, so that command cannot contain the random secret for lease tokens.
@@ -226,6 +237,10 @@ function receiveOnce(call: Call, request: Receive): MaybeReply {
     queue.hasSecret || result.ok ? receiveAfterPurge() : commandError(result, first),
   );
 }
+
+/** Returns whether a request has a stored result. Its leases are running, so it must not wait. */
+const isRepeated = (call: Call): boolean =>
+  call.node.queue.request(toStoredKey(call, call.idempotencyKey ?? '')) !== undefined;
 
 /**
  * The result of a receive command. If the result is stored under an idempotency key, the messages are stored with the
@@ -242,6 +257,7 @@ interface Received {
 /** Sends the received messages, and renews their leases until the response reaches the client. */
 function deliver(call: Call, request: Receive, received: Received): undefined {
   const reply = receivedReply(call, request, received);
+  call.deliveredTopic = request.topic;
   call.respond(reply);
   call.node.leaseRenewer.sent(call.request, reply.body.length, {
     topic: request.topic,
@@ -301,6 +317,12 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   const body = text.add(']}').finish();
   const coding = text.hasTrailingBodies ? [headers.contentEncoding, BYTES_CODING] : [];
   return jsonTextReply(200, body, isMinimal ? [...MINIMAL_APPLIED, ...coding] : coding);
+}
+
+/** Returns the error response for a receive request whose deadline has passed. */
+export function explainTimeout({ node }: Call, request: ReceiveRequest): ErrorReply {
+  const hadNoEffect = request.settle.length === 0 && node.receives.lacksRoom(request);
+  return hadNoEffect ? SEND_BUDGET_EXCEEDED : NOT_COMMITTED_IN_TIME;
 }
 
 /** Returns the error response for a failed receive request. */

@@ -6,7 +6,6 @@ import { EventStream, encodeEvent } from '../../wire/event-stream.ts';
 import { JsonText } from '../../json/message-text.ts';
 import { leadershipMoved } from '../../request/leader-errors.ts';
 import { ErrorReply } from '../../replies/reply.ts';
-import { SEND_BUDGET_EXCEEDED } from '../../wire/slow-clients/send-budget.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { withTopic } from '../../request/proposals.ts';
 import { receiveError } from './receive.ts';
@@ -44,7 +43,6 @@ class MessageFeed implements StreamSink {
   open(): MaybeReply {
     const { streams, openCalls } = this.#call.node;
     if (this.#call.isDone) return undefined;
-    if (!this.#call.node.sendBudget.admitsReceives) return SEND_BUDGET_EXCEEDED;
     const stream = streams.open(this.#request, this);
     if (this.#end !== undefined) return this.#reasonOf(this.#end);
     this.#stream = stream;
@@ -69,7 +67,7 @@ class MessageFeed implements StreamSink {
     });
     const text = Buffer.concat(events);
     this.#isBusy = true;
-    this.#events?.write(text, () => this.#sent());
+    this.#events?.write(text, () => this.#sent(), topic);
     this.#call.node.workers.delivered(this.#call, topic, deliveries);
     const ends = endsOf(events, text.length);
     const writtenBytes = this.#events?.writtenBytes ?? 0;

@@ -22,7 +22,8 @@ export class ChangesEncoder {
   constructor(call: Call) {
     this.#call = call;
     // The response to a write cannot be refused, so it stays small while clients leave too much data unread.
-    this.#bytesLeft = call.node.sendBudget.admitsReceives ? RESPONSE_BYTES_MAX : 0;
+    const { bytes, bytesMax } = call.node.sendBudget;
+    this.#bytesLeft = bytes < bytesMax / 2 ? RESPONSE_BYTES_MAX : 0;
   }
 
   /** `flow` is `undefined` if the job has no steps. The client already has the results at the positions in `known`. */
