@@ -12,6 +12,9 @@ import { PATIENCE_MS, until } from './until.ts';
  */
 export const STEADY_LEADER: readonly string[] = ['--election-timeout-ms', '2000'];
 
+/** Most installations are small, so tests must not depend on this machine's memory. A flag overrides the budget. */
+export const SMALL_BUDGET = { RRMQ_MEMORY_BYTES: String(256 * 2 ** 20) };
+
 /** The status that one node reported. */
 export interface SeenStatus {
   readonly index: number;
@@ -96,7 +99,8 @@ export class TestCluster {
 
   /** Starts or restarts a node with exactly these arguments. `release` is the directory of a built checkout. */
   spawnWith(index: number, args: readonly string[], release = THIS_RELEASE): Program {
-    const node = new Program(args, { cwd: this.folder.path, release, env: this.env });
+    const env = { ...(release === THIS_RELEASE && SMALL_BUDGET), ...this.env };
+    const node = new Program(args, { cwd: this.folder.path, release, env });
     this.#nodes[index] = node;
     this.#started.push(node);
     return node;

@@ -5,6 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { until } from '@rrmq/test-support/until';
 
 const SMALL = ['--memory-bytes', '268435456'];
 const describeOnLinux = process.platform === 'linux' ? describe : describe.skip;
@@ -27,6 +28,21 @@ describeOnLinux('a node with a small memory budget', () => {
     expect(await node.logged('listening')).toMatchObject({ memoryBytes: 2 ** 28 });
   });
 
+  it('remembers the fresh results that retention has removed', async () => {
+    await using cluster = await TestCluster.start(1, SMALL);
+    await using client = connect(cluster.urls, { timeoutMs: 60_000 });
+    await client.topics.create('summaries', { retention: { maxMessages: 10 } });
+    const topic = client.topic<number>('summaries');
+    const receipts = await topic.publishMany(Array.from({ length: 400 }, (_, body) => ({ body })));
+    topic.consume(({ body }) => String(body).padEnd(30_000), { concurrency: 20 });
+    await until('all jobs are done', async () => {
+      const { stats } = await client.topics.get('summaries');
+      return stats.acked === receipts.length || undefined;
+    });
+    const results = await Promise.all(receipts.map(({ id }) => topic.waitFor(id)));
+    expect(results.map(Number)).toEqual(receipts.map((_, body) => body));
+  });
+
   it('keeps a burst of the largest bodies, which a node with another budget can read', async () => {
     await using cluster = await TestCluster.start(1, SMALL);
     await using client = connect(cluster.urls, { timeoutMs: 60_000 });
@@ -41,7 +57,7 @@ describeOnLinux('a node with a small memory budget', () => {
     const responses = await Promise.all(Array.from({ length: 6 }, publish));
     expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 201));
     await cluster.node(0).kill();
-    await cluster.spawn(0, [], []).logged('listening');
+    await cluster.spawn(0, [], ['--memory-bytes', '2147483648']).logged('listening');
     for (const _ of responses) {
       const [job] = await client.topic<Uint8Array>('large').receive();
       expect(job && body.equals(job.body)).toBe(true);

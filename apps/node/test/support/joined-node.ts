@@ -1,5 +1,6 @@
 import { freePorts } from '@rrmq/test-support/free-ports';
 import { Program } from '@rrmq/test-support/program';
+import { SMALL_BUDGET } from '@rrmq/test-support/test-cluster';
 import type { TempFolder } from '@rrmq/test-support/temp-folder';
 
 /** A node started without a config file, with a separate data directory. Disposing of it kills the process. */
@@ -24,7 +25,7 @@ export class JoinedNode {
   /** Starts or restarts the node without waiting for it to listen. */
   spawn(flags: readonly string[] = [], env: Readonly<Record<string, string>> = {}): Program {
     const args = ['--data-dir', this.directory, '--log-format', 'json', ...flags];
-    this.#program = new Program(args, { cwd: this.#cwd, env });
+    this.#program = new Program(args, { cwd: this.#cwd, env: { ...SMALL_BUDGET, ...env } });
     return this.#program;
   }
 
