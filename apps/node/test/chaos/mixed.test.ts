@@ -16,7 +16,7 @@ describe('every /v1 feature on the same topics, with kills and restores', () => 
       const report = () =>
         process.stdout.write(`Mixed workload, seed ${SEED}: ${workload.summary}\n`);
       await workload.run(DURATION_MS, report);
-      if (workload.history.signal.aborted) report();
+      report();
 
       const { violations, signal } = workload.history;
       const unexercised = signal.aborted ? [] : workload.unexercised;

@@ -201,7 +201,7 @@ const describe = (body: unknown): string =>
     : brief(body);
 
 /** Recognizes the errors of `fetch` by their text, because they come from outside the test's realm. */
-function isConnectionError(error: unknown): error is Error {
+export function isConnectionError(error: unknown): error is Error {
   return /^(?:TypeError: (?:fetch failed|terminated)|AbortError)/.test(String(error));
 }
 

@@ -114,7 +114,8 @@ export async function publish(
 
 async function publishOne(actor: Actor): Promise<unknown> {
   const topic = actor.topic();
-  const job = newJob(actor, topic);
+  const length = actor.random.chance(0.05) ? actor.random.between(100_000, 1_000_000) : undefined;
+  const job = newJob(actor, topic, length);
   return publish(actor, topic, [job], {
     body: { ...someMessage(actor, job), ...someDedupOptions(actor) },
   });

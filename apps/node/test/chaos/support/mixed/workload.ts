@@ -6,6 +6,7 @@ import { type Action, Actor, Era, TOPICS } from './actor.ts';
 import { Api } from './api.ts';
 import { audit, drain } from './audit.ts';
 import { CONSUMING } from './consuming.ts';
+import { playDocuments } from './documents.ts';
 import { FLOWS } from './flows.ts';
 import { History, brief } from './history.ts';
 import { INSPECTING } from './inspecting.ts';
@@ -67,6 +68,7 @@ interface Backup {
  */
 export class Workload {
   readonly history: History;
+  readonly #seed: number;
   readonly #random: SimRandom;
   readonly #nodes: Nodes;
   readonly #api: Api;
@@ -84,6 +86,7 @@ export class Workload {
 
   constructor(seed: number) {
     this.history = new History(seed);
+    this.#seed = seed;
     this.#random = new SimRandom(seed);
     this.#nodes = new Nodes(this.history);
     this.#api = new Api(this.#nodes, this.history, this.#random.fork());
@@ -97,6 +100,7 @@ export class Workload {
 
   get summary(): string {
     const { kills, outages, transfers, restores, paused, previews, undecided } = this.#counts;
+    const count = (event: string): number => this.#nodes.events.get(event) ?? 0;
     return [
       `${Math.round(this.history.elapsedMs / 1000)} s`,
       `${this.#api.requests} requests`,
@@ -104,6 +108,9 @@ export class Workload {
       `${transfers} leadership transfers`,
       `${restores} restores (${paused} paused)`,
       `${previews} previews (${undecided} undecided)`,
+      `${count('data-checked')} data checks`,
+      `${count('snapshot-installed')} snapshot installs`,
+      `${count('space-reclaimed')} store compactions`,
       `${this.history.violations.length} violations`,
     ].join(', ');
   }
@@ -115,6 +122,7 @@ export class Workload {
         await this.#playEra(this.#counts.eras++);
         onEra();
       }
+      await this.#nodes.stop();
     } catch (error) {
       this.history.fail(
         'the cluster keeps working',
@@ -128,6 +136,7 @@ export class Workload {
   }
 
   async #playEra(number: number): Promise<void> {
+    this.#nodes.budgetChoice = this.#seed + Math.floor(number / ERAS_PER_CLUSTER);
     if (number % ERAS_PER_CLUSTER === 0) await this.#replaceCluster();
     const era = new Era(this.#api, this.history, number % 2 === 1);
     const actor = new Actor(era, this.#random.fork());
@@ -143,6 +152,10 @@ export class Workload {
       await this.#audit(era);
     }
     if (number === 1) await this.#exerciseRemaining(era);
+    if (number % 2 === 0) {
+      await playDocuments(actor, this.#nodes);
+      await this.#audit(era);
+    }
     for (const name of SCHEDULES)
       await this.#api.ensure('deleteSchedule', { params: { name } }, 'unknown-schedule');
     await drain(actor);
