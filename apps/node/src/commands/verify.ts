@@ -47,7 +47,7 @@ async function requireUnlocked(directory: string): Promise<void> {
 function describeNextStep(directory: string, log: DamagedLog): string {
   if (log.unsupported !== undefined) return 'Use the release that wrote this directory.';
   if (log.configuration?.members.length !== 1) return suggestSalvage(directory);
-  return `Rescue the readable data with ${quoteCommand('salvage', directory)}, or restore a backup.`;
+  return `Rescue the readable data with ${quoteCommand('salvage', directory)}. Restore a backup only if that fails.`;
 }
 
 function logLines(report: LogReport): string[] {

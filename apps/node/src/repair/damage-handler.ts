@@ -159,7 +159,7 @@ export class DamageHandler {
   #advise(): string {
     const { node, replacement } = this.#options;
     if (node.status().members.length === 1)
-      return `This is the only copy of the data, and the node may not start again. If a backup still succeeds, restore it into a new data directory. Otherwise stop the node and run "rrmq-node salvage" on its data directory. ${MANUAL}`;
+      return `This is the only copy of the data, and the node may not start again. Stop the publishers and the workers, and try to save a backup. Then stop the node and run "rrmq-node salvage" on its data directory. Restore a backup only if that fails. ${MANUAL}`;
     if (replacement !== undefined && this.#refusal === undefined)
       return "The node will replace its data once the other voters have checked theirs. Check the node's disk, and repeat any backup that has failed.";
     const why = this.#refusal ?? 'it was not started with --peers';

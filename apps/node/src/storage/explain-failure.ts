@@ -131,7 +131,7 @@ export function quoteCommand(name: 'verify' | 'salvage', directory: string): str
 }
 
 export const suggestSalvage = (directory: string): string =>
-  `If this is a single server or the last copy of the data, run ${quoteCommand('salvage', directory)} or restore a backup. In a cluster with a healthy majority, replace this node instead.`;
+  `If this is a single server or the last copy of the data, run ${quoteCommand('salvage', directory)}, and restore a backup only if that fails. In a cluster with a healthy majority, replace this node instead.`;
 
 const describeDamageHint = (directory: string): string =>
   `Inspect the data with ${quoteCommand('verify', directory)}. ${suggestSalvage(directory)}`;

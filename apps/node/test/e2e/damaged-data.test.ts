@@ -55,6 +55,7 @@ describe('a damaged single server', () => {
       RRMQ_TOKEN: site.token,
     });
     expect(saved.stderr).toMatch(/store of node 1 is damaged.*rrmq-node\s+salvage/s);
+    expect(saved.stderr).toMatch(/publishers.*backup.*salvage.*Restore/s);
     expect(saved.code).not.toBe(0);
     expect(readFileSync(file, 'utf8')).toBe('earlier');
     expect(await read(`${url}/v1/problems`)).toContain('"data-damaged"');
