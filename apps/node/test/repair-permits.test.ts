@@ -3,7 +3,9 @@ import { StoreDamaged, VersionUnsupported } from '@rrmq/queue';
 import { RecordUnsupported } from '@rrmq/queue/internal';
 import { type Configuration, LogCorrupt, membersOf, nodeId, term } from '@rrmq/raft';
 import { findDamagedPart } from '../src/repair/damage.ts';
-import { type CheckState, RepairPermits } from '../src/repair/repair-permits.ts';
+import { waitForPermit } from '../src/repair/permit-wait.ts';
+import { type CheckState, type Permit, RepairPermits, refused, refusedForNow } from '../src/repair/repair-permits.ts';
+import { NO_LEADER } from '../src/repair/repair-requests.ts';
 
 const addressOf = (id: number) => ({ ip: '127.0.0.1', port: id, internalPort: id });
 
@@ -16,6 +18,7 @@ function leaderOf(size: number) {
     version: 22,
     started: ids,
     down: 0,
+    silent: 0,
     lagging: 0,
     damaged: [] as number[],
     checks: {} as Record<number, CheckState>,
@@ -47,6 +50,7 @@ function leaderOf(size: number) {
     }),
     async askVoter({ id }, round) {
       if (facts.damaged.includes(id)) return 'failed';
+      if (id === facts.silent) return 'silent';
       if (round === undefined) return 'idle';
       rounds.add(round);
       return facts.checks[id] ?? 'passed';
@@ -55,7 +59,7 @@ function leaderOf(size: number) {
   });
   const ask = async (id: number) =>
     (await permits.decide({ address: addressOf(id), version: 22 })).kind;
-  return { facts, rounds, ask };
+  return { facts, rounds, permits, ask };
 }
 
 describe('the request of the last voter to give up its data', () => {
@@ -86,6 +90,21 @@ describe('the request of the last voter to give up its data', () => {
     expect(await leader.ask(size)).toBe(kind);
   });
 
+  it.each<[string, boolean, number, Partial<ReturnType<typeof leaderOf>['facts']>]>([
+    ['a voter is silent', false, 3, { silent: 2 }],
+    ['a voter lags', false, 3, { lagging: 2 }],
+    ['a damaged leader can hand over', false, 5, { damaged: [1] }],
+    ['a silent voter could complete the majority', false, 5, { damaged: [3], silent: 2 }],
+    ['a majority is damaged', true, 3, { damaged: [2] }],
+    ['there are two voters', true, 2, {}],
+    ['its release is too old', true, 3, { version: 23 }],
+  ])('is refused if %s, and needs an operator: %s', async (_, needsOperator, size, facts) => {
+    const leader = leaderOf(size);
+    Object.assign(leader.facts, facts);
+    const permit = await leader.permits.decide({ address: addressOf(size), version: 22 });
+    expect(permit).toMatchObject({ kind: 'refused', needsOperator });
+  });
+
   it('is allowed for one node at a time, each after new checks', async () => {
     const { facts, rounds, ask } = leaderOf(5);
     facts.damaged = [4, 5];
@@ -94,6 +113,31 @@ describe('the request of the last voter to give up its data', () => {
     expect([await ask(4), await ask(5), rounds.size]).toEqual(['allowed', 'pending', 2]);
     facts.term += 1;
     expect([await ask(4), rounds.size]).toEqual(['allowed', 3]);
+  });
+});
+
+describe('a node that cannot start, and would be allowed after an hour', () => {
+  const [lasting, passing] = [refused('lasting'), refusedForNow('passing')];
+
+  it.each<[string, Permit, Permit, Permit | undefined]>([
+    ['outwaits a missing leader', NO_LEADER, NO_LEADER, undefined],
+    ['outwaits a lagging voter', passing, passing, undefined],
+    ['keeps waiting if a leader withdraws a lasting obstacle', lasting, passing, undefined],
+    ['gives up at a lasting obstacle', NO_LEADER, lasting, lasting],
+    ['gives up although the other damaged nodes have exited', lasting, NO_LEADER, lasting],
+  ])('%s', async (_, first, later, outcome) => {
+    let nowMs = 0;
+    const refusal = await waitForPermit({
+      patienceMs: Infinity,
+      async ask() {
+        if (nowMs > 3_600_000) return { kind: 'allowed' };
+        return nowMs < 10_000 ? first : later;
+      },
+      onWaiting: () => undefined,
+      nowMs: () => nowMs,
+      sleep: async (ms) => void (nowMs += ms),
+    });
+    expect(refusal).toBe(outcome);
   });
 });
 

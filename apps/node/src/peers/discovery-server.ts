@@ -22,6 +22,8 @@ export const waitingSchema = z.object({
 /** Serves health probes and peer discovery on the client port until the node belongs to a cluster. */
 export class DiscoveryServer {
   why = 'looking for peers';
+  /** Whether the node is waiting to replace damaged data. */
+  isDamaged = false;
   proposal: readonly NodeAddress[] | undefined;
   ownIps: readonly string[] = [];
   /** Whether a member was ready at the last check, or `undefined` before the first check. */
@@ -75,6 +77,9 @@ export class DiscoveryServer {
     const [path, query] = url.split('?');
     if (path === WAITING_PATH)
       return [200, { address, proposal: this.proposal, ownIps: this.ownIps }];
+    // These responses tell the senders in `repair-requests.ts` that this node is not merely booting.
+    if (path === '/repair/permit') return [200, { waiting: address }];
+    if (path === '/repair/check' && this.isDamaged) return [200, { state: 'failed' }];
     if (path === '/livez' || path === '/health') return [200, { live: true }];
     // A supervisor that starts nodes in order must start the next one, because this node is waiting for it.
     const isOrdered = path === '/readyz' && new URLSearchParams(query).get('for') === 'ordered';

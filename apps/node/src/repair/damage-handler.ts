@@ -75,8 +75,11 @@ export class DamageHandler {
   /** Responds to a request from `repair-requests.ts`. */
   async respond(step: 'permit' | 'check', query: URLSearchParams): Promise<object> {
     if (step === 'check') return { state: this.#checkFor(query.get('round') ?? undefined) };
-    const { role, leader } = this.#options.node.status();
-    if (role !== 'leader') return { leader: leader?.address };
+    const { role, leader, configuration } = this.#options.node.status();
+    if (role !== 'leader') {
+      const voters = configuration.members.filter(({ id }) => configuration.voters.includes(id));
+      return { leader: leader?.address, voters: voters.map(({ address }) => address) };
+    }
     const { parsePermitRequest } = await import('./repair-requests.ts');
     return this.#permits.decide(parsePermitRequest(query));
   }

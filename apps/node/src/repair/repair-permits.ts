@@ -18,11 +18,22 @@ const LAG_MS_MAX = 5_000;
 
 export type Permit =
   | { readonly kind: 'allowed' }
-  /** `pending` is expected to end by itself. */
-  | { readonly kind: 'pending' | 'refused'; readonly why: string };
+  /** The leader is working toward an agreement. */
+  | { readonly kind: 'pending'; readonly why: string }
+  | Refusal;
 
-/** A voter's progress in one round. `idle` means that it knows of no damage, and has not begun. */
-export type CheckState = 'idle' | 'running' | 'passed' | 'failed';
+export interface Refusal {
+  readonly kind: 'refused';
+  readonly why: string;
+  /** Whether the obstacle is known not to pass by itself. */
+  readonly needsOperator: boolean;
+}
+
+/**
+ * A voter's progress in one round. `idle` means that it knows of no damage, and has not begun.
+ * `silent` means that it has not responded.
+ */
+export type CheckState = 'idle' | 'running' | 'passed' | 'failed' | 'silent';
 
 export interface PermitRequest {
   readonly address: NodeAddress;
@@ -49,10 +60,11 @@ interface Round {
   askedAtMs: number;
 }
 
-const refused = (why: string): Permit => ({ kind: 'refused', why });
+export const refused = (why: string): Refusal => ({ kind: 'refused', why, needsOperator: true });
+export const refusedForNow = (why: string): Refusal => ({ ...refused(why), needsOperator: false });
 const pending = (why: string): Permit => ({ kind: 'pending', why });
 
-const NO_MAJORITY = refused('the other voters are not a majority that is caught up and intact');
+export const NO_MAJORITY = 'the other voters are not a majority that is caught up and intact';
 
 export class RepairPermits {
   readonly #options: RepairPermitsOptions;
@@ -80,13 +92,15 @@ export class RepairPermits {
   async #decideFor(member: NodeId): Promise<Permit> {
     // A full check is expensive, so first rule out the voters that already know of damage.
     const known = await this.#askVoters(member);
-    if (!this.#isMajority(known, ['idle'])) return NO_MAJORITY;
+    const mayPass = (voter: NodeId): boolean => voter !== member && known.get(voter) !== 'failed';
+    if (!isQuorum(this.#options.status().configuration, mayPass)) return refused(NO_MAJORITY);
+    if (!this.#isMajority(known, ['idle'])) return refusedForNow(NO_MAJORITY);
     const earlier = this.#findObstacle(member);
     if (earlier !== undefined) return earlier;
     const round = this.#enterRound(member);
     if (round.member !== member) return pending(`node ${round.member} is replaced first`);
     const states = await this.#askVoters(member, round.id);
-    if (!this.#isMajority(states, ['running', 'passed'])) return NO_MAJORITY;
+    if (!this.#isMajority(states, ['running', 'passed'])) return refusedForNow(NO_MAJORITY);
     const isCurrent = this.#round === round && round.term === this.#options.status().term;
     if (!isCurrent || !this.#isMajority(states, ['passed']))
       return pending('the other voters are checking their data');
@@ -114,7 +128,7 @@ export class RepairPermits {
     if (other === undefined) return undefined;
     const isLive = this.#options.gauges().peers.some(({ id, live }) => id === other.id && live);
     const why = `the replacement of node ${other.replaces} has not finished`;
-    return isLive ? pending(why) : refused(why);
+    return isLive ? pending(why) : refusedForNow(why);
   }
 
   async #askVoters(except: NodeId, round?: string): Promise<Map<NodeId, CheckState>> {

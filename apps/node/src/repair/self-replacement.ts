@@ -16,7 +16,8 @@ import { namesIn, readJsonFile } from '../storage/data-directory.ts';
 import { explainFailure } from '../storage/explain-failure.ts';
 import type { Replacement } from './damage-handler.ts';
 import { findDamagedPart } from './damage.ts';
-import type { Permit } from './repair-permits.ts';
+import { STARTUP_PATIENCE_MS, waitForPermit } from './permit-wait.ts';
+import { type Permit, type Refusal, refused, refusedForNow } from './repair-permits.ts';
 import { askLeader } from './repair-requests.ts';
 
 const RECORD_FILE = 'repairs.json';
@@ -43,13 +44,8 @@ const REPEATS = { max: 3, withinDays: 30 } as const;
  */
 const CRASH_CHECK_MS = 100;
 
-/** How long a node that cannot start outwaits refusals. Its peers may still be starting. */
-const STARTUP_PATIENCE_MS = 20_000;
-
 /** A node that may still be able to serve waits only this much longer than an election. */
 const RESTART_PATIENCE_MS = 3_000;
-
-const POLL_MS = 250;
 
 const RESTART_HINT =
   'Restart the node with the same options. If the other voters are intact, the node will move its old data aside and copy theirs.';
@@ -60,15 +56,20 @@ interface SelfReplacementOptions extends DiscoveryOptions {
 }
 
 export class SelfReplacement implements Replacement {
-  suspectsDamage = false;
   readonly #options: SelfReplacementOptions;
   readonly #file: string;
   #record: RepairRecord;
+  /** Why this run has had to keep damaged data. */
+  #refusal: Refusal | undefined;
 
   constructor(options: SelfReplacementOptions) {
     this.#options = options;
     this.#file = join(options.directory, RECORD_FILE);
     this.#record = readJsonFile(this.#file, recordSchema) ?? NEW_RECORD;
+  }
+
+  get suspectsDamage(): boolean {
+    return this.#refusal !== undefined;
   }
 
   /** Marks the data for replacement if it is damaged and the leader agrees. Call it before opening. */
@@ -94,7 +95,7 @@ export class SelfReplacement implements Replacement {
   }
 
   recordPass(): void {
-    this.suspectsDamage = false;
+    this.#refusal = undefined;
     if (this.#record.uncheckedRuns > 1) this.#save({ uncheckedRuns: 1 });
   }
 
@@ -106,8 +107,10 @@ export class SelfReplacement implements Replacement {
   async handleFailedStart(error: unknown): Promise<void> {
     if (findDamagedPart(error) === undefined) return;
     this.#logDamage(error);
+    // After a disk error, the supervisor restarts the node, and the next run may be able to read.
+    const isCorrupt = explainFailure(error, this.#options).exitCode === ExitCode.corruptLog;
     try {
-      await this.#awaitPermit(STARTUP_PATIENCE_MS);
+      await this.#awaitPermit(isCorrupt ? Infinity : STARTUP_PATIENCE_MS);
     } catch {
       // A join that has failed can still hold the node's port. The next run then asks instead.
     }
@@ -118,8 +121,8 @@ export class SelfReplacement implements Replacement {
     if (findDamagedPart(error) === undefined) return error;
     const { message, exitCode } = explainFailure(error, this.#options);
     const isSaved = this.#save({ isDamaged: true });
-    // Supervisors do not restart a node after `corruptLog`, which is right once it was refused.
-    if (!isSaved || this.suspectsDamage || exitCode !== ExitCode.corruptLog) return error;
+    // Supervisors do not restart a node after `corruptLog`, which is right if it needs an operator.
+    if (!isSaved || this.#refusal?.needsOperator || exitCode !== ExitCode.corruptLog) return error;
     return new NodeFailure(message, ExitCode.notJoined, RESTART_HINT, error);
   }
 
@@ -135,18 +138,22 @@ export class SelfReplacement implements Replacement {
   }
 
   async #ask(peers: PeerTarget[], address: NodeAddress, secrets: Secrets): Promise<Permit> {
-    const why = await this.#findObstacle();
-    if (why !== undefined) return { kind: 'refused', why };
-    return askLeader(peers, { address, version: VERSION_MAX }, secrets);
+    const request = { address, version: VERSION_MAX };
+    const { expect } = this.#options.settings;
+    return (await this.#findObstacle()) ?? askLeader(peers, request, secrets, expect);
   }
 
-  async #findObstacle(): Promise<string | undefined> {
+  async #findObstacle(): Promise<Refusal | undefined> {
     const { directory, settings } = this.#options;
     if (this.#recentReplacements().length >= REPEATS.max)
-      return `it has already done so ${REPEATS.max} times in ${REPEATS.withinDays} days, which points to failing hardware`;
-    const freeBytes = await new NodeDisk().freeBytes(directory).catch(() => 0);
-    const hasRoom = freeBytes >= measureMemberFiles(directory) + settings.reserveBytes;
-    return hasRoom ? undefined : 'its disk has no room for a new copy beside the old files';
+      return refused(`it has already done so ${REPEATS.max} times in ${REPEATS.withinDays} days, which points to failing hardware`);
+    try {
+      const freeBytes = await new NodeDisk().freeBytes(directory);
+      if (freeBytes >= measureMemberFiles(directory) + settings.reserveBytes) return undefined;
+      return refused('its disk has no room for a new copy beside the old files');
+    } catch (error) {
+      return refusedForNow(`it cannot measure its disk space (${String(error)})`);
+    }
   }
 
   #recentReplacements(): number[] {
@@ -156,33 +163,31 @@ export class SelfReplacement implements Replacement {
 
   /** Resolves to whether the leader allows the replacement. */
   async #awaitPermit(patienceMs: number): Promise<boolean> {
-    const why = (await this.#findObstacle()) ?? (await this.#pollLeader(patienceMs));
-    this.suspectsDamage = why !== undefined;
-    if (why === undefined) return true;
-    const text = `The node cannot replace its damaged data by itself, because ${why}.`;
+    this.#refusal = (await this.#findObstacle()) ?? (await this.#pollLeader(patienceMs));
+    if (this.#refusal === undefined) return true;
+    const text = `The node cannot replace its damaged data by itself, because ${this.#refusal.why}.`;
     this.#options.logger.warn({ event: 'repair-status' }, text);
     return false;
   }
 
-  /** Asks until the leader agrees, or resolves to its reason after `patienceMs` of refusals. */
-  async #pollLeader(patienceMs: number): Promise<string | undefined> {
+  /** Asks until the leader agrees, or resolves to the refusal that has ended the wait. */
+  async #pollLeader(patienceMs: number): Promise<Refusal | undefined> {
     const { secrets, logger, onWaiting } = this.#options;
     const { server, address } = await serveProbes(this.#options);
+    server.isDamaged = true;
     try {
-      for (let refusedMs = 0; ;) {
-        const askedAtMs = performance.now();
-        const permit = await this.#ask(await probeTargets(this.#options), address, secrets);
-        if (permit.kind === 'allowed') return undefined;
-        if (permit.kind === 'refused' && refusedMs >= patienceMs) return permit.why;
-        if (server.why !== permit.why) {
-          const status = `Waiting to replace the damaged data: ${permit.why}`;
+      return await waitForPermit({
+        patienceMs,
+        ask: async () => this.#ask(await probeTargets(this.#options), address, secrets),
+        onWaiting(why) {
+          const status = `Waiting to replace the damaged data: ${why}`;
           logger.info({ event: 'waiting' }, status);
           onWaiting(status);
-        }
-        server.why = permit.why;
-        await setTimeout(POLL_MS);
-        if (permit.kind === 'refused') refusedMs += performance.now() - askedAtMs;
-      }
+          server.why = why;
+        },
+        nowMs: () => performance.now(),
+        sleep: setTimeout,
+      });
     } finally {
       await server.close();
     }

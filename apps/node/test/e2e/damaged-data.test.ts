@@ -118,6 +118,32 @@ describe('a damaged cluster', () => {
     expect([site.exits, findReplaced(site)]).toEqual([[ExitCode.notJoined], [2]]);
   });
 
+  it('tells peers that are down from peers that are damaged', async () => {
+    await using site = await startSupervised(3);
+    await fill(site);
+    await Promise.all([0, 1, 2].map((index) => site.stop(index)));
+    const undo = [0, 1, 2].map((index) => damage(site.directory(index), 'log'));
+    const waitsBecause = (why: string) =>
+      until(why, () => site.cluster.node(2).log.find(({ msg }) => msg.includes(why)));
+    site.start(2);
+    await waitsBecause('no leader is responding');
+    site.start(0);
+    site.start(1);
+    await waitsBecause('not a majority');
+
+    await Promise.all([0, 2].map((index) => site.stop(index)));
+    undo[0]?.();
+    site.start(0);
+    site.start(2);
+    await waitsBecause('not a majority');
+
+    await site.stop(1);
+    undo[1]?.();
+    site.start(1);
+    await site.hasMembers(2, [1, 2, 4]);
+    expect([site.exits, findReplaced(site)]).toEqual([[ExitCode.notJoined], [2]]);
+  });
+
   it('keeps a leader whose log is damaged until a lost node is back, and limits repeats', async () => {
     await using site = await startSupervised(3, '--election-timeout-ms', '1000');
     await fill(site);
