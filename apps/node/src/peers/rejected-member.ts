@@ -20,7 +20,7 @@ const HOLDS_WRITES =
   'It holds the only copy of any writes that the second cluster accepted. See "A second cluster" in docs/operate/troubleshooting.md.';
 
 export const isMarkedRejected = (directory: string): boolean =>
-  existsSync(join(directory, REJECTED_MARKER_FILE));
+  namesIn(directory).includes(REJECTED_MARKER_FILE);
 
 export const markRejected = (
   directory: string,

@@ -21,7 +21,7 @@ type OlderCluster = z.infer<typeof olderClusterSchema>;
 
 const markerSchema = z.object({ older: olderClusterSchema });
 
-/** Returns the cluster that superseded the data in the directory, or `undefined` if there is no readable marker. */
+/** Returns the cluster that superseded the data in the directory, or `undefined` if there is no valid marker. */
 export const readSuperseded = (directory: string): OlderCluster | undefined =>
   readJsonFile(join(directory, SUPERSEDED_FILE), markerSchema)?.older;
 

@@ -16,7 +16,7 @@ const MANUAL = 'See docs/operate/damaged-data.md.';
 
 /** Lets a running node replace itself. Only a node that was started with `--peers` has one. */
 export interface Replacement {
-  /** Whether the previous run found damage, but the node had to keep its data. */
+  /** Whether an earlier run found damage or failed to read, but the node has kept its data. */
   readonly suspectsDamage: boolean;
   ask(leader: NodeAddress, own: NodeAddress, secrets: Secrets): Promise<Permit>;
   /** Ends the process, so that the next run replaces the data. */
@@ -43,10 +43,12 @@ export class DamageHandler {
   readonly #permits: RepairPermits;
   /** This node's check for the leader's latest round. */
   #check: { readonly round: string; state: CheckState } | undefined;
+  /** Whether a repeated check has found the reported damage too. */
+  #isConfirmed = false;
   #refusal: string | undefined;
   #loggedAdvice: string | undefined;
-  #refusals = 0;
-  #askAtMs = 0;
+  #retries = 0;
+  #retryAtMs = 0;
 
   constructor(options: DamageHandlerOptions) {
     const { node } = options;
@@ -108,11 +110,11 @@ export class DamageHandler {
   }
 
   async #run(): Promise<void> {
-    const { checker, replacement, logger } = this.#options;
+    const { checker, logger } = this.#options;
     while (await checker.sleep(POLL_MS)) {
       try {
         if (checker.damaged !== undefined) await this.#handleDamage();
-        else if (checker.checkedAtMs !== undefined) replacement?.recordPass();
+        else this.#handleIntact();
       } catch (error) {
         // The majority may need this node, so a failed repair must not stop it.
         logger.warn({ event: 'repair-failed', err: error }, 'A step of the repair failed');
@@ -121,13 +123,29 @@ export class DamageHandler {
     }
   }
 
+  #handleIntact(): void {
+    const { checker, replacement } = this.#options;
+    this.#isConfirmed = false;
+    if (checker.checkedAtMs !== undefined) replacement?.recordPass();
+  }
+
   async #handleDamage(): Promise<void> {
     const { node, replacement, logger } = this.#options;
     if (node.status().role === 'leader') await this.#handOver();
+    if (!this.#isConfirmed && !(await this.#confirm())) return;
     if (replacement !== undefined) await this.#tryReplacing(replacement);
     const advice = this.#advise();
     if (advice !== this.#loggedAdvice) logger.warn({ event: 'repair-status' }, advice);
     this.#loggedAdvice = advice;
+  }
+
+  /** Repeats the check, because a disk error can pass. Resolves to whether the damage remains. */
+  async #confirm(): Promise<boolean> {
+    const { node, checker } = this.#options;
+    if (performance.now() < this.#retryAtMs) return false;
+    this.#isConfirmed = await checker.confirmDamage(node);
+    if (!this.#isConfirmed) this.#backOff();
+    return this.#isConfirmed;
   }
 
   /** Transfers leadership to a voter that reports no damage, so that it cannot come back. */
@@ -150,13 +168,18 @@ export class DamageHandler {
   async #tryReplacing(replacement: Replacement): Promise<void> {
     const { node, address, checker, secrets } = this.#options;
     const { leader } = node.status();
-    if (leader === undefined || performance.now() < this.#askAtMs) return;
+    if (leader === undefined || performance.now() < this.#retryAtMs) return;
     const permit = await replacement.ask(leader.address, address, secrets());
-    if (permit.kind === 'allowed' && !checker.signal.aborted) replacement.restart();
     this.#refusal = permit.kind === 'refused' ? permit.why : undefined;
-    if (permit.kind !== 'refused') return;
-    this.#refusals += 1;
-    this.#askAtMs = performance.now() + Math.min(this.#refusals * POLL_MS, RETRY_MS_MAX);
+    if (permit.kind === 'refused') this.#backOff();
+    // The permission can come long after the finding.
+    if (permit.kind === 'allowed' && (await this.#confirm()) && !checker.signal.aborted)
+      replacement.restart();
+  }
+
+  #backOff(): void {
+    this.#retries += 1;
+    this.#retryAtMs = performance.now() + Math.min(this.#retries * POLL_MS, RETRY_MS_MAX);
   }
 
   #advise(): string {

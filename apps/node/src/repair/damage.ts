@@ -16,6 +16,11 @@ export function findDamagedPart(error: unknown): 'log' | 'store' | undefined {
   const code = systemErrorCode(error);
   if (code === undefined) return undefined;
   const { path = '', syscall } = error as NodeJS.ErrnoException;
+  if (code === 'EIO' && /state-\d+\.mdb$/.test(path)) return 'store';
   const isMissing = code === 'ENOENT' && /\d{12}\.log$/.test(path);
   return isMissing || (code === 'EIO' && syscall === 'read') ? 'log' : undefined;
 }
+
+/** Returns whether the disk has reported an error, which may pass, instead of returning wrong data. */
+export const isIoError = (error: unknown): boolean =>
+  systemErrorCode(error instanceof ApplyFailed ? error.cause : error) === 'EIO';

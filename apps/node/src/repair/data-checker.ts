@@ -20,6 +20,9 @@ const RECHECK_MS = 3_600_000;
 /** Listing the directory is cheap, and a cleanup script can reach every node within minutes. */
 const LISTING_MS = 10_000;
 
+/** Gives a disk error time to pass before a check is repeated. */
+const REPEAT_AFTER_MS = 1_000;
+
 /** A tenth of the timeout of a snapshot transfer. */
 const CHUNK_DUE_MS = 1_000;
 
@@ -120,11 +123,19 @@ export class DataChecker implements SnapshotChecks {
     return true;
   }
 
+  /** Repeats the check, and resolves to whether it has found damage. A pass ends the report. */
+  async confirmDamage(node: CheckedNode): Promise<boolean> {
+    if (!(await this.sleep(REPEAT_AFTER_MS))) return false;
+    const findings = this.#findings;
+    await this.checkFully(node);
+    return findings !== this.#findings;
+  }
+
   async #run(node: CheckedNode): Promise<void> {
     const { intervalMs } = this.#options;
     while (await this.sleep(Math.min(intervalMs, LISTING_MS))) {
       if (performance.now() < this.#dueAtMs) {
-        await this.#attempt(async () => this.#requireFiles(node));
+        await this.#attempt(async () => this.#requireFiles(node), async () => this.#handleSuspicion(node));
         continue;
       }
       const hasPassed = await (this.damaged ? this.checkFully(node) : this.#checkSlowly(node));
@@ -135,10 +146,15 @@ export class DataChecker implements SnapshotChecks {
 
   async #checkSlowly(node: CheckedNode): Promise<boolean> {
     const pause = createPause(SHARES.background, this.signal);
-    const hasPassed = await this.#attempt(async () => this.#checkFiles(node, pause));
+    const hasPassed = await this.#attempt(async () => this.#checkFiles(node, pause), async () => this.#handleSuspicion(node));
     if (!hasPassed || this.damaged !== undefined) return false;
     this.#recordPass();
     return true;
+  }
+
+  /** Reports a finding of the background checks only if it repeats. */
+  async #handleSuspicion(node: CheckedNode): Promise<void> {
+    if (this.damaged === undefined) await this.confirmDamage(node);
   }
 
   async #requireFiles(node: CheckedNode): Promise<void> {
@@ -157,16 +173,18 @@ export class DataChecker implements SnapshotChecks {
     this.#options.logger.info({ event: 'data-checked' }, 'The log and the store are intact');
   }
 
-  /** Resolves to whether `check` succeeds. No error stops the node. */
-  async #attempt(check: () => Promise<void>): Promise<boolean> {
+  /** Resolves to whether `check` succeeds. No error stops the node. `onFinding` replaces the report. */
+  async #attempt(check: () => Promise<void>, onFinding?: () => Promise<void>): Promise<boolean> {
     try {
       await check();
       return true;
     } catch (error) {
       if (this.signal.aborted) return false;
       const text = `Could not check the data, and will try again: ${String(error)}`;
-      if (findDamagedPart(error) !== undefined) this.onDamage(error as Error);
-      else if (!this.damaged) this.#options.logger.warn({ event: 'data-check-failed' }, text);
+      const isFinding = findDamagedPart(error) !== undefined;
+      if (isFinding && onFinding === undefined) this.onDamage(error as Error);
+      if (!this.damaged) this.#options.logger.warn({ event: 'data-check-failed' }, text);
+      if (isFinding) await onFinding?.();
       return false;
     }
   }

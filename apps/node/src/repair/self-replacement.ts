@@ -12,10 +12,10 @@ import type { PeerTarget } from '../peers/peer-query.ts';
 import { markRejected, measureMemberFiles } from '../peers/rejected-member.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import type { Secrets } from '../settings/secrets.ts';
-import { namesIn, readJsonFile } from '../storage/data-directory.ts';
+import { ifReadable, namesIn, readJsonFile } from '../storage/data-directory.ts';
 import { explainFailure } from '../storage/explain-failure.ts';
 import type { Replacement } from './damage-handler.ts';
-import { findDamagedPart } from './damage.ts';
+import { findDamagedPart, isIoError } from './damage.ts';
 import { STARTUP_PATIENCE_MS, waitForPermit } from './permit-wait.ts';
 import { type Permit, type Refusal, refused, refusedForNow } from './repair-permits.ts';
 import { askLeader } from './repair-requests.ts';
@@ -25,6 +25,8 @@ const RECORD_FILE = 'repairs.json';
 const recordSchema = z.object({
   /** Whether the previous run ended because of damage. */
   isDamaged: z.boolean(),
+  /** Whether a failed read has ended a run since the last complete check. */
+  hasFailedRead: z.boolean().default(false),
   /** Number of runs since the last graceful stop or the last complete check. */
   uncheckedRuns: z.int(),
   /** When the node gave up its data, in Unix milliseconds. */
@@ -33,7 +35,7 @@ const recordSchema = z.object({
 
 type RepairRecord = z.infer<typeof recordSchema>;
 
-const NEW_RECORD: RepairRecord = { isDamaged: false, uncheckedRuns: 0, replacedAtMs: [] };
+const NEW_RECORD: RepairRecord = { isDamaged: false, hasFailedRead: false, uncheckedRuns: 0, replacedAtMs: [] };
 
 /** Damage that keeps returning means failing hardware, which another copy does not fix. */
 const REPEATS = { max: 3, withinDays: 30 } as const;
@@ -65,11 +67,11 @@ export class SelfReplacement implements Replacement {
   constructor(options: SelfReplacementOptions) {
     this.#options = options;
     this.#file = join(options.directory, RECORD_FILE);
-    this.#record = readJsonFile(this.#file, recordSchema) ?? NEW_RECORD;
+    this.#record = ifReadable(() => readJsonFile(this.#file, recordSchema)) ?? NEW_RECORD;
   }
 
   get suspectsDamage(): boolean {
-    return this.#refusal !== undefined;
+    return this.#refusal !== undefined || this.#record.hasFailedRead;
   }
 
   /** Marks the data for replacement if it is damaged and the leader agrees. Call it before opening. */
@@ -96,7 +98,8 @@ export class SelfReplacement implements Replacement {
 
   recordPass(): void {
     this.#refusal = undefined;
-    if (this.#record.uncheckedRuns > 1) this.#save({ uncheckedRuns: 1 });
+    const { uncheckedRuns, hasFailedRead } = this.#record;
+    if (uncheckedRuns > 1 || hasFailedRead) this.#save({ uncheckedRuns: 1, hasFailedRead: false });
   }
 
   recordStop(): void {
@@ -105,7 +108,7 @@ export class SelfReplacement implements Replacement {
 
   /** Asks the leader about damage that has kept the node from starting. Call `explain` next. */
   async handleFailedStart(error: unknown): Promise<void> {
-    if (findDamagedPart(error) === undefined) return;
+    if (!this.#provesDamage(error)) return;
     this.#logDamage(error);
     // After a disk error, the supervisor restarts the node, and the next run may be able to read.
     const isCorrupt = explainFailure(error, this.#options).exitCode === ExitCode.corruptLog;
@@ -119,6 +122,10 @@ export class SelfReplacement implements Replacement {
   /** Records fatal damage, and returns the error to exit with. */
   explain(error: unknown): unknown {
     if (findDamagedPart(error) === undefined) return error;
+    if (!this.#provesDamage(error)) {
+      this.#save({ hasFailedRead: true });
+      return error;
+    }
     const { message, exitCode } = explainFailure(error, this.#options);
     const isSaved = this.#save({ isDamaged: true });
     // Supervisors do not restart a node after `corruptLog`, which is right if it needs an operator.
@@ -206,10 +213,16 @@ export class SelfReplacement implements Replacement {
       this.#save({ uncheckedRuns: 0 });
       return false;
     } catch (error) {
-      if (findDamagedPart(error) === undefined) return false;
+      if (!this.#provesDamage(error)) return false;
       this.#logDamage(error);
       return true;
     }
+  }
+
+  /** Returns whether an error is damage. An I/O error counts only if it outlasts a restart. */
+  #provesDamage(error: unknown): boolean {
+    if (findDamagedPart(error) === undefined) return false;
+    return !isIoError(error) || this.#record.hasFailedRead;
   }
 
   #logDamage(error: unknown): void {

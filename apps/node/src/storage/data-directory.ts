@@ -6,6 +6,7 @@ import { hideFromGit } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import type * as z from 'zod';
 import { warnOperator } from '../process/logger.ts';
+import { systemErrorCode } from '../process/node-failure.ts';
 
 /** The JSON files that a node may write. */
 const RECORDS = [
@@ -43,12 +44,27 @@ export async function writeJsonAtomically(file: string, value: object): Promise<
   await new NodeDisk().syncParents(file);
 }
 
-/** Reads and validates a JSON file. Returns `undefined` if the file is missing or invalid. */
+/** Returns whether an error proves that a path does not exist. Any other error leaves that open. */
+export const isMissing = (error: unknown): boolean =>
+  ['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '');
+
+/** Runs a read that the caller can do without. Returns `undefined` after a system error. */
+export function ifReadable<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (systemErrorCode(error) === undefined) throw error;
+    return undefined;
+  }
+}
+
+/** Reads a JSON file. Returns `undefined` if it is missing or invalid, and throws if it is unreadable. */
 export function readJsonFile<Value>(file: string, schema: z.ZodType<Value>): Value | undefined {
   try {
     return schema.parse(JSON.parse(readFileSync(file, 'utf8')));
-  } catch {
-    return undefined;
+  } catch (error) {
+    if (systemErrorCode(error) === undefined || isMissing(error)) return undefined;
+    throw error;
   }
 }
 
@@ -61,12 +77,13 @@ export function logFilesIn(directory: string): string[] {
   return namesIn(directory).filter((name) => /^\d+\.log$/.test(name));
 }
 
-/** Lists a directory. Returns an empty array if the directory cannot be read. */
+/** Lists a directory. Returns an empty array if it is missing, and throws if it is unreadable. */
 export function namesIn(directory: string): string[] {
   try {
     return readdirSync(directory);
-  } catch {
-    return [];
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
   }
 }
 

@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type NodeAddress, clusterIdOf, isSameAddress, membersOf } from '@rrmq/raft';
-import { holdsLog } from './data-directory.ts';
+import { holdsLog, ifReadable } from './data-directory.ts';
 import {
   type Endpoint,
   endpointText,
@@ -49,7 +49,7 @@ export function directoryForPeers(
   const isOwn = (address: NodeAddress): boolean =>
     candidates.some((candidate) => mayBeSameNode(candidate, address));
   const own = stored.filter((node) => node.directory !== directory && isOwn(node.address));
-  if (holdsLog(directory) && (resident === undefined || isOwn(resident)))
+  if (mayHoldLog(directory) && (resident === undefined || isOwn(resident)))
     return keepUnlessOutdated(directory, own);
   const [newest, ...older] = own;
   if (newest === undefined) return { directory, unused: [] };
@@ -75,7 +75,7 @@ export function directoryForConfigFile(
   const own = others.filter(({ address }) =>
     addresses.some((listed, position) => position === index && mayBeSameNode(listed, address)),
   );
-  if (holdsLog(directory)) return keepUnlessOutdated(directory, own);
+  if (mayHoldLog(directory)) return keepUnlessOutdated(directory, own);
   // The data of any listed node counts for an edited list, because the added nodes could form a majority by themselves.
   const obstacle = [...own, ...others].find((node) =>
     node.kind === 'config-file' && !isDeepStrictEqual(node.first, addresses)
@@ -85,6 +85,9 @@ export function directoryForConfigFile(
   if (obstacle !== undefined) throw dataElsewhere(directory, obstacle);
   return { directory, unused: own.map((node) => node.directory) };
 }
+
+/** Counts an unreadable directory as used, so that the node reports the error instead of moving on. */
+const mayHoldLog = (directory: string): boolean => ifReadable(() => holdsLog(directory)) ?? true;
 
 /** Returns the nodes that have data in the working directory, starting with the one that ran last. */
 function findNewestFirst(workingDirectory: string): StoredNode[] {

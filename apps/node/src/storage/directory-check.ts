@@ -1,5 +1,4 @@
 // Checks the log and the store of a stopped node, without changing any file.
-import { existsSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type StoreReport, verifyStore } from '@rrmq/queue';
 import { NoLog, NodeDisk } from '@rrmq/raft';
@@ -36,20 +35,15 @@ export const findNewestGeneration = (directory: string): number =>
 /** Returns the generation that a log refers to, or the newest one if that does not exist. */
 export function findGeneration(directory: string, { mark }: Pick<LogReport, 'mark'>): number {
   const generation = mark?.generation ?? 1;
-  return existsSync(toStoreFile(directory, generation))
+  return namesIn(directory).includes(`state-${generation}.mdb`)
     ? generation
     : findNewestGeneration(directory);
 }
 
 /** Throws `NoLog` unless the directory has files of a node. */
 export function requireDataDirectory(directory: string): void {
-  try {
-    const names = readdirSync(directory);
-    if (names.some((name) => DATA_FILE.test(name) || name === 'spare' || name === 'ballast'))
-      return;
-  } catch (error) {
-    if (!['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '')) throw error;
-  }
+  const names = namesIn(directory);
+  if (names.some((name) => DATA_FILE.test(name) || name === 'spare' || name === 'ballast')) return;
   throw new NoLog(directory);
 }
 

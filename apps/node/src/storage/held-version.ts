@@ -1,5 +1,5 @@
 import { FEATURES, UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
-import { holdsLog } from './data-directory.ts';
+import { holdsLog, ifReadable } from './data-directory.ts';
 import { readPreviousHold } from './settings-changes.ts';
 import type { Settings } from '../settings/settings.ts';
 
@@ -16,6 +16,6 @@ export function resolveHeldVersion(
 ): number | undefined {
   if (holdVersion !== 'current') return holdVersion;
   const previous = readPreviousHold(directory);
-  if (previous === undefined) return holdsLog(directory) ? FEATURES.base : UNRECORDED_VERSION_MAX;
+  if (previous === undefined) return ifReadable(() => holdsLog(directory)) ? FEATURES.base : UNRECORDED_VERSION_MAX;
   return previous.heldVersion ?? UNRECORDED_VERSION_MAX;
 }

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { configurationSchema, nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
-import { readJsonFile, writeJsonAtomically } from './data-directory.ts';
-import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
+import { isMissing, readJsonFile, writeJsonAtomically } from './data-directory.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 
 /**
  * File in the data directory that records a joined node's identity, so that the node can restart without joining again.
@@ -43,13 +43,13 @@ export function readJoined(directory: string): Joined | undefined {
   try {
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '')) return undefined;
+    if (isMissing(error)) return undefined;
     throw error;
   }
   return parseJoined(text, file);
 }
 
-/** Returns the address of the node that joined from a directory. Unlike `readJoined`, this function never throws. */
+/** Returns the address of the node that joined from a directory. Unlike `readJoined`, it ignores an invalid file. */
 export function readJoinedAddress(directory: string): NodeAddress | undefined {
   return readJsonFile(join(directory, JOINED_FILE), fileSchema)?.address;
 }

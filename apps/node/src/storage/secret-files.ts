@@ -3,7 +3,8 @@ import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import * as z from 'zod';
-import { writeJsonAtomically } from './data-directory.ts';
+import { isMissing, writeJsonAtomically } from './data-directory.ts';
+import { explainFailure } from './explain-failure.ts';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 import { fileHoldsSecret } from '../settings/secrets.ts';
@@ -53,8 +54,11 @@ export function readRemembered(directory: string): RememberedFiles {
     const exists = adminTokenFile !== undefined && existsSync(adminTokenFile);
     return { file, files: { ...files, ...(exists ? { adminTokenFile } : {}) } };
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '')) return { file, files: {} };
-    const hint = 'Delete the file, then start the node with all of its secret and TLS flags.';
+    if (isMissing(error)) return { file, files: {} };
+    const code = systemErrorCode(error);
+    // Supervisors restart a node after a disk failure, which may have passed by then.
+    if (code === 'EIO') throw explainFailure(error, { directory });
+    const hint = code === 'EACCES' ? 'Check the permissions of the file and its directory.' : 'Delete the file, then start the node with all of its secret and TLS flags.';
     throw new NodeFailure(`Cannot read ${file}.`, ExitCode.dataDirectory, hint, error);
   }
 }

@@ -3,7 +3,7 @@ import { UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
 import type { NodeAddress } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
-import { readJsonFile, writeJsonAtomically } from './data-directory.ts';
+import { ifReadable, readJsonFile, writeJsonAtomically } from './data-directory.ts';
 import { endpointSchema, endpointText, withDefaultPorts } from '../network/endpoints.ts';
 import { type Settings, flagName } from '../settings/settings.ts';
 
@@ -44,7 +44,7 @@ export async function logSettingsChanges(start: Start): Promise<void> {
 }
 
 const readPrevious = (directory: string): Record<string, string> | undefined =>
-  readJsonFile(join(directory, PREVIOUS_SETTINGS_FILE), recordedSchema);
+  ifReadable(() => readJsonFile(join(directory, PREVIOUS_SETTINGS_FILE), recordedSchema));
 
 /** Returns the address that the previous run advertised, if that run recorded its settings. */
 export function readPreviousAddress(directory: string): NodeAddress | undefined {

@@ -5,7 +5,7 @@ import { nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import { hideFromGit } from '@rrmq/raft/internal';
 import * as z from 'zod';
-import { holdsLog, logFilesIn, namesIn, readJsonFile } from './data-directory.ts';
+import { holdsLog, ifReadable, logFilesIn, namesIn, readJsonFile } from './data-directory.ts';
 import { isEmbedded } from './directory-marker.ts';
 import { readJoinedAddress } from './joined-file.ts';
 import { readFounded } from './founded-file.ts';
@@ -44,20 +44,21 @@ export function recordAddresses(directory: string, addresses: readonly NodeAddre
   }
 }
 
-/** Returns the nodes whose data is in `root` or up to two levels below it. */
+/** Returns the nodes whose data is in `root` or up to two levels below it. Skips unreadable folders. */
 export function findStoredNodes(root: string): StoredNode[] {
-  const folders = namesIn(root)
+  const list = (folder: string): string[] => ifReadable(() => namesIn(folder)) ?? [];
+  const folders = list(root)
     .filter((name) => name !== DEV_FOLDER)
     .slice(0, FOLDERS_MAX)
     .map((name) => join(root, name));
   const nested = folders.flatMap((folder) =>
-    namesIn(folder)
+    list(folder)
       .filter((name) => /^node-\d+$/.test(name))
       .map((name) => join(folder, name)),
   );
   return [root, ...folders, ...nested]
-    .filter((directory) => holdsLog(directory) && !isEmbedded(directory))
-    .flatMap((directory) => identify(directory) ?? []);
+    .filter((directory) => ifReadable(() => holdsLog(directory)) && !isEmbedded(directory))
+    .flatMap((directory) => ifReadable(() => identify(directory)) ?? []);
 }
 
 function identify(directory: string): StoredNode | undefined {

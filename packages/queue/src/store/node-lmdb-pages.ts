@@ -149,14 +149,16 @@ export class LmdbPages {
     return page;
   }
 
-  #read(number: number, bytes: number): Buffer {
+  #read(number: number, bytes: number, isRetry = false): Buffer {
     const buffer = Buffer.allocUnsafe(bytes);
     try {
       const read = readSync(this.#descriptor, buffer, 0, bytes, number * this.#pageBytes);
       this.ensure(read === bytes, number, 'is missing');
       return buffer;
     } catch (error) {
-      throw codeOf(error) === 'EIO' ? this.#damage(number, 'cannot be read (EIO)') : error;
+      if (codeOf(error) !== 'EIO') throw error;
+      if (isRetry) throw this.#damage(number, 'cannot be read (EIO)');
+      return this.#read(number, bytes, true);
     }
   }
 

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { LogCorrupt, type LoggedCommands, NotInLog } from '@rrmq/raft';
@@ -25,7 +25,7 @@ export async function verifyStore(
   log?: LoggedCommands,
 ): Promise<StoreReport | undefined> {
   const file = join(directory, `state-${generation}.mdb`);
-  if (!existsSync(file)) return undefined;
+  if (statSync(file, { throwIfNoEntry: false }) === undefined) return undefined;
   let reader: StoreFileReader | undefined;
   let report = EMPTY_REPORT;
   try {
