@@ -150,6 +150,11 @@ export interface CommandPart {
 /** Read access to commands in the local log, for state machines that store references into the log instead of copies. */
 export interface LoggedCommands {
   /**
+   * Whether the log had recorded no flush or snapshot when it was opened. It then has every entry that this node has
+   * received, so an empty store loses nothing.
+   */
+  readonly needsNoStore?: boolean;
+  /**
    * Returns the command of an applied, locally durable entry, exactly as it was passed to `apply`. The caller owns the
    * returned buffer. The read is synchronous and may block on the disk.
    *

@@ -4,7 +4,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { VERSION_MAX } from '@rrmq/queue';
-import { checkStoreFile } from '@rrmq/queue/internal';
+import { checkStoreFile, isUnfinishedStore } from '@rrmq/queue/internal';
 import { type NodeAddress, NodeDisk } from '@rrmq/raft';
 import * as z from 'zod';
 import { type DiscoveryOptions, probeTargets, serveProbes } from '../peers/discovery.ts';
@@ -208,8 +208,11 @@ export class SelfReplacement implements Replacement {
       await setImmediate();
     };
     try {
-      for (const name of namesIn(directory).filter((each) => /^state-\d+\.mdb$/.test(each)))
-        await checkStoreFile({ file: () => join(directory, name), pause });
+      for (const name of namesIn(directory).filter((each) => /^state-\d+\.mdb$/.test(each))) {
+        const file = join(directory, name);
+        // Only the log tells whether an unfinished store is damage, so opening the node decides that.
+        if (!isUnfinishedStore(file)) await checkStoreFile({ file: () => file, pause });
+      }
       this.#save({ uncheckedRuns: 0 });
       return false;
     } catch (error) {

@@ -1,6 +1,7 @@
 // Checks the log and the store of a stopped node, without changing any file.
 import { basename, join } from 'node:path';
 import { type StoreReport, verifyStore } from '@rrmq/queue';
+import { isUnfinishedStore } from '@rrmq/queue/internal';
 import { NoLog, NodeDisk } from '@rrmq/raft';
 import { DamagedLog, verifyLog } from '@rrmq/raft/internal';
 import { systemErrorCode } from '../process/node-failure.ts';
@@ -52,6 +53,9 @@ export async function checkDirectory(directory: string): Promise<DirectoryCheck>
   const log = await checkLog(directory);
   if (log.problem === undefined && log.report !== undefined) {
     const { mark, commands, last = 0, segments } = log.report;
+    // The node creates such a store again when it starts.
+    if (mark === undefined && findNewestGeneration(directory) === 1 && isUnfinishedStore(toStoreFile(directory, 1)))
+      return { log, store: { report: undefined, problem: undefined }, remains: undefined };
     const store = await checkStore(directory, { mark, commands });
     const index = store.report?.index ?? 0;
     if (index <= last)

@@ -24,3 +24,4 @@ export {
 export { SIGNAL_RESERVE_OUTPUT_BYTES } from '../limits.ts';
 export { type SalvagedStore, salvageStore } from '../salvage/node-salvage-store.ts';
 export { findRestoreProblem } from '../salvage/node-trial-restore.ts';
+export { isUnfinishedStore } from '../store/node-file-reader.ts';

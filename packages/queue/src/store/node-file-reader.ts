@@ -1,5 +1,5 @@
 // Reads a store without LMDB, for the tools that must survive any damage and change no file.
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readAroundErrors } from '@rrmq/raft/internal';
 import { Cache } from '../collections/cache.ts';
@@ -205,6 +205,23 @@ function readHeaders(descriptor: number): Buffer[] {
     .filter((header, number) => isHeader(header, number, pageBytes))
     .toSorted((a, b) => readU64(b, At.transaction) - readU64(a, At.transaction));
 }
+
+/**
+ * Returns whether a file is what remains if LMDB's first write, of the two header pages, is interrupted.
+ * A kill leaves too few bytes, and a power cut can leave zeros.
+ */
+export function isUnfinishedStore(file: string): boolean {
+  const size = statSync(file, { throwIfNoEntry: false })?.size;
+  if (size === undefined || size > 2 * Math.max(...PAGE_SIZES)) return false;
+  const bytes = readFileSync(file);
+  if (isZeros(bytes)) return true;
+  if (bytes.length < At.end) return false;
+  const pageBytes = bytes.readUInt32LE(At.pageBytes);
+  const isFirstHeader = isHeader(bytes, 0, pageBytes) && readU64(bytes, At.transaction) === 0;
+  return isFirstHeader && isZeros(bytes.subarray(pageBytes));
+}
+
+const isZeros = (bytes: Buffer): boolean => bytes.every((byte) => byte === 0);
 
 function isHeader(header: Buffer, number: number, pageBytes: number): boolean {
   const transaction = readU64(header, At.transaction);

@@ -3,6 +3,7 @@ import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
 import { checkStoreFile } from './node-file-check.ts';
+import { isUnfinishedStore } from './node-file-reader.ts';
 import { LARGE_READ_BYTES_MIN, LmdbStore, openLmdb } from './node-lmdb-store.ts';
 import { type PagedOptions, PagedStore } from './paged-store.ts';
 import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
@@ -66,6 +67,7 @@ export class NodeStoreHost implements StoreHost {
     // The previous generation's files will be deleted, so its compactor must stop creating and renaming them.
     await this.#compactor?.stop();
     const file = stateFile(this.#directory, generation);
+    if (generation === 1 && log?.needsNoStore && isUnfinishedStore(file)) await remove(file);
     const isNew = generation === 1 && !(await this.#hasState());
     if (!isNew && !(await exists(file))) throw new StoreCorrupt(`${file} is missing`);
     const { beforeLargeRead, ...sizes } = this.#memory;

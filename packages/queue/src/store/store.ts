@@ -78,7 +78,8 @@ export interface StoreHost {
   /**
    * Opens the store of a generation and deletes all others, at the latest when they are closed. If the directory has no store, generation 1 is created
    * empty. Rejects with `StoreCorrupt`, and deletes nothing, if the store is missing or invalid. The bodies of new
-   * messages stay in `log` until it is compacted, or are copied into the store if there is no log.
+   * messages stay in `log` until it is compacted, or are copied into the store if there is no log. A first store whose
+   * creation was interrupted is created again if the log needs no store.
    */
   open(generation: number, log?: LoggedCommands): Promise<Store>;
   /** Creates an empty store for an incoming snapshot, replacing any earlier attempt for this generation. */
