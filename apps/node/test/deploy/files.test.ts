@@ -41,3 +41,8 @@ describe('the Docker and Kubernetes files', () => {
     expect(published.map((port) => port.split(':')[0])).toEqual(Array(3).fill('127.0.0.1'));
   });
 });
+
+it.each(['compose.yaml', 'kubernetes/stateful-set.yaml', 'systemd/rrmq.service'])('%s sets the election timeout that the manual recommends', (file) => {
+  const [advised] = all(/--election-timeout-ms (\d+)/g, read('docs/operate/deploy.md'));
+  expect(all(/RRMQ_ELECTION_TIMEOUT_MS\D+(\d+)/g, read(`deploy/${file}`))).toEqual([advised]);
+});
