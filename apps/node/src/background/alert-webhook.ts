@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import type { HttpServerOptions } from '@rrmq/http-server';
+import { checkServerIdentity } from '@rrmq/raft/internal';
 import type { PlainResponse } from 'got';
 import { resolver } from '../network/name-resolver.ts';
 
@@ -38,6 +39,7 @@ async function post(url: string, json: object, signal: AbortSignal): Promise<num
     agent: { http: false, https: false },
     // A lookup in this process could occupy the threads that sync the log.
     dnsLookup: resolver.lookup,
+    https: { checkServerIdentity },
     timeout: { request: TIMEOUT_MS },
     followRedirect: false,
     throwHttpErrors: false,

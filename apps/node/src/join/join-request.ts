@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { type ProblemCode, isProblemCode, problemCodes, problemSchema } from '@rrmq/contract';
+import { checkServerIdentity } from '@rrmq/raft/internal';
 import { type Method, RequestError, type Response, got } from 'got';
 import type { Logger } from 'pino';
 import { resolver } from '../network/name-resolver.ts';
@@ -133,7 +134,7 @@ function post(
       'content-type': 'application/json',
       ...(adminToken === undefined ? {} : { authorization: `Bearer ${adminToken}` }),
     },
-    ...(ca === undefined ? {} : { https: { certificateAuthority: ca } }),
+    https: { checkServerIdentity, ...(ca === undefined ? {} : { certificateAuthority: ca }) },
     dnsLookup: resolver.lookup,
     retry: { limit: 0 },
     timeout: { request: RESPONSE_MS_MAX },

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
 import type { GroupStatus } from '@rrmq/raft';
+import { checkServerIdentity } from '@rrmq/raft/internal';
 
 /**
  * Explains why peers reject this node's certificate, if it does not cover the node's address. The

@@ -3,6 +3,7 @@ import { get as getTls } from 'node:https';
 import { type LookupFunction, isIP } from 'node:net';
 import { json } from 'node:stream/consumers';
 import type { NodeAddress } from '@rrmq/raft';
+import { checkServerIdentity } from '@rrmq/raft/internal';
 import { endpointText } from '../network/endpoints.ts';
 import { resolver } from '../network/name-resolver.ts';
 import type { Secrets } from '../settings/secrets.ts';
@@ -46,7 +47,7 @@ export async function queryPeer(
     const { statusCode, body } = await got(urlOf(target, secrets) + path, {
       method,
       headers: adminToken === undefined ? {} : { authorization: `Bearer ${adminToken}` },
-      ...(tls === undefined ? {} : { https: { certificateAuthority: tls.ca } }),
+      ...(tls === undefined ? {} : { https: { certificateAuthority: tls.ca, checkServerIdentity } }),
       // Disable keep-alive, because a pooled connection could go to a different IP address of the same name.
       agent: { http: false, https: false },
       dnsLookup: target.at === undefined ? resolver.lookup : fixedLookup(target.at),
@@ -77,7 +78,7 @@ export function askReadiness(
     signal: AbortSignal.timeout(READINESS_MS_MAX),
   };
   return new Promise((resolve, reject) => {
-    const request = tls === undefined ? get(url, options) : getTls(url, { ...options, ca: tls.ca });
+    const request = tls === undefined ? get(url, options) : getTls(url, { ...options, ca: tls.ca, checkServerIdentity });
     request.on('error', reject).on('response', (response) => resolve(json(response)));
   }).catch(() => undefined);
 }

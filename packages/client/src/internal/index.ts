@@ -1,3 +1,4 @@
 // Only other RRMQ packages use these names. They can change or disappear in any release.
 
 export { adaptHandler } from '../handlers/callback-handlers.ts';
+export { checkServerIdentity } from '../platform/server-identity.ts';

@@ -24,7 +24,7 @@ export interface ProxyRouter {
  * The lease thread gets this function through `toString()`, which rules out a proxy library. The function can use only
  * built-in modules, and its helpers must be object methods. See `keepLeases`.
  */
-export function createProxyRouter({ tls, proxies }: Network, keepAlive: boolean): ProxyRouter {
+export function createProxyRouter({ tls, proxies }: Network, keepAlive: boolean, checkServerIdentity: RequestOptions['checkServerIdentity']): ProxyRouter {
   const http = process.getBuiltinModule('node:http');
   const https = process.getBuiltinModule('node:https');
   const net = process.getBuiltinModule('node:net');
@@ -68,7 +68,7 @@ export function createProxyRouter({ tls, proxies }: Network, keepAlive: boolean)
       const socket = isTls
         ? process
             .getBuiltinModule('node:tls')
-            .connect({ ...address, ...options, servername, rejectUnauthorized: true })
+            .connect({ ...address, ...options, servername, rejectUnauthorized: true, checkServerIdentity })
         : net.connect(address);
       opening.add(socket);
       socket

@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
 import { TIMER_MS_MAX } from '../common/options.ts';
+import { checkServerIdentity } from '../platform/server-identity.ts';
 import { setImmediate } from '../platform/timers.ts';
 import { lookup } from './dns-cache.ts';
 import { type HttpResponse, ResponseParser } from './response-parser.ts';
@@ -93,6 +94,7 @@ export class Connection {
             ...name,
             secureContext: secureContext(),
             rejectUnauthorized: true,
+checkServerIdentity,
           });
     this.#socket
       .setTimeout(CONNECT_TIMEOUT_MS)

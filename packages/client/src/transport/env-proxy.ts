@@ -2,6 +2,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { parseNetwork } from '../platform/network.ts';
 import { createProxyRouter } from '../platform/proxy-router.ts';
+import { checkServerIdentity } from '../platform/server-identity.ts';
 
 /**
  * Returns a replacement for `http.request` that follows the proxy variables, or `undefined` if they are not in use. The
@@ -11,11 +12,11 @@ import { createProxyRouter } from '../platform/proxy-router.ts';
 export function createEnvProxyRequest(): ((url: URL, options: object) => unknown) | undefined {
   const network = parseNetwork({});
   if (network.proxies === undefined) return undefined;
-  const router = createProxyRouter(network, true);
+  const router = createProxyRouter(network, true, checkServerIdentity);
   // The global agents of recent Node.js versions would apply their own, narrower reading of `NO_PROXY`.
-  const [plain, secure] = [http, https].map(
-    ({ Agent }) => new Agent({ keepAlive: true, timeout: 5000 }),
-  );
+  const pooling = { keepAlive: true, timeout: 5000 };
+  const plain = new http.Agent(pooling);
+  const secure = new https.Agent({ ...pooling, checkServerIdentity });
   return (url, options) =>
     router.request(url, options) ??
     (url.protocol === 'https:'

@@ -24,6 +24,7 @@ import { lookup } from './dns-cache.ts';
 import { RequestError, got } from './got.late.ts';
 import { isHttpMocked } from '../platform/network.ts';
 import { type ProxyRouter, createProxyRouter } from '../platform/proxy-router.ts';
+import { checkServerIdentity } from '../platform/server-identity.ts';
 import { type RawReply, readText } from './reply.ts';
 import { RequestLimiter } from './request-limiter.ts';
 import { handshakeFailure } from './tls-errors.ts';
@@ -52,6 +53,8 @@ const USER_AGENT = 'rrmq-client/4';
  */
 const IS_DENO = 'Deno' in globalThis;
 
+const IS_NODE_JS = !IS_DENO && !('Bun' in globalThis);
+
 /** The calls that find the nodes and the leader. Every client starts with them, so they must not have to load got. */
 const PROBES: ReadonlySet<RawRequest['name']> = new Set(['status', 'getCluster']);
 
@@ -60,7 +63,7 @@ const PROBES: ReadonlySet<RawRequest['name']> = new Set(['status', 'getCluster']
  * implementations, so they use got for all calls. See docs/decisions/0033-sdk.md.
  */
 const HOT_CALLS: ReadonlySet<RawRequest['name']> = new Set(
-  IS_DENO || 'Bun' in globalThis ? [] : [...FAST_ROUTES, ...PROBES],
+  IS_NODE_JS ? [...FAST_ROUTES, ...PROBES] : [],
 );
 
 /** A request body. The chunks of an array are sent one after another, and must not change until the call ends. */
@@ -148,8 +151,8 @@ export class Transport {
     const { network } = settings;
     this.#settings = settings;
     this.#routers = network.proxies && {
-      pooled: createProxyRouter(network, true),
-      single: createProxyRouter(network, false),
+      pooled: createProxyRouter(network, true, checkServerIdentity),
+      single: createProxyRouter(network, false, checkServerIdentity),
     };
   }
 
@@ -367,7 +370,7 @@ function createGotClient({ token, network }: TransportSettings): GotClient {
     const options = { keepAlive, maxSockets: keepAlive ? SOCKETS_MAX : Infinity };
     return {
       http: new http.Agent(options),
-      https: new https.Agent({ ...options, ...network.tls }),
+      https: new https.Agent({ ...options, ...network.tls, ...(IS_NODE_JS && { checkServerIdentity }) }),
     };
   };
   const agents = createAgents(true);

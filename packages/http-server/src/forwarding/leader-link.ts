@@ -2,6 +2,7 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { Agent as TlsAgent, request as requestTls } from 'node:https';
 import { type LookupFunction, isIP } from 'node:net';
 import type { GroupStatus, NodeAddress } from '@rrmq/raft';
+import { checkServerIdentity } from '@rrmq/raft/internal';
 import { type Scheme, type ServingNode, baseUrl } from '../node/serving-node.ts';
 import { RELAYED_PATH } from '../wire/slow-clients/relayed-responses.ts';
 
@@ -135,7 +136,7 @@ export class LeaderLink {
     this.#host = new URL(this.url).host;
     const agentOptions = { keepAlive: true, timeout: IDLE_MS_MAX };
     const isSecure = scheme === 'https';
-    const agent = isSecure ? new TlsAgent(agentOptions) : new Agent(agentOptions);
+    const agent = isSecure ? new TlsAgent({ ...agentOptions, checkServerIdentity }) : new Agent(agentOptions);
     const destination = { host: ip, port, agent, lookup };
     const servername = isIP(ip) === 0 ? ip : '';
     this.#agent = agent;

@@ -8,3 +8,4 @@ export { correctFlippedBit } from '../salvage/flipped-bit.ts';
 export { type DirectoryOwner, replaceLog } from '../salvage/replace-log.ts';
 export { readAroundErrors } from '../salvage/segment-scan.ts';
 export { isDirectoryLocked } from '../log/node-lock.ts';
+export { checkServerIdentity } from '../transport/node-server-identity.ts';

@@ -6,6 +6,7 @@ import type { NodeAddress } from '../core/configuration.ts';
 import { codeOf } from '../log/errors.ts';
 import { NodePeerAuth } from '../node-ports.ts';
 import { NodeNetwork } from '../transport/node-network.ts';
+import { checkServerIdentity } from '../transport/node-server-identity.ts';
 import { type Call, type Reply, formatAddress, isCall, isReply } from './calls.ts';
 import { fromJson } from './json.ts';
 import type { CheckedOptions } from './node-options.ts';
@@ -48,7 +49,7 @@ export class NodeEndpoint {
     this.#server = tls ? https.createServer(tls, respond) : http.createServer(respond);
     this.#server.maxConnections = CONNECTIONS_MAX;
     const pooling = { keepAlive: true, timeout: SILENCE_MS_MAX };
-    this.#agent = tls ? new https.Agent({ ...tls, ...pooling }) : new http.Agent(pooling);
+    this.#agent = tls ? new https.Agent({ ...tls, ...pooling, checkServerIdentity }) : new http.Agent(pooling);
     this.network.attach(this.#server);
   }
 

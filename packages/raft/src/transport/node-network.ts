@@ -11,6 +11,7 @@ import {
 } from 'node:tls';
 import { assert } from '../core/assert.ts';
 import type { CloseReason, Network, PeerAddress, PeerStream, StreamHandlers } from '../ports.ts';
+import { checkServerIdentity } from './node-server-identity.ts';
 
 /**
  * The protocol name in the `Upgrade` header. The version in the name changes only if the HTTP upgrade itself changes.
@@ -350,7 +351,7 @@ function startRequest({ ip, port }: PeerAddress, { tls, lookup }: DialOptions): 
     lookup,
   };
   if (tls === undefined) return request(options);
-  const trusted: ConnectionOptions = { secureContext: tls, rejectUnauthorized: true };
+  const trusted: ConnectionOptions = { secureContext: tls, rejectUnauthorized: true, checkServerIdentity };
   return requestTls({ ...options, ...trusted });
 }
 

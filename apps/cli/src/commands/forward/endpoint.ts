@@ -1,7 +1,9 @@
 import { createHmac } from 'node:crypto';
+import { Agent } from 'node:https';
 import { escape } from 'node:querystring';
 import { type Delivery, createEnvProxyRequest } from '@rrmq/client';
-import type { PlainResponse, RequestFunction } from 'got';
+import { checkServerIdentity } from '@rrmq/client/internal';
+import type { Agents, PlainResponse, RequestFunction } from 'got';
 import { Failure, usageFailure } from '../../failure.ts';
 import { reasonOf, toBytes } from '../../io.ts';
 import { formatDuration } from '../../units.ts';
@@ -31,11 +33,15 @@ export class Endpoint {
   readonly #ids: WebhookIds;
   readonly #overload = new OverloadDetector();
   readonly #request = createRequest();
+  readonly #agents: Agents = {};
 
   constructor(target: Target, options: EndpointOptions, ids: WebhookIds) {
     this.#ids = ids;
     this.#target = target;
     this.#options = options;
+    // Only an IPv6 address needs another check than that of the global agent.
+    if (target.url.hostname.startsWith('['))
+      this.#agents.https = new Agent({ keepAlive: true, timeout: 5000, checkServerIdentity });
   }
 
   start(delivery: Delivery, control: WorkerControl): Attempt {
@@ -74,6 +80,7 @@ export class Endpoint {
       body,
       headers: this.#headers(id, delivery, body),
       signal,
+      agent: this.#agents,
       request: this.#request,
       timeout: { request: this.#options.jobTimeout },
       retry: { limit: 0 },

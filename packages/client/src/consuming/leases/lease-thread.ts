@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads';
 import { TOKEN_LENGTH } from '@rrmq/contract';
 import type { Network } from '../../platform/network.ts';
 import { createProxyRouter } from '../../platform/proxy-router.ts';
+import { checkServerIdentity } from '../../platform/server-identity.ts';
 import type { RunPosition } from '../../messages/detached-bodies.ts';
 
 /**
@@ -199,7 +200,7 @@ export class LeaseThread {
     const { headers, logins, network } = this.#options;
     try {
       // Passing the code as a string works even if the application is bundled.
-      const code = `(${keepLeases.toString()})(${createProxyRouter.toString()});`;
+      const code = `(${keepLeases.toString()})(${createProxyRouter.toString()}, ${checkServerIdentity.toString()});`;
       const workerData: ThreadData = {
         headers,
         logins,
@@ -240,11 +241,12 @@ export class LeaseThread {
  * For the same reason, the thread cannot use `Transport`. It cannot use `fetch` either, which accepts no CA certificates
  * and cannot address the topics `.` and `..`.
  */
-function keepLeases(createRouter: typeof createProxyRouter): void {
+function keepLeases(createRouter: typeof createProxyRouter, checkIdentity: typeof checkServerIdentity): void {
   const threads = process.getBuiltinModule('node:worker_threads');
   const { headers, logins, network, tokenLength, part: kind } = threads.workerData as ThreadData;
   // Requests are rare, so each gets a new connection instead of one that a gateway may have forgotten.
-  const router = network.proxies && createRouter(network, false);
+  const router = network.proxies && createRouter(network, false, checkIdentity);
+  const tls = { ...network.tls, checkServerIdentity: checkIdentity };
   const agents = new Map<object, Agent>();
   const watched = new Map<number, NodeJS.Timeout>();
   const [timeoutMs, tokensMax, shortMs, staggerMs] = [2500, 1000, 5000, 500];
@@ -258,7 +260,7 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
         ? process.getBuiltinModule('node:https')
         : process.getBuiltinModule('node:http');
       // The global agent may use a proxy, even if the client has `proxy: false`.
-      const agent = agents.get(client) ?? new client.Agent({ keepAlive: false, ...network.tls });
+      const agent = agents.get(client) ?? new client.Agent({ keepAlive: false, ...tls });
       agents.set(client, agent);
       return client.request(url, { ...options, agent });
     },
