@@ -1,11 +1,15 @@
 import { fileURLToPath } from 'node:url';
 import { CompiledProgram } from './compiled-program.ts';
 import type { runProgram } from './commands/program.ts';
-import { findUnsupportedRuntime } from './embedded/runtime.ts';
+import { describeUnsupportedArchitecture, findUnsupportedRuntime } from './embedded/runtime.ts';
 import { ExitCode } from './process/node-failure.ts';
 
 const runtime = findUnsupportedRuntime();
-if (runtime === undefined) {
+const unsupported = describeUnsupportedArchitecture();
+if (unsupported !== undefined) {
+  process.stderr.write(`rrmq-node: ${unsupported}\n`);
+  process.exitCode = ExitCode.usage;
+} else if (runtime === undefined) {
   // Load the bundled program, reusing the V8 code cache if an earlier run saved a cache.
   const program = new CompiledProgram(fileURLToPath(new URL('program.cjs', import.meta.url)));
   const { runProgram: run } = program.exports as { readonly runProgram: typeof runProgram };

@@ -12,7 +12,7 @@ import {
   type Request,
   type ToNode,
 } from './protocol.ts';
-import { findUnsupportedRuntime } from './runtime.ts';
+import { describeUnsupportedArchitecture, findUnsupportedRuntime } from './runtime.ts';
 
 const CLOSED: Problem = { code: 'closed', message: 'The embedded queue is closed.' };
 
@@ -46,6 +46,7 @@ export class NodeThread {
     onError: ((error: Error) => void) | undefined,
   ): Promise<string> {
     try {
+      if (options.dataDir !== undefined) require64Bits();
       const port = await this.request({ kind: 'start', options });
       this.#onError = onError;
       const url = `http://127.0.0.1:${port}`;
@@ -123,6 +124,11 @@ function requireNodeJs(): void {
   if (runtime === undefined) return;
   const message = `The embedded queue does not run on ${runtime}. Run this program with Node.js, or start a server on Node.js with "npx rrmq dev" and connect to it with the SDK.`;
   throw new EmbeddedError({ code: 'failed', message });
+}
+
+function require64Bits(): void {
+  const message = describeUnsupportedArchitecture();
+  if (message !== undefined) throw new EmbeddedError({ code: 'failed', message });
 }
 
 function threadFile(): URL {
