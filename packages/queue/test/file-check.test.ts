@@ -4,7 +4,9 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { NodeStoreHost, StoreDamaged } from '@rrmq/queue';
 import { damageDirectory, findText, flipBit } from '@rrmq/test-support/damage';
+import { open } from 'lmdb';
 import { checkStoreFile } from '../src/store/node-file-check.ts';
+import { StoreFileReader } from '../src/store/node-file-reader.ts';
 import { LmdbStore, openLmdb } from '../src/store/node-lmdb-store.ts';
 import { sealRow } from '../src/store/sealing.ts';
 import {
@@ -68,6 +70,30 @@ describe('checkStoreFile', () => {
       view.get(Buffer.of(1));
     }
     await store.close();
+  });
+
+  it('reads pages of 16 KiB, which LMDB uses on some ARM systems', async () => {
+    const folder = tempFolder();
+    await open({
+      path: join(folder, 'state-1.mdb'),
+      pageSize: 16_384,
+      overlappingSync: false,
+    }).close();
+    const { file, store } = await openStore(folder);
+    for (const round of [0, 1, 2]) await store.write(changesOf(round, 800)).flushed;
+    await store.write([sealRow('large', Buffer.from('needle'.padStart(50_000, '.')))]).flushed;
+    const all = [Buffer.of(0), Buffer.of(255), { entries: 1e6, bytes: 1e9 }] as const;
+    const keys = store.range(...all).map(({ key }) => key.toString());
+    await store.close();
+    expect(readFileSync(file).readUInt32LE(48)).toBe(16_384);
+    await check(file);
+    const reader = new StoreFileReader(file);
+    reader.checkSize();
+    reader.checkAllocation();
+    expect(reader.range(...all).map(({ key }) => key.toString())).toEqual(keys);
+    reader.close();
+    for (const { offset } of findText([file], 'needle')) flipBit(file, offset);
+    await expect(check(file)).rejects.toThrow('has a damaged record');
   });
 
   it('passes a damaged file only if LMDB still reads the same records', async () => {
