@@ -14,7 +14,7 @@ function select(
   options: NetworkOptions = {},
 ): string | undefined {
   jest.replaceProperty(process, 'env', env);
-  return createProxyRouter(parseNetwork(options), false).select(new URL(url))?.origin;
+  return createProxyRouter(parseNetwork(options), false, undefined).select(new URL(url))?.origin;
 }
 
 afterEach(() => void jest.restoreAllMocks());

@@ -8,7 +8,7 @@ export interface Issued {
 }
 
 /**
- * Issues a certificate for 127.0.0.1 that can also act as a CA. Its validity is given in days from
+ * Issues a certificate for `ip` that can also act as a CA. Its validity is given in days from
  * now. Without `ca`, it is self-signed.
  */
 export async function issue(
@@ -16,6 +16,7 @@ export async function issue(
   fromDays: number,
   toDays: number,
   ca?: Issued,
+  ip = '127.0.0.1',
 ): Promise<Issued> {
   const { private: key, cert } = await generate([{ name: 'commonName', value: name }], {
     algorithm: 'sha256',
@@ -24,7 +25,7 @@ export async function issue(
     notAfterDate: new Date(Date.now() + toDays * DAY_MS),
     extensions: [
       { name: 'basicConstraints', cA: true },
-      { name: 'subjectAltName', altNames: [{ type: 7, ip: '127.0.0.1' }] },
+      { name: 'subjectAltName', altNames: [{ type: 7, ip }] },
     ],
     ...(ca && { ca }),
   });
