@@ -16,7 +16,8 @@ export function findDamagedPart(error: unknown): 'log' | 'store' | undefined {
   const code = systemErrorCode(error);
   if (code === undefined) return undefined;
   const { path = '', syscall } = error as NodeJS.ErrnoException;
-  if (code === 'EIO' && /state-\d+\.mdb$/.test(path)) return 'store';
+  const isLookup = syscall === 'access' || syscall === 'stat' || syscall === 'open';
+  if (code === 'EIO' && isLookup && /state-\d+\.mdb$/.test(path)) return 'store';
   const isMissing = code === 'ENOENT' && /\d{12}\.log$/.test(path);
   return isMissing || (code === 'EIO' && syscall === 'read') ? 'log' : undefined;
 }
