@@ -4,7 +4,13 @@ import { RecordUnsupported } from '@rrmq/queue/internal';
 import { type Configuration, LogCorrupt, membersOf, nodeId, term } from '@rrmq/raft';
 import { findDamagedPart } from '../src/repair/damage.ts';
 import { waitForPermit } from '../src/repair/permit-wait.ts';
-import { type CheckState, type Permit, RepairPermits, refused, refusedForNow } from '../src/repair/repair-permits.ts';
+import {
+  type CheckState,
+  type Permit,
+  RepairPermits,
+  refused,
+  refusedForNow,
+} from '../src/repair/repair-permits.ts';
 import { NO_LEADER } from '../src/repair/repair-requests.ts';
 
 const addressOf = (id: number) => ({ ip: '127.0.0.1', port: id, internalPort: id });

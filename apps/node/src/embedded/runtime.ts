@@ -7,7 +7,14 @@ export function findUnsupportedRuntime(): 'Bun' | 'Deno' | undefined {
 }
 
 /** The values of `process.arch` on which LMDB writes another file format than the one that RRMQ checks. */
-const ARCHITECTURES_32_BIT: ReadonlySet<string> = new Set(['arm', 'ia32', 'mips', 'mipsel', 'ppc', 's390']);
+const ARCHITECTURES_32_BIT: ReadonlySet<string> = new Set([
+  'arm',
+  'ia32',
+  'mips',
+  'mipsel',
+  'ppc',
+  's390',
+]);
 
 /** Explains why this build of Node.js cannot use a data directory. Returns `undefined` if it can. */
 export function describeUnsupportedArchitecture(): string | undefined {

@@ -47,7 +47,9 @@ export async function queryPeer(
     const { statusCode, body } = await got(urlOf(target, secrets) + path, {
       method,
       headers: adminToken === undefined ? {} : { authorization: `Bearer ${adminToken}` },
-      ...(tls === undefined ? {} : { https: { certificateAuthority: tls.ca, checkServerIdentity } }),
+      ...(tls === undefined
+        ? {}
+        : { https: { certificateAuthority: tls.ca, checkServerIdentity } }),
       // Disable keep-alive, because a pooled connection could go to a different IP address of the same name.
       agent: { http: false, https: false },
       dnsLookup: target.at === undefined ? resolver.lookup : fixedLookup(target.at),
@@ -78,7 +80,10 @@ export function askReadiness(
     signal: AbortSignal.timeout(READINESS_MS_MAX),
   };
   return new Promise((resolve, reject) => {
-    const request = tls === undefined ? get(url, options) : getTls(url, { ...options, ca: tls.ca, checkServerIdentity });
+    const request =
+      tls === undefined
+        ? get(url, options)
+        : getTls(url, { ...options, ca: tls.ca, checkServerIdentity });
     request.on('error', reject).on('response', (response) => resolve(json(response)));
   }).catch(() => undefined);
 }

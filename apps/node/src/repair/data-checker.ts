@@ -135,7 +135,10 @@ export class DataChecker implements SnapshotChecks {
     const { intervalMs } = this.#options;
     while (await this.sleep(Math.min(intervalMs, LISTING_MS))) {
       if (performance.now() < this.#dueAtMs) {
-        await this.#attempt(async () => this.#requireFiles(node), async () => this.#handleSuspicion(node));
+        await this.#attempt(
+          async () => this.#requireFiles(node),
+          async () => this.#handleSuspicion(node),
+        );
         continue;
       }
       const hasPassed = await (this.damaged ? this.checkFully(node) : this.#checkSlowly(node));
@@ -146,7 +149,10 @@ export class DataChecker implements SnapshotChecks {
 
   async #checkSlowly(node: CheckedNode): Promise<boolean> {
     const pause = createPause(SHARES.background, this.signal);
-    const hasPassed = await this.#attempt(async () => this.#checkFiles(node, pause), async () => this.#handleSuspicion(node));
+    const hasPassed = await this.#attempt(
+      async () => this.#checkFiles(node, pause),
+      async () => this.#handleSuspicion(node),
+    );
     if (!hasPassed || this.damaged !== undefined) return false;
     this.#recordPass();
     return true;

@@ -4,13 +4,25 @@ import { type NodeAddress, isSameAddress } from '@rrmq/raft';
 import * as z from 'zod';
 import { type PeerTarget, queryPeer } from '../peers/peer-query.ts';
 import type { Secrets } from '../settings/secrets.ts';
-import { type CheckState, NO_MAJORITY, type Permit, type PermitRequest, type Refusal, refused, refusedForNow } from './repair-permits.ts';
+import {
+  type CheckState,
+  NO_MAJORITY,
+  type Permit,
+  type PermitRequest,
+  type Refusal,
+  refused,
+  refusedForNow,
+} from './repair-permits.ts';
 
 const permitSchema = z.union([
   z.object({ kind: z.literal('allowed') }),
   z.object({ kind: z.literal('pending'), why: z.string() }),
   // Earlier releases do not say whether an obstacle can pass.
-  z.object({ kind: z.literal('refused'), why: z.string(), needsOperator: z.boolean().default(false) }),
+  z.object({
+    kind: z.literal('refused'),
+    why: z.string(),
+    needsOperator: z.boolean().default(false),
+  }),
 ]);
 const referralSchema = z.object({ leader: nodeAddressSchema });
 const votersSchema = z.object({ voters: z.array(nodeAddressSchema).min(1) });

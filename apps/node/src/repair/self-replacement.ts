@@ -35,7 +35,12 @@ const recordSchema = z.object({
 
 type RepairRecord = z.infer<typeof recordSchema>;
 
-const NEW_RECORD: RepairRecord = { isDamaged: false, hasFailedRead: false, uncheckedRuns: 0, replacedAtMs: [] };
+const NEW_RECORD: RepairRecord = {
+  isDamaged: false,
+  hasFailedRead: false,
+  uncheckedRuns: 0,
+  replacedAtMs: [],
+};
 
 /** Damage that keeps returning means failing hardware, which another copy does not fix. */
 const REPEATS = { max: 3, withinDays: 30 } as const;
@@ -153,7 +158,9 @@ export class SelfReplacement implements Replacement {
   async #findObstacle(): Promise<Refusal | undefined> {
     const { directory, settings } = this.#options;
     if (this.#recentReplacements().length >= REPEATS.max)
-      return refused(`it has already done so ${REPEATS.max} times in ${REPEATS.withinDays} days, which points to failing hardware`);
+      return refused(
+        `it has already done so ${REPEATS.max} times in ${REPEATS.withinDays} days, which points to failing hardware`,
+      );
     try {
       const freeBytes = await new NodeDisk().freeBytes(directory);
       if (freeBytes >= measureMemberFiles(directory) + settings.reserveBytes) return undefined;

@@ -54,7 +54,11 @@ export async function checkDirectory(directory: string): Promise<DirectoryCheck>
   if (log.problem === undefined && log.report !== undefined) {
     const { mark, commands, last = 0, segments } = log.report;
     // The node creates such a store again when it starts.
-    if (mark === undefined && findNewestGeneration(directory) === 1 && isUnfinishedStore(toStoreFile(directory, 1)))
+    if (
+      mark === undefined &&
+      findNewestGeneration(directory) === 1 &&
+      isUnfinishedStore(toStoreFile(directory, 1))
+    )
       return { log, store: { report: undefined, problem: undefined }, remains: undefined };
     const store = await checkStore(directory, { mark, commands });
     const index = store.report?.index ?? 0;

@@ -16,6 +16,7 @@ export function resolveHeldVersion(
 ): number | undefined {
   if (holdVersion !== 'current') return holdVersion;
   const previous = readPreviousHold(directory);
-  if (previous === undefined) return ifReadable(() => holdsLog(directory)) ? FEATURES.base : UNRECORDED_VERSION_MAX;
+  if (previous === undefined)
+    return ifReadable(() => holdsLog(directory)) ? FEATURES.base : UNRECORDED_VERSION_MAX;
   return previous.heldVersion ?? UNRECORDED_VERSION_MAX;
 }

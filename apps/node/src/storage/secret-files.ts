@@ -58,7 +58,10 @@ export function readRemembered(directory: string): RememberedFiles {
     const code = systemErrorCode(error);
     // Supervisors restart a node after a disk failure, which may have passed by then.
     if (code === 'EIO') throw explainFailure(error, { directory });
-    const hint = code === 'EACCES' ? 'Check the permissions of the file and its directory.' : 'Delete the file, then start the node with all of its secret and TLS flags.';
+    const hint =
+      code === 'EACCES'
+        ? 'Check the permissions of the file and its directory.'
+        : 'Delete the file, then start the node with all of its secret and TLS flags.';
     throw new NodeFailure(`Cannot read ${file}.`, ExitCode.dataDirectory, hint, error);
   }
 }

@@ -42,7 +42,10 @@ describe('the Docker and Kubernetes files', () => {
   });
 });
 
-it.each(['compose.yaml', 'kubernetes/stateful-set.yaml', 'systemd/rrmq.service'])('%s sets the election timeout that the manual recommends', (file) => {
-  const [advised] = all(/--election-timeout-ms (\d+)/g, read('docs/operate/deploy.md'));
-  expect(all(/RRMQ_ELECTION_TIMEOUT_MS\D+(\d+)/g, read(`deploy/${file}`))).toEqual([advised]);
-});
+it.each(['compose.yaml', 'kubernetes/stateful-set.yaml', 'systemd/rrmq.service'])(
+  '%s sets the election timeout that the manual recommends',
+  (file) => {
+    const [advised] = all(/--election-timeout-ms (\d+)/g, read('docs/operate/deploy.md'));
+    expect(all(/RRMQ_ELECTION_TIMEOUT_MS\D+(\d+)/g, read(`deploy/${file}`))).toEqual([advised]);
+  },
+);

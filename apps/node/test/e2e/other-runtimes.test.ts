@@ -70,10 +70,20 @@ for (const [name, flags] of [
 
 it.each([
   ['the server', [join(THIS_RELEASE, 'apps/node/bin/rrmq-node.js'), 'verify', 'data'], 2],
-  ['an embedded queue', ['-e', `import(${JSON.stringify(EMBEDDED_FILE)}).then((m) => m.startEmbedded({ dataDir: 'data' }))`], 1],
+  [
+    'an embedded queue',
+    [
+      '-e',
+      `import(${JSON.stringify(EMBEDDED_FILE)}).then((m) => m.startEmbedded({ dataDir: 'data' }))`,
+    ],
+    1,
+  ],
 ])('%s refuses to use a data directory on a 32-bit platform', (_, args, code) => {
   using folder = new TempFolder();
-  writeFileSync(folder.file('arm.cjs'), "Object.defineProperty(process, 'arch', { value: 'arm' });");
+  writeFileSync(
+    folder.file('arm.cjs'),
+    "Object.defineProperty(process, 'arch', { value: 'arm' });",
+  );
   const options = { cwd: folder.path, encoding: 'utf8', timeout: 60_000 } as const;
   const ran = spawnSync(process.execPath, ['--require', './arm.cjs', ...args], options);
   expect(ran.stderr).toContain('32-bit platforms are not supported');

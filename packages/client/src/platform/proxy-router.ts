@@ -24,7 +24,11 @@ export interface ProxyRouter {
  * The lease thread gets this function through `toString()`, which rules out a proxy library. The function can use only
  * built-in modules, and its helpers must be object methods. See `keepLeases`.
  */
-export function createProxyRouter({ tls, proxies }: Network, keepAlive: boolean, checkServerIdentity: RequestOptions['checkServerIdentity']): ProxyRouter {
+export function createProxyRouter(
+  { tls, proxies }: Network,
+  keepAlive: boolean,
+  checkServerIdentity: RequestOptions['checkServerIdentity'],
+): ProxyRouter {
   const http = process.getBuiltinModule('node:http');
   const https = process.getBuiltinModule('node:https');
   const net = process.getBuiltinModule('node:net');
@@ -66,9 +70,13 @@ export function createProxyRouter({ tls, proxies }: Network, keepAlive: boolean,
       const isTls = url.protocol === 'https:';
       const servername = net.isIP(address.host) === 0 ? address.host : '';
       const socket = isTls
-        ? process
-            .getBuiltinModule('node:tls')
-            .connect({ ...address, ...options, servername, rejectUnauthorized: true, checkServerIdentity })
+        ? process.getBuiltinModule('node:tls').connect({
+            ...address,
+            ...options,
+            servername,
+            rejectUnauthorized: true,
+            checkServerIdentity,
+          })
         : net.connect(address);
       opening.add(socket);
       socket

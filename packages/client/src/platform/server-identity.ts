@@ -10,7 +10,10 @@ import type { PeerCertificate } from 'node:tls';
  */
 export function checkServerIdentity(host: string, cert: { raw: Uint8Array }): Error | undefined {
   const tls = process.getBuiltinModule('node:tls');
-  const error: NodeJS.ErrnoException | undefined = tls.checkServerIdentity(host, cert as PeerCertificate);
+  const error: NodeJS.ErrnoException | undefined = tls.checkServerIdentity(
+    host,
+    cert as PeerCertificate,
+  );
   if (error?.code !== 'ERR_TLS_CERT_ALTNAME_INVALID') return error;
   if (!process.getBuiltinModule('node:net').isIPv6(host)) return error;
   const { X509Certificate } = process.getBuiltinModule('node:crypto');

@@ -94,7 +94,7 @@ export class Connection {
             ...name,
             secureContext: secureContext(),
             rejectUnauthorized: true,
-checkServerIdentity,
+            checkServerIdentity,
           });
     this.#socket
       .setTimeout(CONNECT_TIMEOUT_MS)

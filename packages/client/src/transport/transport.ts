@@ -370,7 +370,11 @@ function createGotClient({ token, network }: TransportSettings): GotClient {
     const options = { keepAlive, maxSockets: keepAlive ? SOCKETS_MAX : Infinity };
     return {
       http: new http.Agent(options),
-      https: new https.Agent({ ...options, ...network.tls, ...(IS_NODE_JS && { checkServerIdentity }) }),
+      https: new https.Agent({
+        ...options,
+        ...network.tls,
+        ...(IS_NODE_JS && { checkServerIdentity }),
+      }),
     };
   };
   const agents = createAgents(true);

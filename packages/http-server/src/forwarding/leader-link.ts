@@ -136,7 +136,9 @@ export class LeaderLink {
     this.#host = new URL(this.url).host;
     const agentOptions = { keepAlive: true, timeout: IDLE_MS_MAX };
     const isSecure = scheme === 'https';
-    const agent = isSecure ? new TlsAgent({ ...agentOptions, checkServerIdentity }) : new Agent(agentOptions);
+    const agent = isSecure
+      ? new TlsAgent({ ...agentOptions, checkServerIdentity })
+      : new Agent(agentOptions);
     const destination = { host: ip, port, agent, lookup };
     const servername = isIP(ip) === 0 ? ip : '';
     this.#agent = agent;

@@ -47,7 +47,10 @@ export async function openLogAndStore<Result>(
   const log = await DurableLog.open({ ...logOptionsOf(options), ...host });
   try {
     if (options.guardsFounding) await requireNotSuperseded(options.ports.disk, directory);
-    const commands: LoggedCommands = { needsNoStore: log.recovered.mark === undefined, read: (index, part) => log.readCommand(index, part) };
+    const commands: LoggedCommands = {
+      needsNoStore: log.recovered.mark === undefined,
+      read: (index, part) => log.readCommand(index, part),
+    };
     await machine.open(log.recovered.mark?.generation ?? 1, commands);
     requireStoreMatchesLog(directory, log, machine);
     return log;

@@ -49,7 +49,9 @@ export class NodeEndpoint {
     this.#server = tls ? https.createServer(tls, respond) : http.createServer(respond);
     this.#server.maxConnections = CONNECTIONS_MAX;
     const pooling = { keepAlive: true, timeout: SILENCE_MS_MAX };
-    this.#agent = tls ? new https.Agent({ ...tls, ...pooling, checkServerIdentity }) : new http.Agent(pooling);
+    this.#agent = tls
+      ? new https.Agent({ ...tls, ...pooling, checkServerIdentity })
+      : new http.Agent(pooling);
     this.network.attach(this.#server);
   }
 

@@ -351,7 +351,11 @@ function startRequest({ ip, port }: PeerAddress, { tls, lookup }: DialOptions): 
     lookup,
   };
   if (tls === undefined) return request(options);
-  const trusted: ConnectionOptions = { secureContext: tls, rejectUnauthorized: true, checkServerIdentity };
+  const trusted: ConnectionOptions = {
+    secureContext: tls,
+    rejectUnauthorized: true,
+    checkServerIdentity,
+  };
   return requestTls({ ...options, ...trusted });
 }
 

@@ -241,7 +241,10 @@ export class LeaseThread {
  * For the same reason, the thread cannot use `Transport`. It cannot use `fetch` either, which accepts no CA certificates
  * and cannot address the topics `.` and `..`.
  */
-function keepLeases(createRouter: typeof createProxyRouter, checkIdentity: typeof checkServerIdentity): void {
+function keepLeases(
+  createRouter: typeof createProxyRouter,
+  checkIdentity: typeof checkServerIdentity,
+): void {
   const threads = process.getBuiltinModule('node:worker_threads');
   const { headers, logins, network, tokenLength, part: kind } = threads.workerData as ThreadData;
   // Requests are rare, so each gets a new connection instead of one that a gateway may have forgotten.
