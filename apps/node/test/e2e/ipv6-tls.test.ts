@@ -58,8 +58,8 @@ const ignore = (): void => undefined;
 
   beforeAll(async () => {
     cluster = await TestCluster.plan(3);
-    own = await issue('node', -1, 364, undefined, '::1');
-    other = await issue('other', -1, 364, undefined, '::2');
+    own = await issue('::1', -1, 364);
+    other = await issue('::2', -1, 364);
     cluster.env = {
       ...cluster.env,
       NODE_OPTIONS: `--require ${JSON.stringify(write('fault.cjs', PRELOAD))}`,

@@ -90,14 +90,15 @@ const PRELOAD = `
   });
 
   it.each([
-    ['while it runs', 'access', '.mdb', 'former', 4],
-    ['at startup', 'read', '.log', 'former-2', 5],
-  ])('is replaced if EIO persists %s', async (moment, call, file, former, id) => {
+    ['while it runs', 'access', '.mdb', 'former'],
+    ['at startup', 'read', '.log', 'former-2'],
+  ])('is replaced if EIO persists %s', async (moment, call, file, former) => {
+    const id = await site.idOf(0);
     if (moment === 'at startup') await site.stop(0);
     fail(call, file, 'EIO', 1000);
     if (moment === 'at startup') site.start(0);
     await until('the move', () => existsSync(join(site.directory(0), former)) || undefined);
     fail(call, file, 'EIO', 0);
-    expect(await site.isSound(0)).toBe(id);
+    expect(await site.isSound(0)).toBeGreaterThan(id);
   });
 });

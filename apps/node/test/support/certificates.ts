@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net';
 import { generate } from 'selfsigned';
 
 export const DAY_MS = 86_400_000;
@@ -8,15 +9,14 @@ export interface Issued {
 }
 
 /**
- * Issues a certificate for `ip` that can also act as a CA. Its validity is given in days from
- * now. Without `ca`, it is self-signed.
+ * Issues a certificate that can also act as a CA. It covers `name` if that is an IPv6 address, and
+ * otherwise 127.0.0.1. Its validity is given in days from now. Without `ca`, it is self-signed.
  */
 export async function issue(
   name: string,
   fromDays: number,
   toDays: number,
   ca?: Issued,
-  ip = '127.0.0.1',
 ): Promise<Issued> {
   const { private: key, cert } = await generate([{ name: 'commonName', value: name }], {
     algorithm: 'sha256',
@@ -25,7 +25,7 @@ export async function issue(
     notAfterDate: new Date(Date.now() + toDays * DAY_MS),
     extensions: [
       { name: 'basicConstraints', cA: true },
-      { name: 'subjectAltName', altNames: [{ type: 7, ip }] },
+      { name: 'subjectAltName', altNames: [{ type: 7, ip: isIPv6(name) ? name : '127.0.0.1' }] },
     ],
     ...(ca && { ca }),
   });
