@@ -54,7 +54,8 @@ export class ProducerOrder {
   /** Calls `publish.propose` exactly once: now, when the step before it has been proposed, or after `HOLD_MS`. */
   add(publish: OrderedPublish): void {
     const { topic, step, waitingBytes } = publish;
-    const producer = this.#producerOf(`${step.id} ${topic}`);
+    // `join` copies the characters. A concatenation would keep the text of the whole request alive.
+    const producer = this.#producerOf([step.id, topic].join(' '));
     const bytes = Math.max(waitingBytes ?? Infinity, REQUEST_BYTES_MIN);
     if (isDue(producer, step) || this.#heldBytes + bytes > this.#heldBytesMax)
       return this.#propose(producer, publish);
