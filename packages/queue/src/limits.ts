@@ -13,8 +13,8 @@ export const PRODUCER_ID_BYTES_MAX = 256;
 
 /**
  * Maximum number of producers that the cluster tracks. When the limit is exceeded, the least recently active producer
- * is evicted. If an evicted producer continues to publish, it gets an error instead of creating duplicates. With one
- * stored result per producer, 100,000 producers use about 20 MB.
+ * is evicted. If an evicted producer continues to publish, it gets an error instead of creating duplicates. An idle
+ * producer keeps only its ID and its position in memory.
  */
 export const PRODUCERS_MAX = 100_000;
 

@@ -53,7 +53,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: PRODUCERS,
-        find: 'for (const [key, name] of this.#flushing) this.#dirty.set(key, name);',
+        find: 'this.#dirty = new Map([...this.#flushing, ...this.#dirty]);',
         replace: '',
       },
     ],

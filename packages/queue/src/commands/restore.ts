@@ -1,5 +1,6 @@
 import { has } from '@rrmq/contract/features';
 import { FIELD, TEXT, U32, oneOf, optional } from '../bytes/layout.ts';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { RestoreLedger } from '../snapshot/restore-ledger.ts';
 import { restoreRecords } from '../snapshot/restore-records.ts';
@@ -152,12 +153,13 @@ export const RESTORE_END = defineCommand<RestoreEnd>({
   apply: endRestore,
 });
 
-function endRestore(state: QueueState, { skip, secret }: RestoreEnd): QueueResult {
+function* endRestore(state: QueueState, { skip, secret }: RestoreEnd): Sliced<QueueResult> {
   const { restore } = state;
   if (restore === undefined) return refused('no-restore');
   const { stream, source } = restore.progress;
   if (!stream.complete) return refused('restore-incomplete');
-  if (!new RestoreLedger(state.rows, restore).isComplete || !state.producers.finishLoading()) {
+  const { isComplete } = new RestoreLedger(state.rows, restore);
+  if (!isComplete || !(yield* state.producers.finishLoading())) {
     discardRestore(state);
     return refused('backup-rejected');
   }

@@ -242,7 +242,7 @@ export function emptyState(
     slotsUsed: 0,
     discardedThrough: 0,
     deletedTopics: new Map(),
-    producers: new Producers(producersMax),
+    producers: new Producers(store, producersMax),
     requests: new Requests(rows, requests),
     dedup: new Dedup(rows, due, () => has(state, 'packedDedupIds')),
     due,

@@ -109,7 +109,7 @@ function producerViolations(
   { producers, restore }: QueueState,
   topics: readonly Topic[],
 ): string[] {
-  const records = producers.records();
+  const records = [...producers.records()];
   const lastSequences = new Map(topics.map(({ slot, lastSequence }) => [slot, lastSequence]));
   const found = records.flatMap((producer) =>
     areResultsValid(producer, lastSequences.get(producer.slot) ?? 0)

@@ -1,8 +1,8 @@
 import { assert } from '@rrmq/raft';
 import { RESULTS_PER_PRODUCER_MAX, PRODUCERS_MAX } from '../../limits.ts';
 import { KeyKind, SLOT_KEY_BYTES, slotKey } from '../../store/keys.ts';
-import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
-import type { StoreEntry } from '../../store/store-map.ts';
+import { begin, ensureComplete, openValue, seal } from '../../store/sealing.ts';
+import { StoreCorrupt, type StoreEntry, type StoreReader } from '../../store/store-map.ts';
 import type { Flushable, Transaction } from '../persistence/flushable.ts';
 
 /**
@@ -54,28 +54,40 @@ const NEXT: ProducerDecision = { kind: 'next' };
 const GAP: ProducerDecision = { kind: 'refused', code: 'producer-gap' };
 const STALE: ProducerDecision = { kind: 'refused', code: 'stale-producer' };
 
+/** Sorting this many producers takes a few milliseconds. */
+const PRODUCERS_PER_SLICE = 8192;
+
 /**
  * Detects retried publishes for each producer and topic. A producer must start at sequence 1 when it is new, was
  * evicted or has switched to a higher epoch, and must continue without gaps. A retry that is older than the stored
  * results is rejected as stale, because the original publish was applied but its message IDs are no longer known.
  *
- * When there are more than `capacity` producers, the least recently active one is evicted. The map is ordered by each
- * producer's last publish, so every node evicts the same producer.
+ * When there are more than `capacity` producers, the least recently active one is evicted. Most
+ * producers of an old cluster have ended, so only the *active* ones keep their results in memory.
+ * A producer becomes *idle* at the end of the first flush that does not include it. Nodes flush at
+ * different times, but the idle producers followed by the active ones are always in the order of
+ * their last publish, so every node evicts the same producer.
  */
 export class Producers implements Flushable {
+  readonly #store: StoreReader;
   readonly #capacity: number;
-  readonly #records = new Map<string, MutableProducerRecord>();
-  /** The producers that have changed or been evicted since the last flush began. */
-  #dirty = new Map<string, ProducerName>();
-  #flushing = new Map<string, ProducerName>();
+  /** The `order` of each idle producer. */
+  #idle = new Map<string, number>();
+  readonly #active = new Map<string, MutableProducerRecord>();
+  /** The changes since the last flush began. An evicted producer has no record. */
+  #dirty = new Map<string, ProducerRecord | undefined>();
+  #flushing = new Map<string, ProducerRecord | undefined>();
+  /** Lets `remember` reuse the record that `check` has read from the store. */
+  #lastRead: ProducerRecord | undefined;
   #publishes = 0;
 
-  constructor(capacity = PRODUCERS_MAX) {
+  constructor(store: StoreReader, capacity = PRODUCERS_MAX) {
+    this.#store = store;
     this.#capacity = capacity;
   }
 
   get size(): number {
-    return this.#records.size;
+    return this.#idle.size + this.#active.size;
   }
 
   /**
@@ -93,7 +105,7 @@ export class Producers implements Flushable {
 
   /** Decides whether a publish is new, a retry or invalid. Does not change any state. */
   check(slot: number, step: ProducerStep): ProducerDecision {
-    const record = this.#records.get(keyOf(slot, step.id));
+    const record = this.#find(keyOf(slot, step.id));
     if (record === undefined || step.epoch > record.epoch) return step.sequence === 1 ? NEXT : GAP;
     if (step.epoch < record.epoch) return STALE;
     if (step.sequence > record.sequence) return step.sequence === record.sequence + 1 ? NEXT : GAP;
@@ -105,7 +117,7 @@ export class Producers implements Flushable {
   /** Stores the result of a publish for which `check` returned `next`. */
   remember(slot: number, step: ProducerStep, result: PublishResult): void {
     const key = keyOf(slot, step.id);
-    const before = this.#records.get(key);
+    const before = this.#active.get(key) ?? this.#takeIdle(key);
     const results = before?.epoch === step.epoch ? before.results : [];
     results.push(result);
     if (results.length > RESULTS_PER_PRODUCER_MAX) results.shift();
@@ -113,41 +125,52 @@ export class Producers implements Flushable {
     // List the fields, because V8 creates a new hidden class each time a field is added after a spread.
     const { id, epoch, sequence } = step;
     const record = { id, epoch, sequence, slot, order: this.#publishes, results };
-    this.#records.delete(key);
-    this.#records.set(key, record);
+    this.#active.delete(key);
+    this.#active.set(key, record);
     this.#dirty.set(key, record);
     this.#forgetBeyondCapacity();
   }
 
-  find(slot: number, id: string): ProducerRecord | undefined {
-    return this.#records.get(keyOf(slot, id));
+  /** Yields all producers, from least to most recently active. */
+  *records(): Generator<ProducerRecord> {
+    for (const [key, order] of this.#idle) yield this.#readIdle(key, order);
+    yield* this.#active.values();
   }
 
-  /** Returns all producers, from least to most recently active. */
-  records(): ProducerRecord[] {
-    return [...this.#records.values()];
+  /** Adds a producer that is in the store. Call `finishLoading` after the last one. */
+  load({ slot, id, order }: ProducerRecord): void {
+    this.#publishes = Math.max(this.#publishes, order);
+    this.#idle.set(keyOf(slot, id), order);
   }
 
-  /** Adds a producer from a store or backup. Call `finishLoading` after the last one. */
+  /** Adds a producer from a backup. Call `finishLoading` after the last one. */
   restore(record: ProducerRecord): void {
-    this.#publishes = Math.max(this.#publishes, record.order);
-    const key = keyOf(record.slot, record.id);
-    this.#records.set(key, { ...record, results: [...record.results] });
-    this.#dirty.set(key, record);
+    this.load(record);
+    this.#dirty.set(keyOf(record.slot, record.id), record);
   }
 
   /**
-   * Sorts the loaded producers by their last publish and evicts those that exceed the capacity. Returns false if two
-   * producers have the same `order`.
+   * Sorts the loaded producers by their last publish, with pauses, and evicts those that exceed
+   * the capacity. Returns false if two producers have the same `order`.
    */
-  finishLoading(): boolean {
-    const sorted = [...this.#records].toSorted(([, a], [, b]) => a.order - b.order);
-    this.#records.clear();
-    for (const [key, record] of sorted) {
-      this.#records.set(key, record);
-      this.#forgetBeyondCapacity();
+  *finishLoading(): Generator<void, boolean, void> {
+    assert(this.#active.size === 0, 'no producer may publish while the producers are loaded');
+    const keys = new Map<number, string>();
+    const orders = new Float64Array(this.#idle.size);
+    for (const [key, order] of this.#idle) {
+      if (keys.has(order)) return false;
+      orders[keys.size] = order;
+      keys.set(order, key);
+      if (keys.size % PRODUCERS_PER_SLICE === 0) yield;
     }
-    return sorted.every(([, { order }], i) => order !== sorted[i - 1]?.[1].order);
+    const sorted = new Map<string, number>();
+    for (const order of orders.toSorted()) {
+      sorted.set(keys.get(order) ?? '', order);
+      if (sorted.size % PRODUCERS_PER_SLICE === 0) yield;
+    }
+    this.#idle = sorted;
+    this.#forgetBeyondCapacity();
+    return true;
   }
 
   /** Restores the publish counter from a store or backup. */
@@ -158,69 +181,113 @@ export class Producers implements Flushable {
 
   /** Removes the producers of a deleted topic from memory. The sweeper removes the stored producer records. */
   forgetSlot(slot: number): void {
-    for (const [key, record] of this.#records) {
-      if (record.slot !== slot) continue;
-      this.#records.delete(key);
-      this.#dirty.delete(key);
+    const prefix = keyOf(slot, '');
+    for (const producers of [this.#idle, this.#active]) {
+      for (const key of producers.keys()) {
+        if (!key.startsWith(prefix)) continue;
+        producers.delete(key);
+        this.#dirty.delete(key);
+      }
     }
   }
 
   /** Removes all producers and resets the publish counter. */
   clear(): void {
-    this.#records.clear();
+    this.#idle.clear();
+    this.#active.clear();
     this.#dirty.clear();
     this.#publishes = 0;
   }
 
-  /** Marks all producers as stored. Call this after loading them from the store. */
-  markClean(): void {
-    this.#dirty = new Map();
-  }
-
   beginFlush({ changes }: Transaction): void {
     this.#flushing = this.#dirty;
-    this.markClean();
-    for (const { slot, id } of this.#flushing.values()) {
-      const producer = this.find(slot, id);
-      if (producer === undefined) changes.push({ key: producerKey(slot, id), value: undefined });
+    this.#dirty = new Map();
+    for (const key of this.#flushing.keys()) {
+      const producer = this.#find(key);
+      if (producer === undefined)
+        changes.push({ key: producerKey(parseName(key)), value: undefined });
       else changes.push(encodeProducer(producer));
     }
   }
 
   commitFlush(): void {
+    for (const [key, { order }] of this.#active) {
+      if (this.#flushing.has(key) || this.#dirty.has(key)) break;
+      this.#active.delete(key);
+      this.#idle.set(key, order);
+    }
     this.#flushing.clear();
   }
 
   rollBackFlush(): void {
-    for (const [key, name] of this.#flushing) this.#dirty.set(key, name);
+    this.#dirty = new Map([...this.#flushing, ...this.#dirty]);
+  }
+
+  #find(key: string): ProducerRecord | undefined {
+    const active = this.#active.get(key);
+    if (active !== undefined) return active;
+    const order = this.#idle.get(key);
+    return order === undefined ? undefined : this.#readIdle(key, order);
+  }
+
+  /** Removes a producer from the idle ones, and returns a copy of its results. */
+  #takeIdle(key: string): Pick<MutableProducerRecord, 'epoch' | 'results'> | undefined {
+    const record = this.#find(key);
+    this.#idle.delete(key);
+    return record && { epoch: record.epoch, results: [...record.results] };
+  }
+
+  /** Throws `StoreCorrupt` if the store lacks the producer's last publish. */
+  #readIdle(key: string, order: number): ProducerRecord {
+    const restored = this.#dirty.get(key) ?? this.#flushing.get(key);
+    if (restored !== undefined) return restored;
+    const name = parseName(key);
+    const last = this.#lastRead;
+    if (last?.order === order && last.slot === name.slot && last.id === name.id) return last;
+    const storeKey = producerKey(name);
+    const value = this.#store.get(storeKey);
+    const record = value && decodeProducer(name.slot, { key: storeKey, value });
+    if (record?.order !== order)
+      throw new StoreCorrupt(`the last publish of producer "${name.id}" is missing from the store`);
+    this.#lastRead = record;
+    return record;
   }
 
   #forgetBeyondCapacity(): void {
-    if (this.#records.size <= this.#capacity) return;
-    for (const [key, oldest] of this.#records) {
-      this.#records.delete(key);
-      this.#dirty.set(key, oldest);
-      return;
+    while (this.size > this.#capacity) {
+      const producers = this.#idle.size > 0 ? this.#idle : this.#active;
+      const [oldest = ''] = producers.keys();
+      producers.delete(oldest);
+      this.#dirty.set(oldest, undefined);
     }
   }
 }
 
-const keyOf = (slot: number, id: string): string => `${slot} ${id}`;
+/** `join` returns one string, whereas a concatenation keeps its parts and needs twice the memory. */
+const keyOf = (slot: number, id: string): string => [slot, id].join(' ');
 
-/** Returns the store key of the producer `id` in the topic with the given slot. */
-function producerKey(slot: number, id: string): Buffer {
+function parseName(key: string): ProducerName {
+  const space = key.indexOf(' ');
+  return { slot: Number(key.slice(0, space)), id: key.slice(space + 1) };
+}
+
+/** Returns the store key of a producer. */
+function producerKey({ slot, id }: ProducerName): Buffer {
   return Buffer.concat([slotKey(KeyKind.producer, slot), Buffer.from(id)]);
 }
 
 const VERSION = 1;
+const HEADER_BYTES = 28;
+const RESULT_BYTES = 12;
 
 /** Encodes `| u64 epoch | u64 sequence | u64 order | u32 count | count × (u64 first | u32 count) |`. */
 function encodeProducer(record: ProducerRecord): StoreEntry {
-  const { slot, id, epoch, sequence, order, results } = record;
-  return sealed(producerKey(slot, id), VERSION, (to) => {
-    to.u64(epoch).u64(sequence).u64(order).u32(results.length);
-    for (const { first, count } of results) to.u64(first).u32(count);
-  });
+  const { epoch, sequence, order, results } = record;
+  const key = producerKey(record);
+  const to = begin(key, HEADER_BYTES + results.length * RESULT_BYTES, VERSION);
+  to.u64(epoch).u64(sequence).u64(order).u32(results.length);
+  for (const { first, count } of results) to.u64(first).u32(count);
+  return seal(to, key.length);
 }
 
 export function decodeProducer(slot: number, entry: StoreEntry): ProducerRecord {

@@ -31,8 +31,8 @@ interface LoadSource extends StateOptions {
 }
 
 /**
- * Loads the state from a store. Topics, producers and leases are read into memory, while messages stay in the store.
- * Rejects with `StoreCorrupt` if the store is inconsistent.
+ * Loads the state from a store. Topics, leases and the IDs of producers are read into memory,
+ * while messages stay in the store. Rejects with `StoreCorrupt` if the store is inconsistent.
  */
 export async function loadState(source: LoadSource): Promise<QueueState> {
   const { store } = source;
@@ -66,14 +66,19 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   await loadTokens(state, source, meta.access);
   await loadSchedules(state, source, meta.schedules);
   await loadResultSizes(state, source);
-  await eachLive(state, source, 'producer', (record) => state.producers.restore(record.value));
+  await eachLive(state, source, 'producer', (record) => state.producers.load(record.value));
   // During a restore, producers are validated only when the restore finishes.
-  if (state.restore === undefined && !state.producers.finishLoading()) {
-    throw new StoreCorrupt('two producers have the same position in the publish order');
-  }
+  if (state.restore === undefined) await sortProducers(state, source);
   state.producers.resumeCount(meta.publishes);
-  state.producers.markClean();
   return state;
+}
+
+async function sortProducers({ producers }: QueueState, { turn }: LoadSource): Promise<void> {
+  const slices = producers.finishLoading();
+  let slice = slices.next();
+  for (; slice.done !== true; slice = slices.next()) await turn();
+  if (!slice.value)
+    throw new StoreCorrupt('two producers have the same position in the publish order');
 }
 
 async function loadTopics(state: QueueState, source: LoadSource): Promise<void> {
