@@ -121,7 +121,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return finishSlices(this.applyInSlices(command, at, index, isAwaited));
   }
 
-  /** Works like `apply`, but pauses if the command changes many messages. See `isPartlyApplied`. */
+  /** Works like `apply`, but pauses if the command changes or reads many messages. See `isPartlyApplied`. */
   *applyInSlices(
     command: Buffer,
     at: LogTime,
@@ -547,6 +547,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     state.index = index;
     state.at = at;
     state.budget = newBudget(state.budgetLimits, state.version);
+    state.reads.startSlice();
     return state;
   }
 }

@@ -55,7 +55,7 @@ const OBSOLETE_MAX = 1000;
 /** Performs due work in the order specified in `docs/internals/queue-rules.md#order-of-timed-work`. */
 function* advance(state: QueueState): Sliced<QueueResult> {
   const { budget } = state;
-  endLeases(state, budget);
+  yield* endLeases(state, budget);
   yield* applyDueItems(state, budget);
   forgetRequests(state, budget);
   runFlowTasks(state);

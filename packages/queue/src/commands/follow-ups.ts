@@ -7,7 +7,12 @@ import type { FollowUpRefusal } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { DecodedFollowUp } from './settlement.ts';
-import { applyDuplicates, checkReplacements, deduplicate } from '../lifecycle/duplicates.ts';
+import {
+  type Deduplicated,
+  applyDuplicates,
+  checkReplacements,
+  deduplicate,
+} from '../lifecycle/duplicates.ts';
 
 /** Publishes the follow-up messages of the acks in one command. */
 export class FollowUps {
@@ -36,12 +41,13 @@ export class FollowUps {
       messages.push(inherit(message));
     }
     const { matchWork } = state.budget;
-    const publishes = Array.from(byTopic, ([topic, messages]) => ({
-      topic,
-      found: deduplicate(state, topic, messages, { topic: source, sequence }),
-    }));
-    const code = publishes.map(({ topic, found }) => checkReplacements(topic, found)).find(Boolean);
-    if (code !== undefined) return code;
+    const publishes: { readonly topic: Topic; readonly found: Deduplicated }[] = [];
+    for (const [topic, messages] of byTopic) {
+      const found = yield* deduplicate(state, topic, messages, { topic: source, sequence });
+      const code = yield* checkReplacements(state, topic, found);
+      if (code !== undefined) return code;
+      publishes.push({ topic, found });
+    }
     const allRoutes = publishes.flatMap(({ topic, found: { added } }) =>
       added.length === 0 || !mayMatchPatterns(state, matchWork)
         ? []
@@ -52,7 +58,7 @@ export class FollowUps {
     const refusal = yield* addAllWithCopies(state, allRoutes);
     if (refusal !== undefined) return refusal;
     this.#copies = copies;
-    for (const { topic, found } of publishes) applyDuplicates(state, topic, found);
+    for (const { topic, found } of publishes) yield* applyDuplicates(state, topic, found);
     return undefined;
   }
 }

@@ -86,9 +86,11 @@ function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sli
   const forwards = topic.subscribers.length > 0 || onCopied === 'remove-all';
   const isPlain = ttlMs === undefined && delayMs === undefined && !forwards;
   const run = isPlain ? command.run : undefined;
-  const found = run === undefined ? deduplicate(state, topic, command.incoming) : NO_MESSAGES;
+  const found =
+    run === undefined ? yield* deduplicate(state, topic, command.incoming) : NO_MESSAGES;
   const { added, repeated } = found;
-  const code = checkReplacements(topic, found);
+  const hasDuplicates = repeated.length > 0;
+  const code = hasDuplicates ? yield* checkReplacements(state, topic, found) : undefined;
   if (code !== undefined) return refused(code);
   const count = run?.bodies.count ?? added.length;
   const firstSequence = topic.lastSequence + 1;
@@ -98,7 +100,7 @@ function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sli
       : yield* addToTopic(state, topic, added, run);
     if (refusal !== undefined) return refusal;
   }
-  applyDuplicates(state, topic, found);
+  if (hasDuplicates) yield* applyDuplicates(state, topic, found);
   if (producer !== undefined) {
     state.producers.remember(topic.slot, producer, { first: firstSequence, count });
   }

@@ -4,7 +4,7 @@ import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
 import { SECRET_BYTES, TokenSigner } from '../message/lease-token.ts';
 import { type Leased, endLeases, leaseMessages } from '../lifecycle/lease.ts';
-import type { Sliced } from '../lifecycle/slices.ts';
+import { type Sliced, finishSlices } from '../lifecycle/slices.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import {
@@ -86,7 +86,8 @@ function* receive(state: QueueState, topic: Topic, command: DecodedReceive): Sli
   if (settled.length < deliveriesIn(settle)) return received(state, topic, settled, []);
   const cannotLease = topic.paused.receiving || state.secret === undefined;
   const leased = cannotLease ? [] : leaseMessages(state, topic, command.max, command);
-  if (command.leaseMs === 0) endLeases(state, state.budget);
+  // The leased bodies are read later, and may leave the log during a pause.
+  if (command.leaseMs === 0) finishSlices(endLeases(state, state.budget));
   return received(state, topic, settled, leased);
 }
 

@@ -58,6 +58,7 @@ import {
   toDecodedUpdate,
 } from './step-update.ts';
 import { deduplicate } from '../lifecycle/duplicates.ts';
+import { type Sliced, finishSlices } from '../lifecycle/slices.ts';
 import { messagesFeature } from '../message/job-fields.ts';
 import { hasFailed, withCrashes } from '../message/delivery-history.ts';
 
@@ -152,7 +153,7 @@ interface Owner {
   readonly attempt: number;
 }
 
-function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueResult {
+function* recordSteps(state: QueueState, topic: Topic, command: Decoded): Sliced<QueueResult> {
   const delivery = openToken(state, topic, command);
   if (delivery === undefined) return refused('lease-lost');
   const { sequence } = delivery;
@@ -179,7 +180,7 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
     checkPlan(planned, before) ??
     checkQueueWaits(state, ownFlow, planned.flatMap(toQueueWait)) ??
     checkResults(planned, before) ??
-    admitChildren(state, calls);
+    (yield* admitChildren(state, calls));
   if (refusal !== undefined) return refusal;
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
   if (before?.hasOutput) confirmOutput(state, flow, topic, lease);
@@ -277,9 +278,9 @@ function toQueueWait({ name, queue, known, invalid }: Planned): QueueWait[] {
     : [];
 }
 
-function admitChildren(state: QueueState, calls: readonly Planned[]): Refused | undefined {
+function* admitChildren(state: QueueState, calls: readonly Planned[]): Sliced<Refused | undefined> {
   if (calls.length === 0) return undefined;
-  if (has(state, 'duplicateChildren')) markDuplicates(state, calls);
+  if (has(state, 'duplicateChildren')) yield* markDuplicates(state, calls);
   return admitSteps(
     state,
     calls.flatMap(({ duplicateOf, child }) => (duplicateOf === undefined && child) || []),
@@ -287,7 +288,7 @@ function admitChildren(state: QueueState, calls: readonly Planned[]): Refused | 
 }
 
 /** Finds the duplicates before any message is evicted, as a publish does. */
-function markDuplicates(state: QueueState, calls: readonly Planned[]): void {
+function* markDuplicates(state: QueueState, calls: readonly Planned[]): Sliced<void> {
   const byTopic = new Map<Topic, Planned[]>();
   for (const call of calls) {
     const target = call.child && state.topics.get(call.child.topic);
@@ -295,7 +296,8 @@ function markDuplicates(state: QueueState, calls: readonly Planned[]): void {
   }
   for (const [target, inTarget] of byTopic) {
     const messages = inTarget.flatMap(({ child }) => child?.message ?? []);
-    for (const { position, sequence } of deduplicate(state, target, messages).repeated) {
+    const { repeated } = yield* deduplicate(state, target, messages);
+    for (const { position, sequence } of repeated) {
       const call = inTarget[position];
       if (call !== undefined) call.duplicateOf = sequence;
     }
@@ -453,7 +455,7 @@ function addChild(
   const { name, duplicateOf } = update;
   const duplicate = has(state, 'duplicateChildren')
     ? duplicateOf
-    : deduplicate(state, target, [message]).repeated[0]?.sequence;
+    : finishSlices(deduplicate(state, target, [message])).repeated[0]?.sequence;
   const sequence = duplicate ?? target.lastSequence + 1;
   const fields = { kind: 'call', startedAt: state.at, ...contextOf(owner, update) } as const;
   const { id, step } = addDurableStep(

@@ -105,14 +105,20 @@ export const RESTORE_CHUNK: CommandDefinition<RestoreChunk, DecodedChunk> =
     apply: restoreChunk,
   });
 
-function restoreChunk(state: QueueState, { number, chunk, paused }: DecodedChunk): QueueResult {
+function* restoreChunk(
+  state: QueueState,
+  { number, chunk, paused }: DecodedChunk,
+): Sliced<QueueResult> {
   const { restore } = state;
   if (restore === undefined) return refused('no-restore');
   const { nextChunk } = restore.progress;
   if (number < nextChunk) return { ok: true, kind: 'restore-chunk-taken', next: nextChunk };
   if (number > nextChunk) return refused('restore-incomplete');
   const step = readChunk(restore, number, chunk);
-  if (step === undefined || !restoreRecords(state, restore, step.entries, paused === true)) {
+  if (
+    step === undefined ||
+    !(yield* restoreRecords(state, restore, step.entries, paused === true))
+  ) {
     discardRestore(state);
     return refused('backup-rejected');
   }

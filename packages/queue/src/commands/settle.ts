@@ -97,6 +97,7 @@ export function* settleAll(
   for (const [i, item] of items.entries()) {
     if (mustStop(state)) break;
     if (!mayMatchPatterns(state)) break;
+    if (state.reads.endsSlice()) yield;
     const all = ranges[i];
     if (all === undefined) {
       for (let left = deliveriesIn([item]); left > 0; left -= 1) settled.push(INVALID);

@@ -14,14 +14,28 @@ import { hasDeadChildren } from './job-outcomes.ts';
 /** The interval is prime, so that names that take turns are all seen. */
 const SAMPLE_INTERVAL = 31;
 
+type Identity = Pick<FailedAttempt, 'name' | 'copiedFrom'>;
+
 const UNNAMED = { name: '', copiedFrom: undefined };
 
-function identify({ live }: Topic, sequence: number): Pick<FailedAttempt, 'name' | 'copiedFrom'> {
+function identify({ live }: Topic, sequence: number): Identity {
   const run = live.find(sequence);
   if (run === undefined || run.isPlain) return UNNAMED;
   const { attributes, job } = readStored(new ByteReader(run.head()), sequence);
   const [, name = ''] = attributes.find(([attribute]) => attribute === 'name') ?? [];
   return { name, copiedFrom: job?.deadCopy?.topic };
+}
+
+/** The job of each topic whose steps were counted last, and the entry that recorded them. */
+const stepOwners = new WeakMap<Topic, { index: number; sequence: number; identity: Identity }>();
+
+/** Reads a job only once for all the steps of an entry, because each read can copy its body. */
+function identifyOnce(index: number, topic: Topic, sequence: number): Identity {
+  const last = stepOwners.get(topic);
+  if (last?.index === index && last.sequence === sequence) return last.identity;
+  const identity = identify(topic, sequence);
+  stepOwners.set(topic, { index, sequence, identity });
+  return identity;
 }
 
 /** Counts consecutive messages as successes. Call this before the messages are removed. */
@@ -67,7 +81,7 @@ export function countStep(
   failure?: { readonly reason: string; readonly isCaught: boolean; readonly isRetried: boolean },
 ): void {
   const counts = topic.attemptCounts;
-  const run = { ...step, ...identify(topic, step.sequence) };
+  const run = { ...step, ...identifyOnce(index, topic, step.sequence) };
   if (failure === undefined) return counts.succeedStep(index, run);
   counts.failedSteps += 1;
   const failed = { ...run, at, reason: failure.reason };

@@ -7,6 +7,7 @@ import type { QueueState } from '../state/queue-state.ts';
 import { addTally } from '../state/topics/topic-record.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { loadOf } from './capacity.ts';
+import type { Sliced } from './slices.ts';
 import {
   absorbs,
   isStranded,
@@ -30,12 +31,12 @@ export const NO_MESSAGES: Deduplicated = { added: [], repeated: [], requested: n
  * Filters out duplicates, without changing the state. A message is a duplicate if its dedup ID is taken in the topic or
  * is used by an earlier message in the command. `ack` names the job whose follow-ups the messages are.
  */
-export function deduplicate(
+export function* deduplicate(
   state: QueueState,
   topic: Topic,
   messages: readonly IncomingMessage[],
   ack?: { readonly topic: Topic; readonly sequence: number },
-): Deduplicated {
+): Sliced<Deduplicated> {
   if (messages.every(({ dedupId }) => dedupId === undefined))
     return { ...NO_MESSAGES, added: messages };
   const added: IncomingMessage[] = [];
@@ -46,6 +47,7 @@ export function deduplicate(
   // Refusing a follow-up would repeat the work of its job, so a stranded holder lets the message through instead.
   const skipsStranded = ack !== undefined && has(state, 'uniqueFanOut');
   for (const [position, message] of messages.entries()) {
+    if (state.reads.endsSlice()) yield;
     const { dedupId, job } = message;
     const replaces = job?.onDuplicate === 'replace';
     // A replacement would not reach the copies of the job, so subscribers get a new job instead.
@@ -107,10 +109,11 @@ function knownSequenceOf(state: QueueState, topic: Topic, id: string): number | 
 }
 
 /** Returns why a topic cannot accept the replacements of a publish. They never evict other messages. */
-export function checkReplacements(
+export function* checkReplacements(
+  state: QueueState,
   topic: Topic,
   { added, requested }: Deduplicated,
-): CapacityRefusal | undefined {
+): Sliced<CapacityRefusal | undefined> {
   if (requested.size === 0) return undefined;
   const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
   let growth = 0;
@@ -118,6 +121,7 @@ export function checkReplacements(
     if (message === undefined) continue;
     if (topic.paused.publishing) return 'paused';
     if (message.body.length > maxMessageBytes) return 'message-too-large';
+    if (state.reads.endsSlice()) yield;
     growth += message.body.length - topic.live.get(sequence).bodyBytes;
   }
   return growth > 0 && topic.bytes + growth + loadOf(added).bytes > maxBytes
@@ -126,17 +130,18 @@ export function checkReplacements(
 }
 
 /** Counts the duplicates of a publish that has succeeded, and updates their originals. */
-export function applyDuplicates(
+export function* applyDuplicates(
   state: QueueState,
   topic: Topic,
   { repeated, requested }: Deduplicated,
-): void {
+): Sliced<void> {
   if (repeated.length === 0 || !has(state, 'uniqueJobs')) return;
   const replaced = repeated.filter((each) => each.replaced).length;
   addTally(topic, 'replaced', replaced);
   addTally(topic, 'deduplicated', repeated.length - replaced);
   state.dirty.touched(topic);
   for (const [sequence, message] of requested) {
+    if (state.reads.endsSlice()) yield;
     // The new messages of the same publish may have evicted the job.
     const meta = topic.live.find(sequence)?.readHead();
     if (meta === undefined) continue;

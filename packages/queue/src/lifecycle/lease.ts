@@ -20,6 +20,7 @@ import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
 import { maybeExtendByGap, noteStart, saveFirstDelivery } from './extend-lease.ts';
 import { reviewEarly, reviewKeys } from './key-review.ts';
 import { makeReadyAgain, retryCrashed } from './retry.ts';
+import type { Sliced } from './slices.ts';
 import { leaveState, unwatchExpiry } from './transitions.ts';
 import { noteChange } from './waiters.ts';
 
@@ -247,8 +248,9 @@ export function findLostLeases(
 }
 
 /** Expires the leases whose deadlines have passed. */
-export function endLeases(state: QueueState, budget: Budget): void {
+export function* endLeases(state: QueueState, budget: Budget): Sliced<void> {
   for (; hasBudget(budget); budget.left -= 1) {
+    if (state.reads.endsSlice()) yield;
     const lease = state.allLeases.first;
     if (lease === undefined || lease.deadline > leaseTime(state)) return;
     const topic = state.slots.get(lease.slot);

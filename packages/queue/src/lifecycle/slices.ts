@@ -15,9 +15,9 @@ export type Sliced<Result> = Generator<void, Result, void>;
 export const MESSAGES_PER_SLICE = 250;
 
 /** Counts a message that the entry has added, moved or removed. Returns whether to pause now. */
-export function endsSlice({ budget }: QueueState): boolean {
+export function endsSlice({ budget, reads }: QueueState): boolean {
   budget.slicedMessages = (budget.slicedMessages ?? 0) + 1;
-  return budget.slicedMessages % MESSAGES_PER_SLICE === 0;
+  return reads.endsSlice() || budget.slicedMessages % MESSAGES_PER_SLICE === 0;
 }
 
 /** Runs all remaining slices without a pause. */

@@ -1,3 +1,4 @@
+import type { Sliced } from '../lifecycle/slices.ts';
 import type { MessageMeta } from '../message/message.ts';
 import { type TrackedJob, awaitsHold } from '../state/keys/key-holds.ts';
 import {
@@ -7,11 +8,13 @@ import {
   newKeyRecord,
 } from '../state/keys/key-rows.ts';
 import type { KeyRate } from '../state/limits/key-rates.ts';
+import type { StoreRecord } from '../state/persistence/records.ts';
 import type { RestoredTopic } from '../state/queue-state.ts';
 import { type DueItems, DueKind } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { type Topic, stateOf } from '../state/topics/topic.ts';
 import { type ParsedKey, parseKey } from '../store/keys.ts';
+import type { ReadMeter } from '../store/read-meter.ts';
 import { ensure } from '../store/store-map.ts';
 import { Balance, type RestoreLedger } from './restore-ledger.ts';
 
@@ -49,13 +52,6 @@ export class KeyRestorer {
     const blocker = ready.keys.find(name);
     ensure(key.keyNumber <= backupKeyNumbers(record), 'a key number is out of range');
     ensure(key.holders === (blocker?.holders ?? 0), 'a key has the wrong number of holders');
-    const isHolder = (sequence: number): boolean =>
-      topic.live.find(sequence)?.readHead().key === name && stateOf(topic, sequence) !== 'ready';
-    ensure(key.batch?.every(isHolder) !== false, 'a batch contains a message that is not a holder');
-    ensure(
-      key.holds?.jobs.every((job) => matchesMessage(topic, name, job)) !== false,
-      'a hold on a key contradicts its job',
-    );
     this.#ledger.section.count += key.count - 1;
     if (key.turn > 0) this.#ledger.addToBalance(slot, Balance.waitingKeys, 1);
     if (key.blocked) {
@@ -98,6 +94,24 @@ export class KeyRestorer {
   turn({ ready }: Topic, { number, priority }: ParsedKey, page: readonly TurnEntry[]): void {
     const key = ready.keys.find(onlyOf(page).key);
     ensure(key?.turn === number && key.priority === priority, 'a turn does not match its key');
+  }
+}
+
+/** Checks the messages that the row of a key lists. One row can list a thousand. */
+export function* checkHolders(
+  topic: Topic,
+  { key: { name }, value }: StoreRecord<'key'>,
+  reads: ReadMeter,
+): Sliced<void> {
+  for (const sequence of value.batch ?? []) {
+    if (reads.endsSlice()) yield;
+    const isHolder =
+      topic.live.find(sequence)?.readHead().key === name && stateOf(topic, sequence) !== 'ready';
+    ensure(isHolder, 'a batch contains a message that is not a holder');
+  }
+  for (const job of value.holds?.jobs ?? []) {
+    if (reads.endsSlice()) yield;
+    ensure(matchesMessage(topic, name, job), 'a hold on a key contradicts its job');
   }
 }
 

@@ -1,6 +1,7 @@
 import { isDroppedResult } from '../message/dropped-result.ts';
 import { hasExtras } from '../state/jobs/durable-rows.ts';
 import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/contract/features';
+import type { Sliced } from '../lifecycle/slices.ts';
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { messagesFeature, typedCostOf } from '../message/job-fields.ts';
@@ -29,7 +30,7 @@ import {
 } from '../verify/rules.ts';
 import { canDecode, recordUse } from '../versions.ts';
 import { JobRestorer } from './restore-jobs.ts';
-import { KeyRestorer } from './restore-keys.ts';
+import { KeyRestorer, checkHolders } from './restore-keys.ts';
 import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
 import { isOrdered } from '../state/messages/dead-order.ts';
 
@@ -46,15 +47,18 @@ import { isOrdered } from '../state/messages/dead-order.ts';
  *   ledger.
  * - The walk compares sums of hashes, which detects corruption but not a backup that was crafted to match.
  */
-export function restoreRecords(
+export function* restoreRecords(
   state: QueueState,
   restore: Restore,
   entries: readonly StoreEntry[],
   isPaused: boolean,
-): boolean {
+): Sliced<boolean> {
   const restorer = new RecordRestorer(state, restore, isPaused);
   try {
-    for (const entry of entries) restorer.take(entry);
+    for (const entry of entries) {
+      if (state.reads.endsSlice()) yield;
+      yield* restorer.take(entry);
+    }
     return true;
   } catch (error) {
     if (error instanceof StoreCorrupt) return false;
@@ -79,20 +83,22 @@ class RecordRestorer {
     this.#jobs = new JobRestorer(state, this.#ledger, restore);
   }
 
-  take(entry: StoreEntry): void {
+  *take(entry: StoreEntry): Sliced<void> {
     this.#ledger.next(entry.key);
     const record = readRecord(entry);
     ensure(canDecode(this.#state, recordFeature(record)), 'a record is too new');
     ensure(has(this.#state, 'crashLimits') || !hasCrashes(record), 'a record is too new');
-    this.#take(record, entry);
+    const restored = this.#restore.topics.get(this.#restore.progress.base + record.key.slot);
+    if (record.kind === 'key' && restored !== undefined)
+      yield* checkHolders(restored.topic, record, this.#state.reads);
+    this.#take(record, entry, restored);
     ensure(
       this.#restore.progress.pendingRecords >= 0,
       'there are more records than the counters allow',
     );
   }
 
-  #take(record: StoreRecord, entry: StoreEntry): void {
-    const restored = this.#restore.topics.get(this.#restore.progress.base + record.key.slot);
+  #take(record: StoreRecord, entry: StoreEntry, restored: RestoredTopic | undefined): void {
     switch (record.kind) {
       case 'meta':
         ensure(

@@ -5,6 +5,7 @@ import type { OutcomeWatcher } from '../views/job-view.ts';
 import { type Budget, type BudgetLimits, INITIAL_BUDGET, newBudget } from '../limits.ts';
 import { RecentHashes, RunningHash } from '../results/state-hash.ts';
 import { RowKind, slotPrefix } from '../store/keys.ts';
+import { ReadMeter } from '../store/read-meter.ts';
 import type { Store } from '../store/store.ts';
 import { VERSION_MAX } from '../versions.ts';
 import { ClientTokens } from './client-tokens.ts';
@@ -133,6 +134,8 @@ export interface QueueState {
   readonly rows: Rows;
   readonly keyCache: KeyCache;
   readonly stored: StoredMessages;
+  /** Counts what `rows` and `stored` read from the store. */
+  readonly reads: ReadMeter;
   readonly returnTimes: ReturnTimes;
   readonly attemptStarts: AttemptStarts;
 }
@@ -215,7 +218,8 @@ export function emptyState(
   { producersMax, keyCacheBytes, outcomeCacheBytes, taskRunners }: StateOptions,
   requests: Pick<Requests, 'total' | 'count'>,
 ): QueueState {
-  const rows = new Rows(store);
+  const reads = new ReadMeter();
+  const rows = new Rows(reads.watchRows(store));
   const due = new DueItems(rows, RowKind.due);
   const state: QueueState = {
     index: 0,
@@ -277,7 +281,8 @@ export function emptyState(
     dirty: new Dirty(),
     rows,
     keyCache: new KeyCache(rows, () => has(state, 'packedKeys'), keyCacheBytes),
-    stored: new StoredMessages(store),
+    stored: new StoredMessages(store, reads),
+    reads,
     returnTimes: new ReturnTimes(() => state.at),
     attemptStarts: new AttemptStarts(),
   };

@@ -2,6 +2,7 @@ import { REQUEST_MS } from '../limits.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import { DueKind, dueSuffixOf } from '../state/timers.ts';
 import { type StoreMeta, decodeMeta } from '../state/persistence/meta-record.ts';
+import type { TrackedJob } from '../state/keys/key-holds.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
 import type { RequestOrder, RequestRecord } from '../state/dedup/requests.ts';
@@ -19,6 +20,7 @@ import {
   u64Text,
   u8Text,
 } from '../store/keys.ts';
+import { ReadMeter } from '../store/read-meter.ts';
 import { StoreCorrupt, type StoreReader, ensure, portionsOf } from '../store/store-map.ts';
 import type { StoreHost } from '../store/store.ts';
 import { areResultsValid } from './rules.ts';
@@ -82,10 +84,20 @@ export async function walkStore(
   const report = { ...EMPTY_REPORT };
   try {
     const meta = reader.get(META_KEY);
-    const walk = meta && new StoreWalk(reader, decodeMeta(meta), report);
+    const reads = new ReadMeter();
+    const walk = meta && new StoreWalk(reads.watchStore(reader), decodeMeta(meta), report);
     for (const entries of portionsOf(reader, FIRST_KEY, END_KEY)) {
       ensure(walk !== undefined, 'the meta record is missing');
-      for (const entry of entries) walk.take(readRecord(entry));
+      for (const entry of entries) {
+        if (reads.endsSlice()) await turn();
+        const record = readRecord(entry);
+        walk.take(record);
+        if (record.kind !== 'key') continue;
+        for (const job of record.value.holds?.jobs ?? []) {
+          if (reads.endsSlice()) await turn();
+          walk.takeHold(record, job);
+        }
+      }
       await turn();
     }
     walk?.finish();
@@ -169,6 +181,11 @@ class StoreWalk {
       default:
         return this.#takeContent(record);
     }
+  }
+
+  /** Checks one of the up to a thousand jobs that the row of a key lists. */
+  takeHold({ key }: StoreRecord<'key'>, job: TrackedJob): void {
+    if (!this.#isRestoring) this.#topics.get(key.slot)?.takeHold(key.name, job);
   }
 
   finish(): void {

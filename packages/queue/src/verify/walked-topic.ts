@@ -112,6 +112,11 @@ export class WalkedTopic {
     }
   }
 
+  takeHold(name: string, job: TrackedJob): void {
+    if (!this.#matchesMessage(name, job))
+      this.#problem ??= `has a hold on the key "${name}" that contradicts its job`;
+  }
+
   /** Returns the first problem, if any. Call this after the last record. */
   finish(): string | undefined {
     this.#states?.finish();
@@ -220,8 +225,6 @@ export class WalkedTopic {
   #takeKey(name: string, record: KeyRow): void {
     const { count, bytes, holders, blocked, turn, priority } = record;
     this.#of('ready messages by key').addFound(name, count);
-    if (record.holds?.jobs.some((job) => !this.#matchesMessage(name, job)) === true)
-      this.#problem ??= `has a hold on the key "${name}" that contradicts its job`;
     if (count > 0) this.#takeEnds(name, record);
     if (turn > 0) this.#of('turns of waiting keys').addExpected(`${priority} ${turn} ${name}`);
     if (holders > 0) this.#of('blocked keys').addFound(name, holders);

@@ -5,6 +5,7 @@ import { incomingOf } from '../../message/incoming-message.ts';
 import type { Message } from '../../message/message.ts';
 import { SequenceSet } from '../../store/message-block.ts';
 import { MessageRun, writePrefix } from '../../store/message-run.ts';
+import type { ReadMeter } from '../../store/read-meter.ts';
 import { StoreCorrupt } from '../../store/store-map.ts';
 import type { MessageRange, Store } from '../../store/store.ts';
 import { type Added, type Origin, RecentMessages } from './recent-messages.ts';
@@ -239,17 +240,21 @@ interface ReadAhead {
 /** Reads messages from the store, with read-ahead. */
 export class StoredMessages {
   readonly #store: Store;
+  readonly #reads: ReadMeter;
   /** The read-ahead cache, keyed by slot. */
   readonly #ahead = new Cache<number, ReadAhead>(READ_AHEAD_TOPICS_MAX);
   #moves = 0;
 
-  constructor(store: Store) {
+  constructor(store: Store, reads: ReadMeter) {
     this.#store = store;
+    this.#reads = reads;
   }
 
   /** Returns a single message, or `undefined` if it does not exist. */
   find(slot: number, sequence: number): MessageRun | undefined {
-    return this.#store.message(slot, sequence);
+    const run = this.#store.message(slot, sequence);
+    this.#reads.add(run?.valueBytes);
+    return run;
   }
 
   /**
@@ -306,6 +311,8 @@ export class StoredMessages {
     this.#ahead.delete(slot);
     const last = runs.at(-1);
     if (last === undefined) return undefined;
+    // A read ends at its first large message.
+    this.#reads.add(last.storedBytes);
     const ahead = { from, last: last.last, runs, at: 0 };
     return last.storedBytes <= READ_AHEAD_BYTES_MAX ? this.#ahead.set(slot, ahead) : ahead;
   }

@@ -174,10 +174,15 @@ async function eachLive<Kind extends KindName>(
   kind: Kind,
   take: (record: StoreRecord<Kind>) => void,
 ): Promise<void> {
-  await eachOf(source, kindRange(KIND_NUMBERS[kind], state.discardedThrough), (entry) => {
-    const record = readRecord(entry, kind);
-    if (!state.deletedTopics.has(record.key.slot)) take(record);
-  });
+  const range = kindRange(KIND_NUMBERS[kind], state.discardedThrough);
+  for (const entries of portionsOf(source.store, ...range)) {
+    for (const entry of entries) {
+      if (state.reads.endsSlice()) await source.turn();
+      const record = readRecord(entry, kind);
+      if (!state.deletedTopics.has(record.key.slot)) take(record);
+    }
+    await source.turn();
+  }
 }
 
 async function eachOf(
