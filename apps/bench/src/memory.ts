@@ -1,11 +1,13 @@
 // Measures the peak private memory and the CPU time of nodes with different `--memory-bytes`.
 import { randomBytes } from 'node:crypto';
+import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '@rrmq/client';
+import { connect, RrmqError } from '@rrmq/client';
 import { Cluster, parseEvents } from './cluster/cluster.ts';
 import { MIB, sum, times } from './figures.ts';
 import { flag, namesOf, NODES_FLAG, type OptionsOf } from './flags.ts';
 import { assertNoErrors } from './load/measurement.ts';
+import { publishAsProducers } from './load/producers.ts';
 import { REAL_JOB } from './load/queue-client.ts';
 import { Worker } from './load/worker.ts';
 import { privateMib, readUsage } from './machine/usage.ts';
@@ -18,6 +20,8 @@ interface Subject {
   readonly cluster: Cluster;
   readonly worker: Worker;
   readonly jobs: number;
+  /** The backup that the phase `producers` restores. */
+  readonly producers: { readonly file: string; readonly count: number };
 }
 
 interface Usage {
@@ -33,11 +37,13 @@ const PHASES = {
   backup: saveBackup,
   snapshot: addNode,
   burst: runLargestBodies,
+  producers: useProducerTable,
 };
 
 export const MEMORY_FLAGS = {
   budgetsMib: flag.counts('Memory budgets to compare, in MiB', 1e6).or([2048, 256]),
   jobs: flag.count('Number of real jobs, and of jobs in the backlog', 1e8).or(1_000_000),
+  producers: flag.count('Number of ended producers', 100_000).or(100_000),
   phases: flag.names('Phases to run', namesOf(PHASES)).or(namesOf(PHASES)),
   nodes: NODES_FLAG,
 };
@@ -55,13 +61,24 @@ const JOB = {
 export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS>): Promise<void> {
   const { nodes, jobs, budgetsMib } = options;
   const phases = namesOf(PHASES).filter((phase) => options.phases.includes(phase));
-  const subjects: Subject[] = [];
-  for (const budgetMib of budgetsMib) {
-    const flags = (): string[] => [`--memory-bytes=${budgetMib * MIB}`];
-    const cluster = await Cluster.start(run, { nodes, flags }, ['real', 'backlog', 'burst']);
-    subjects.push({ run, cluster, worker: new Worker(run), jobs });
+  const producers = { file: join(run.folder('producers'), 'file'), count: options.producers };
+  async function startSubjects(topics: string[], moreFlags: string[] = []): Promise<Subject[]> {
+    const started: Subject[] = [];
+    for (const budgetMib of budgetsMib) {
+      const flags = (): string[] => [`--memory-bytes=${budgetMib * MIB}`, ...moreFlags];
+      const cluster = await Cluster.start(run, { nodes, flags }, topics);
+      started.push({ run, cluster, worker: new Worker(run), jobs, producers });
+    }
+    return started;
   }
+  let subjects = phases[0] === 'producers' ? [] : await startSubjects(['real', 'backlog', 'burst']);
   for (const phase of phases) {
+    if (phase === 'producers') {
+      // A restore needs an empty cluster. A short log makes the new node need a snapshot.
+      await Promise.all(subjects.map(({ cluster }) => cluster.kill()));
+      await new Worker(run).call('writeProducerBackup', producers);
+      subjects = await startSubjects([], ['--keep-log-bytes=0']);
+    }
     // The clusters work at the same time, so that a change in the machine's speed affects them all.
     // Bursts take turns, because one burst would starve the other cluster until it loses its leader.
     const groups = phase === 'burst' ? subjects.map((subject) => [subject]) : [subjects];
@@ -85,16 +102,25 @@ export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS
 
 /** Returns the largest private memory of any node during `work`, and the CPU time of all nodes. */
 async function measure(cluster: Cluster, work: () => Promise<void>): Promise<Usage> {
-  const readCpuMs = (): number => sum(cluster.pids().map((pid) => readUsage(pid).cpuMs));
+  // A process that has ended counts with its last sample.
+  const cpuMsByPid = new Map<number, number>();
+  const readCpuMs = (): number => sum([...cpuMsByPid.values()]);
   let peakMib = 0;
   const sample = (): void => {
-    for (const node of cluster.nodes)
-      if (node.isRunning) peakMib = Math.max(peakMib, privateMib(readUsage(node.pid)));
+    for (const { pid } of cluster.nodes.filter((node) => node.isRunning)) {
+      const usage = readUsage(pid);
+      // An exiting process has no memory to report.
+      if (Number.isNaN(usage.anonymousBytes) && cpuMsByPid.has(pid)) continue;
+      peakMib = Math.max(peakMib, privateMib(usage));
+      cpuMsByPid.set(pid, usage.cpuMs);
+    }
   };
+  sample();
   const cpuBeforeMs = readCpuMs();
   const elapsedMs = stopwatch();
   const timer = setInterval(sample, SAMPLE_MS);
   await work().finally(() => clearInterval(timer));
+  cluster.pids(); // This throws if a node has crashed.
   sample();
   return { peakMib, cpuMs: readCpuMs() - cpuBeforeMs, seconds: elapsedMs() / 1000 };
 }
@@ -113,6 +139,19 @@ async function saveBackup({ run, cluster, worker }: Subject): Promise<void> {
   await worker.call('saveBackup', { urls: cluster.urls, file: join(run.folder('backup'), 'file') });
 }
 
+/** Continues the restore if the leader changes, which can happen on a busy machine. */
+async function restoreBackup({ urls }: Cluster, file: string): Promise<void> {
+  await using client = connect(urls);
+  const attempt = () =>
+    client.backup.restore(createReadStream(file)).catch((error: unknown) => {
+      if (error instanceof RrmqError && error.code === 'not-empty') return true;
+      if (error instanceof RrmqError && (error.retryable || error.outcome === 'unknown'))
+        return false;
+      throw error;
+    });
+  await poll('the restore', attempt, { timeoutMs: PHASE_SECONDS_MAX * 1000 });
+}
+
 async function addNode({ run, cluster }: Subject): Promise<void> {
   const { url } = await cluster.join();
   const votes = async (): Promise<boolean> => {
@@ -122,7 +161,20 @@ async function addNode({ run, cluster }: Subject): Promise<void> {
   await poll('the new node to vote', votes, { everyMs: 200, timeoutMs: PHASE_SECONDS_MAX * 1000 });
   const events = cluster.nodes.flatMap((node) => parseEvents(node.readLog(), 0));
   if (!events.some(({ event }) => event === 'snapshot-installed'))
-    run.print('The new node needed no snapshot. Increase --jobs to measure one.');
+    run.print('The new node needed no snapshot. Use more jobs or producers to measure one.');
+}
+
+/** Takes a table of ended producers through everything that reads or writes all of it. */
+async function useProducerTable(subject: Subject): Promise<void> {
+  const { run, cluster, producers } = subject;
+  await restoreBackup(cluster, producers.file);
+  run.progress('Restored the producers');
+  await cluster.stop();
+  await cluster.start();
+  await publishAsProducers(cluster, producers.count);
+  run.progress('Restarted, and published as old and new producers');
+  await saveBackup(subject);
+  await addNode(subject);
 }
 
 /** Publishes the bodies from many clients at once, and then receives them in the same way. */

@@ -53,9 +53,14 @@ describe('the bench command', () => {
   });
 
   it('memory reports each phase for both budgets', async () => {
-    const sizes = ['--jobs=100', '--phases=real,backlog,backup', '--nodes=1'];
+    const sizes = [
+      '--jobs=100',
+      '--producers=100',
+      '--phases=real,backlog,backup,producers',
+      '--nodes=1',
+    ];
     const { code, output } = await run(['memory', ...sizes, `--directory=${data}`]);
-    expect(output.match(/^(\w+) +2,048 +\d.*\n\1 +256 +\d/gm)).toHaveLength(3);
+    expect(output.match(/^(\w+) +2,048 +\d.*\n\1 +256 +\d/gm)).toHaveLength(4);
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);
   });
