@@ -6,6 +6,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomUUID as uuid } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
+import * as v8 from 'node:v8';
 import { type Timer, clearTimeout, setTimeout } from './timers.ts';
 
 /** The part of `AsyncLocalStorage` that the SDK uses. */
@@ -36,6 +37,21 @@ export function captureContext(): RunInContext {
 }
 
 const copyContext = (): AsyncResource => new AsyncResource('RrmqJob');
+
+/**
+ * Reports each promise that is pending now and settles before the returned function is called.
+ * Reports nothing in Bun and Deno, which lack promise hooks.
+ */
+export function watchPromises(onSettled: (promise: Promise<unknown>) => void): () => void {
+  if ('Bun' in globalThis || 'Deno' in globalThis) return () => undefined;
+  const created = new WeakSet<Promise<unknown>>();
+  return v8.promiseHooks.createHook({
+    init: (promise) => void created.add(promise),
+    settled: (promise) => {
+      if (!created.has(promise)) onSettled(promise);
+    },
+  }) as () => void;
+}
 
 /** Maximum number of concurrent requests that wait for a job. This leaves half of the connections for other calls. */
 export const LONG_POLLS_MAX: number = 128;

@@ -13,6 +13,11 @@ export const captureContext =
   (callback, ...args) =>
     callback(...args);
 
+/** Reports nothing, because browsers have no promise hooks. */
+export function watchPromises(_onSettled: (promise: Promise<unknown>) => void): () => void {
+  return () => undefined;
+}
+
 /** Browsers open at most six HTTP/1.1 connections to a host, and other calls need some of them. */
 export const LONG_POLLS_MAX: number = 3;
 

@@ -18,6 +18,7 @@
  *   order unless a run departs from it.
  */
 import type { Emitter } from '../output/output-writer.ts';
+import type { BranchEndings } from './branch-endings.ts';
 import type { DurableOptions, Ending, ExecutionHost } from './execution-host.ts';
 import { FailedRaces } from './failed-races.ts';
 import type { Operation } from './operations.ts';
@@ -131,6 +132,10 @@ export class Execution {
   get isBehind(): boolean {
     return this.#calls.findOrder().missing !== undefined;
   }
+
+  get endings(): BranchEndings {
+ return this.#calls.endings;
+}
 
   get signals(): SignalQueues {
     return (this.#signals ??= new SignalQueues(this, this.#host.parts));

@@ -18,6 +18,11 @@ export interface RaceOptions {
   readonly cancelLosers?: boolean | undefined;
 }
 
+interface Ending {
+ readonly key: string;
+ readonly outcome?: PromiseSettledResult<unknown>;
+}
+
 /** Implements `job.race`. A later run gets the recorded key, whichever branch settles first. */
 export async function race(
   run: Execution,
@@ -37,17 +42,21 @@ export async function race(
   } catch (error) {
     return refuse(error);
   }
-  const first = Promise.race(
-    Array.from(branches, ([key, branch]) =>
-      Promise.allSettled([branch]).then(([outcome]) => ({ key, outcome })),
-    ),
-  );
+  const settle = (key: string): Promise<Ending> =>
+    Promise.allSettled([branches.get(key)]).then(([outcome]) => ({ key, outcome }));
+  const ended = run.endings.listEnded(branches);
+  const first = Promise.race(Array.from(branches.keys(), settle));
   const step = await run.findStep(name);
   const recorded = step && readWinner(step);
   if (recorded !== undefined && !branches.has(recorded.key))
     return refuse(describeMissingWinner(name, recorded));
-  const { key, outcome } = recorded ? { key: recorded.key, outcome: undefined } : await first;
-  const winner: Winner = recorded ?? { key, late: step === undefined && run.isBehind };
+  let ending: Ending = recorded ?? (await first);
+  const isLate = step === undefined && run.isBehind;
+  // A job that has passed a native race has acted on the first listed of the ended branches.
+  if (recorded === undefined && !isLate && ended.includes(ending.key))
+    ending = await settle(ended[0] ?? ending.key);
+  const { key, outcome } = ending;
+  const winner: Winner = recorded ?? { key, late: isLate };
   const branch = Promise.resolve(branches.get(key));
 
   let failure: RaceFailure | undefined;

@@ -62,6 +62,7 @@ export class RunDispatcher {
   /** Forgets the latest result, whose promise callbacks have all run. */
   endTurn(): void {
     this.#freshResult = undefined;
+    this.#calls.endings.endTurn();
   }
 
   /**

@@ -2,10 +2,12 @@ import { SIGNAL_QUEUE_NAME_BYTES_MAX } from '@rrmq/contract';
 import { invalidCall } from '../common/error.ts';
 import { isShortText } from '../common/job-ref.ts';
 import type { JobParts } from '../handlers/job.ts';
+import type { BranchEndings } from './branch-endings.ts';
 import { type Operation, queueOperation } from './operations.ts';
 import type { WaitForSignalOptions } from './step-types.ts';
 
 interface Run {
+readonly endings: BranchEndings;
   readonly isInStepFunction: boolean;
   add(name: string, kind: 'signal', create: () => Operation): Promise<unknown>;
 }
@@ -34,7 +36,9 @@ export class SignalQueues {
       [Symbol.asyncIterator]: () => iterator,
       next: () => {
         if (hasTimedOut) return Promise.resolve(DONE);
-        const next = this.#wait(name, options).then((received) => {
+        const wait = this.#wait(name, options);
+const next = wait.then((received) => {
+this.#run.endings.noteDerived(next, wait);
           hasTimedOut = received === undefined;
           return (received ?? DONE) as IteratorResult<Payload>;
         });

@@ -5,6 +5,7 @@ import { isShortText } from '../common/job-ref.ts';
 import { Reject } from '../handlers/handler-errors.ts';
 import { excuseRejection } from '../platform/runtime.ts';
 import { describeOutdated } from '../transport/feature-support.ts';
+import { BranchEndings } from './branch-endings.ts';
 import type { ExecutionHost, Interruption } from './execution-host.ts';
 import type { FailedRaces } from './failed-races.ts';
 import type { Operation, RaceDecision, RunOperation, WaitOperation } from './operations.ts';
@@ -86,6 +87,7 @@ export class StepCalls {
   readonly #run: Run;
   readonly #attempts: StepAttempts;
   readonly differences: StepDifferences;
+  readonly endings = new BranchEndings();
   /** The highest `usage` among the results that the handler has received. */
   usage = 0;
   /** The scope of the handler itself. */
@@ -227,6 +229,7 @@ export class StepCalls {
       if (failure?.isNew === false) this.#run.races.add(call, failure);
     });
     const added = this.#byKey.get(key);
+    if (added !== undefined) this.endings.addCall(added, promise);
     if (added?.kind === 'signal' || added?.kind === 'sleep')
       this.#run.losers.addWait(promise, added);
     // A step can fail before the handler awaits it, which must not end the process.
@@ -344,6 +347,7 @@ export class StepCalls {
     }
     const restart = (step.order ?? 0) > this.#oldOrder && this.differences.findRestart(call, step);
     if (restart) return this.#stop(call, restart);
+    this.endings.watch(call, step);
     if (findRace(call)?.failure !== undefined) {
       // The race throws the error of its branch instead.
       this.#receive(call, step);
@@ -616,6 +620,7 @@ export class StepCalls {
   #receive(call: StepCall, step: RecordedStep): void {
     this.#close(call);
     call.order.receive(call, step);
+    this.endings.noteResult(call, step);
     this.differences.noteChanges(call);
     if (step.child !== undefined) this.#run.recorder.unblock(step.child.topic);
     if (call.scope !== this.root) return;

@@ -11,5 +11,6 @@ it(`${RACES} generated races have the outcome of a native race`, async () => {
   const isWrong = ({ native, recorded, closing }: Comparison): boolean =>
     !native.includes(', then ') || recorded !== native || closing !== native;
   expect(comparisons.filter(isWrong)).toEqual([]);
+  expect(comparisons.filter(({ delayed, earliest }) => delayed !== earliest)).toEqual([]);
   expect(comparisons.filter(({ wasRetried }) => wasRetried).length).toBeGreaterThan(RACES / 4);
 });

@@ -4,17 +4,20 @@ import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
 import { Simulation } from '../../e2e/simulator/simulation.ts';
 import { Random } from '../generated-handlers/random.ts';
 
-const VARIANTS = ['native', 'recorded', 'closing'] as const;
+const VARIANTS = ['native', 'recorded', 'closing', 'delayed'] as const;
 type Variant = (typeof VARIANTS)[number];
 
 export interface Comparison extends Record<Variant, string> {
   readonly seed: number;
   /** Whether a failure ended an attempt of the native variant. */
   readonly wasRetried: boolean;
+  /** The branch whose wait ends first, which must win the `delayed` race. */
+  readonly earliest: string;
 }
 
 /** Branches fail and end at distinct multiples of this time, so that no latency decides a race. */
 const TICK_MS = 1000;
+const TICKS = 8;
 
 /** A branch can fail once at `failsAt`, and ends with a wait at `endsAt`. Both count ticks. */
 interface Branch {
@@ -32,7 +35,7 @@ interface Race {
 }
 
 function generateRace(random: Random): Race {
-  const ticks = Array.from({ length: 8 }, (_, index) => index + 1);
+  const ticks = Array.from({ length: TICKS }, (_, index) => index + 1);
   const takeTick = (): number => ticks.splice(random.integer(0, ticks.length - 1), 1)[0] ?? 0;
   const onError = random.pick(['escape', 'catch', 'clean up', 'wrap', 'replace'] as const);
   // A native race cannot keep a caught failure that no step has recorded.
@@ -86,6 +89,17 @@ class Handler {
     return `${first}, then ${outcome}`;
   }
 
+  /** Opens the waits, some of them in an async function, and races them when they have all ended. */
+  async raceAfterwards(job: Delivery, race: Race): Promise<string> {
+    const entries = listBranches(race).map((each) => {
+      const wait = this.#start(job, { ...each, failure: 'none' });
+      const wrap = async (): Promise<string> => String(await wait);
+      return [each.name, each.failsAt % 2 === 0 ? wait : wrap()] as const;
+    });
+    await this.#sleepUntil(job, TICKS + 1);
+    return String((await job.race(race.name, Object.fromEntries(entries))).key);
+  }
+
   async #race(job: Delivery, { name, branches }: Race): Promise<string> {
     const entries = branches.map((each) => [each.name, this.#start(job, each)] as const);
     const { key, value } = await (this.#variant === 'native'
@@ -136,12 +150,14 @@ export async function compareRaces(seed: number): Promise<Comparison> {
     cluster = await SimulatedCluster.start(simulation);
     const { client } = cluster.connect(simulation.main, {});
     const settings = { backoff: { initialMs: 50, maxMs: 50 }, retention: { maxMessages: 1 } };
-    const comparison = { seed, wasRetried: false, native: '', recorded: '', closing: '' };
+    // A native race would pick the first listed branch, so the plan is the oracle for this case.
+const earliest = listBranches(race).reduce((a, b) => (a.endsAt < b.endsAt ? a : b)).name;
+    const comparison = { seed, wasRetried: false, native: '', recorded: '', closing: '', delayed: '', earliest };
     const play = async (variant: Variant): Promise<void> => {
       await client.topics.put(variant, settings);
       const topic = client.topic(variant);
       const handler = new Handler(variant);
-      topic.consume((job) => handler.handle(job, race), options);
+      topic.consume((job) => variant === 'delayed' ? handler.raceAfterwards(job, race) : handler.handle(job, race), options);
       const { id } = await topic.publish(null);
       for (const { name, wait, endsAt } of listBranches(race)) {
         // The signal of a loser may be refused.

@@ -78,6 +78,8 @@ class TaskCaller(Caller):
         self._open_waits: dict[str, asyncio.Queue[Reply]] = {}
         # The latest sleep or signal wait of each task.
         self._waits: WeakKeyDictionary[asyncio.Task[Any], Call] = WeakKeyDictionary()
+        # The order of each task's latest result in the cluster's record.
+        self._orders: WeakKeyDictionary[asyncio.Future[Any], int | None] = WeakKeyDictionary()
         super().__init__(host, delivery, fail)
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
@@ -122,6 +124,8 @@ class TaskCaller(Caller):
         closable: Container[CodeType],
     ) -> tuple[str, RaceFailure | None]:
         """Returns the recorded winner and its failure. A later run may see another branch settle first."""
+        done = ((key, each) for key, each in branches.items() if each.done() and not each.cancelled())
+        ended = {key: order for key, each in done if (order := self._orders.get(each)) is not None}
         step = await await_on(self._run.find_step(name))
         recorded = read_winner(step) if step else None
         if recorded and recorded.key not in branches:
@@ -135,6 +139,11 @@ class TaskCaller(Caller):
         replies, inbox = self._create_inbox()
         call = self._create_step(name, None, str, inbox)
         winner = recorded or Winner(key, step is None and await await_on(self._run.is_behind(call.scope)))
+        # A job that has passed a native race keeps the first listed of the ended branches.
+        if recorded is None and not winner.late and key in ended:
+            key = min(ended, key=ended.__getitem__)
+            branch = branches[key]
+            winner = Winner(key, late=False)
         failure = None
         if recorded is None and (raised := branch.exception()) is not None:
             failure = RaceFailure(dump_race_error(raised, winner), is_new=True, raised=raised)
@@ -154,6 +163,12 @@ class TaskCaller(Caller):
             with self._calling(call):
                 self._receive(await replies.get())
         return key, failure
+
+    def _receive(self, reply: Reply) -> Finished:
+        if isinstance(reply, Finished) and (task := asyncio.current_task()):
+            # A closed wait is not an event that could win a race.
+            self._orders[task] = None if "closed" in reply.step.fields else reply.step.order
+        return super()._receive(reply)
 
     def _note_wait(self, call: Call) -> Call:
         if task := asyncio.current_task():
