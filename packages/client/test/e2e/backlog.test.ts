@@ -1,6 +1,6 @@
 /** Counts the traffic of a worker that drains a backlog in the worker simulator. */
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import type { Traffic, Workload } from '../support/backlog/drain.ts';
+import type { Drained, Traffic, Workload } from '../support/backlog/drain.ts';
 import { runSimulation } from './simulator/bundle.ts';
 
 const CASES: readonly { title: string; workload: Workload; max: Traffic }[] = [
@@ -25,6 +25,18 @@ const CASES: readonly { title: string; workload: Workload; max: Traffic }[] = [
     max: { deliveries: 2000, receives: 150 },
   },
 ];
+
+it('a worker with a concurrency of 1 keeps the order when it releases prefetched jobs', async () => {
+  const workloads: Workload[] = [
+    { jobs: 600, concurrency: 1, burst: 53, disruption: 'stall' },
+    { jobs: 200, concurrency: 1, disruption: 'pause' },
+  ];
+  const main = new URL('../support/backlog/main.ts', import.meta.url);
+  const results = await runSimulation<Drained[]>(main, JSON.stringify(workloads));
+  expect(results.map(({ swaps }) => swaps)).toEqual([0, 0]);
+  for (const [index, { jobs }] of workloads.entries())
+    expect(results[index]?.deliveries).toBeGreaterThan(jobs);
+});
 
 describe('a worker that drains a backlog', () => {
   let results: Traffic[];

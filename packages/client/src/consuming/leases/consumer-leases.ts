@@ -147,7 +147,7 @@ export class ConsumerLeases implements DeliverySettler {
   }
 
   /** Returns a waiter that retries transient errors, and reports the others. */
-  #createWaiter(onAcked?: () => void): SettleWaiter {
+  #createWaiter(onAcked?: () => void, onEnd?: () => void): SettleWaiter {
     const resend = (item: SettleItem): void =>
       this.settler.add(
         item,
@@ -158,13 +158,17 @@ export class ConsumerLeases implements DeliverySettler {
       settled: (settlement, item) => {
         if (!settlement.ok) this.#report(lostError(settlement.code, item), item);
         else if (item.kind === 'ack') onAcked?.();
+        onEnd?.();
       },
       failed: (error, item) => {
         const mayHelp = error instanceof RrmqError && error.retryable;
         if (mayHelp && performance.now() < this.#retryUntilMs) resend(item);
         else if (item.record !== undefined && isResultRefusal(error, item))
           resend(this.#dropResult(error, item.record));
-        else this.#report(error, item);
+        else {
+          this.#report(error, item);
+          onEnd?.();
+        }
       },
     };
     return waiter;
@@ -275,9 +279,10 @@ export class ConsumerLeases implements DeliverySettler {
     this.#invalidCall = { error, record };
   }
 
-  /** Releases a delivery in the background. See `conclude`. */
-  release(record: JobRecord): boolean {
-    return this.conclude({ kind: 'release', item: record.token }, record);
+  /** Releases a delivery in the background, and then calls `onEnd`. See `conclude`. */
+  release(record: JobRecord, onEnd?: () => void): boolean {
+    const waiter = onEnd && this.#createWaiter(undefined, onEnd);
+    return this.conclude({ kind: 'release', item: record.token }, record, waiter);
   }
 
   /** Returns whether `error` was already passed to `onError`. */

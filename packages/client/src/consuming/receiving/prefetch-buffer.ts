@@ -18,7 +18,8 @@ interface PrefetchBufferOptions {
   readonly extender: LeaseExtender;
   /** Returns the number of messages that the consumer can start immediately. */
   readonly freeSlots: () => number;
-  readonly release: (record: JobRecord) => void;
+  readonly release: (records: readonly JobRecord[]) => void;
+  readonly releaseExpired: (record: JobRecord) => void;
   /** Called when a confirmation has completed, so that `take` may return a message again. */
   readonly onConfirmed: () => void;
 }
@@ -76,7 +77,7 @@ export class PrefetchBuffer<Body> {
         expiresAt !== undefined && Date.parse(expiresAt) <= nowMs + this.clockOffsetMs;
       if (!hasExpired) return record;
       // The cluster applies the topic's `onExpiry` setting to the released message.
-      this.#options.release(record);
+      this.#options.releaseExpired(record);
     }
     return undefined;
   }
@@ -84,19 +85,21 @@ export class PrefetchBuffer<Body> {
   /** Releases the last `count` messages. */
   releaseLast(count: number): void {
     this.#arrivals.cut(count);
-    for (const record of this.#waiting.cut(count)) this.#options.release(record);
+    this.#options.release(this.#waiting.cut(count));
   }
 
   /** Asks the cluster whether the messages that are likely to start soon are still leased to this consumer. */
   async #confirm(): Promise<void> {
-    const { extender, freeSlots, release, onConfirmed } = this.#options;
+    const { extender, freeSlots, onConfirmed } = this.#options;
     const count = Math.min(Math.max(1, freeSlots(), 2 * this.#shifted), MESSAGES_PER_CALL_MAX);
     const next: JobRecord<Body>[] = [];
     for (const record of this.#waiting) if (next.push(record) === count) break;
     this.#shifted = 0;
     this.#isConfirming = true;
     const sentMs = performance.now();
-    for (const unconfirmed of await extender.confirm(next)) release(unconfirmed);
+    const unconfirmed = await extender.confirm(next);
+    // The later messages must not overtake these.
+    if (unconfirmed.length > 0) this.releaseLast(this.size);
     const wantedMs = (performance.now() - sentMs) * FRESH_ROUND_TRIPS;
     this.#freshMs = Math.min(Math.max(wantedMs, FRESH_MS_MIN), WAITING_MS_MAX);
     this.#isConfirming = false;

@@ -73,6 +73,8 @@ export class Prefetcher<Body> {
   readonly closed: Promise<void>;
   /** Number of messages whose start is being announced. */
   #announcing = 0;
+  /** Number of releases that must take effect before the next receive request. */
+  #releasing = 0;
   /** The receive requests in flight, each with a promise for its completion. */
   readonly #receives = new Map<Receive, Promise<void>>();
   readonly #window: ReceiveWindow;
@@ -108,7 +110,8 @@ export class Prefetcher<Body> {
     this.#buffer = new PrefetchBuffer({
       extender: this.leases.extender,
       freeSlots: options.freeSlots,
-      release: (record) => void this.leases.release(record),
+      release: (records) => this.#release(records),
+      releaseExpired: (record) => void this.leases.release(record),
       onConfirmed: options.onChange,
     });
     this.#window = new ReceiveWindow(options.concurrency);
@@ -203,8 +206,31 @@ export class Prefetcher<Body> {
     this.#announcing--;
     // A request that has failed may still mark the message as started, in which case an expiry would count as a failure.
     if (mayRun) record.start(performance.now());
-    else this.leases.release(record);
+    else if (record.lease !== undefined) {
+      if (this.#keepsOrder) this.#buffer.releaseLast(this.#buffer.size);
+      this.#release([record]);
+    }
     return mayRun;
+  }
+
+  get #keepsOrder(): boolean {
+    return this.#prefetch.concurrency === 1;
+  }
+
+  /** Releases messages that have not started, and keeps later ones from overtaking them. */
+  #release(records: readonly JobRecord[]): void {
+    if (!this.#keepsOrder) {
+      for (const record of records) this.leases.release(record);
+      return;
+    }
+    const onEnd = (): void => {
+      if (--this.#releasing === 0) this.#scheduleRefill();
+    };
+    const released = records.filter((record) => this.leases.release(record, onEnd));
+    const [first] = released;
+    if (first === undefined) return;
+    this.#releasing += released.length;
+    for (const receive of this.#receives.keys()) receive.releasedId = first.job.id;
   }
 
   async #close(): Promise<void> {
@@ -245,7 +271,7 @@ export class Prefetcher<Body> {
 
   /** Sends receive requests while the buffer has space, or a free slot has no request yet. */
   #refill(): void {
-    while (this.#lifecycle.state === 'running') {
+    while (this.#lifecycle.state === 'running' && this.#releasing === 0) {
       const isExtra = this.#receives.size >= this.#window.receives;
       if (isExtra && !this.#mayOverlap()) return;
       const { max, slots } = this.#countWanted();
@@ -298,6 +324,7 @@ export class Prefetcher<Body> {
 
   /** Returns whether a held request may go on. The leader can miss a report of free slots. */
   #isCurrent(receive: Receive): boolean {
+    if (receive.releasedId !== undefined) return false;
     const { max, slots } = this.#countWanted(receive);
     return max > 0 && slots >= receive.slots && slots <= 2 * receive.firstSlots;
   }
@@ -420,7 +447,9 @@ export class Prefetcher<Body> {
     if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
     else void this.#refreshSettings();
     this.#keep(received, leaseMs);
+    const overtakes = receive.releasedId !== undefined && receive.releasedId !== messages[0]?.id;
     if (!this.isOpen) this.#buffer.releaseLast(this.#buffer.size);
+    else if (overtakes) this.#buffer.releaseLast(messages.length);
     this.#wasEmpty = messages.length === 0;
     this.#isQuiet = receive.isWaiting && messages.length <= receive.slots;
     if (!receive.isWaiting) this.#prefetch.noteRoundTrip(performance.now() - received.sentMs);

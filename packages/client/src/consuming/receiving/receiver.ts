@@ -59,6 +59,8 @@ export interface Receive {
   readonly waitMs: number;
   /** Whether the request waits for messages, because it is a long poll or because the node holds it. */
   isWaiting: boolean;
+  /** The earliest job that was released during the request, which its response must not skip. */
+  releasedId?: string;
   /** Whether the node may hold the request. */
   readonly mayHold: boolean;
   /** Cancels the request while it waits for messages. */

@@ -437,6 +437,7 @@ class Consumer:
             )
 
     def _forget(self, delivery: Delivery) -> None:
+        self._receiver.releasing.discard(delivery)
         with self._lock:
             self._outcomes.large_results.discard(delivery)
             self._leases.held.discard(delivery)
@@ -571,6 +572,8 @@ class Consumer:
             for delivery in list(self._outcomes.progress):
                 self._outcomes.flush_progress(delivery)
             for delivery in self._slots.shed(now, self.lease):
+                if self.concurrency == 1 and not delivery.is_decided:
+                    self._receiver.keep_order(delivery)
                 self.decide(Settlement(delivery, "release"))
             running = (each for each in self._slots.running if not each.is_decided)
             stopping = [*running, *self._slots.waiting] if self.is_stopping else []

@@ -52,6 +52,8 @@ class _Poll:
     # Identifies the request to the leader, so that a settle request can raise `slots` and `wanted`.
     id: str = field(default_factory=lambda: os.urandom(16).hex())
     started_at: float = field(default_factory=monotonic)
+    # The earliest job that was released during the request, which its response must not skip.
+    released_id: str | None = None
 
     @property
     def may_wait(self) -> bool:
@@ -75,6 +77,8 @@ class Receiver:
         self.error: Exception | None = None
         # Whether the topic limits its concurrency or its rate.
         self.is_limited = False
+        # The jobs whose release must take effect before the next request.
+        self.releasing: set[Delivery] = set()
         self._transport = transport
         self._topic = topic
         self._slots = slots
@@ -99,7 +103,7 @@ class Receiver:
 
     def refill(self, wait: float) -> None:
         """Starts a request if the worker has room for jobs. A long poll takes `wait` seconds."""
-        if not self._accepts_jobs() or (self._polls and not self._may_overlap()):
+        if self.releasing or not self._accepts_jobs() or (self._polls and not self._may_overlap()):
             return
         wanted, slots = self._count_wanted()
         if not (slots if self._polls else wanted):
@@ -112,6 +116,12 @@ class Receiver:
         # A long poll would delay the results of the acks, but a held request reports them at once.
         poll = _Poll(wanted, slots, acks, wait if may_wait and not acks else 0, may_hold)
         self._polls[poll] = asyncio.create_task(self._run(poll, wait))
+
+    def keep_order(self, released: Delivery) -> None:
+        """Keeps later jobs from overtaking one that is being released. Pass the earliest job last."""
+        self.releasing.add(released)
+        for poll in self._polls:
+            poll.released_id = released.id
 
     def report_slots(self) -> dict[str, str]:
         """Adds the newly freed slots to a waiting request, and returns the header that tells the leader."""
@@ -205,7 +215,7 @@ class Receiver:
                 return False
             room, free = self._count_wanted(poll)
             # The leader can miss a report of free slots.
-            is_current = room > 0 and poll.slots <= free <= 2 * slots
+            is_current = room > 0 and poll.slots <= free <= 2 * slots and poll.released_id is None
             if not (is_current and self._accepts_jobs()):
                 raise _Unwanted
             return True
@@ -220,17 +230,24 @@ class Receiver:
         except _Unwanted:
             # The next request of the lane makes the node release any jobs that were on their way.
             deliveries, _ = await self._send(encode({"waitMs": 0}), "lease=none, fetch=ahead", wait, None)
-            return self._on_received(deliveries)
+            return self._deliver(poll, deliveries)
         self._return_acks(poll, expand_results(reply))
         self._was_full = len(deliveries) >= wanted
         with self._slots.lock:
             size.note_response(monotonic() - poll.started_at if poll.may_wait else 0)
         self.is_limited = reply.get("limited", False)
         self._is_quiet = len(deliveries) < min(poll.wanted, poll.slots + 1)
-        self._on_received(deliveries)
+        self._deliver(poll, deliveries)
         self._is_lease_reported = "leaseMs" in reply
         if self._is_lease_reported:
             self._leases.follow_topic(reply["leaseMs"])
+
+    def _deliver(self, poll: _Poll, deliveries: list[Delivery]) -> None:
+        if not deliveries or poll.released_id in (None, deliveries[0].id):
+            return self._on_received(deliveries)
+        self.releasing.update(deliveries)
+        self._settler.unsent.extend(Settlement(each, "release") for each in deliveries)
+        self._settler.wake.set()
 
     async def _send(
         self, body: bytes, preferences: str, wait: float, on_interim: OnInterim | None
