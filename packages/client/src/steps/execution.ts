@@ -134,8 +134,8 @@ export class Execution {
   }
 
   get endings(): BranchEndings {
- return this.#calls.endings;
-}
+    return this.#calls.endings;
+  }
 
   get signals(): SignalQueues {
     return (this.#signals ??= new SignalQueues(this, this.#host.parts));

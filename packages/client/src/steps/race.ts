@@ -19,8 +19,8 @@ export interface RaceOptions {
 }
 
 interface Ending {
- readonly key: string;
- readonly outcome?: PromiseSettledResult<unknown>;
+  readonly key: string;
+  readonly outcome?: PromiseSettledResult<unknown>;
 }
 
 /** Implements `job.race`. A later run gets the recorded key, whichever branch settles first. */

@@ -7,7 +7,7 @@ import { type Operation, queueOperation } from './operations.ts';
 import type { WaitForSignalOptions } from './step-types.ts';
 
 interface Run {
-readonly endings: BranchEndings;
+  readonly endings: BranchEndings;
   readonly isInStepFunction: boolean;
   add(name: string, kind: 'signal', create: () => Operation): Promise<unknown>;
 }
@@ -37,8 +37,8 @@ export class SignalQueues {
       next: () => {
         if (hasTimedOut) return Promise.resolve(DONE);
         const wait = this.#wait(name, options);
-const next = wait.then((received) => {
-this.#run.endings.noteDerived(next, wait);
+        const next = wait.then((received) => {
+          this.#run.endings.noteDerived(next, wait);
           hasTimedOut = received === undefined;
           return (received ?? DONE) as IteratorResult<Payload>;
         });

@@ -151,13 +151,25 @@ export async function compareRaces(seed: number): Promise<Comparison> {
     const { client } = cluster.connect(simulation.main, {});
     const settings = { backoff: { initialMs: 50, maxMs: 50 }, retention: { maxMessages: 1 } };
     // A native race would pick the first listed branch, so the plan is the oracle for this case.
-const earliest = listBranches(race).reduce((a, b) => (a.endsAt < b.endsAt ? a : b)).name;
-    const comparison = { seed, wasRetried: false, native: '', recorded: '', closing: '', delayed: '', earliest };
+    const earliest = listBranches(race).reduce((a, b) => (a.endsAt < b.endsAt ? a : b)).name;
+    const comparison = {
+      seed,
+      wasRetried: false,
+      native: '',
+      recorded: '',
+      closing: '',
+      delayed: '',
+      earliest,
+    };
     const play = async (variant: Variant): Promise<void> => {
       await client.topics.put(variant, settings);
       const topic = client.topic(variant);
       const handler = new Handler(variant);
-      topic.consume((job) => variant === 'delayed' ? handler.raceAfterwards(job, race) : handler.handle(job, race), options);
+      topic.consume(
+        (job) =>
+          variant === 'delayed' ? handler.raceAfterwards(job, race) : handler.handle(job, race),
+        options,
+      );
       const { id } = await topic.publish(null);
       for (const { name, wait, endsAt } of listBranches(race)) {
         // The signal of a loser may be refused.
