@@ -5,6 +5,7 @@ import type { CallScope } from './transport/call-scope.ts';
 import { EventStreams } from './waiting/event-streams.ts';
 import { requestWith } from './transport/feature-support.ts';
 import { LeaderLocator } from './transport/leader-locator.ts';
+import { NodeTrust } from './transport/node-trust.ts';
 import { Waits } from './waiting/waits.ts';
 import { isHttpMocked } from './platform/network.ts';
 import { RetryingCaller } from './transport/retrying-caller.ts';
@@ -119,8 +120,13 @@ export class RrmqClient {
   ) {
     this.#urls = urls;
     this.#transport = ports.transport ?? new Transport(settings);
-    const leaders = new LeaderLocator(urls, (url, timeoutMs) => this.#probe(url, timeoutMs));
-    const caller = new RetryingCaller(this.#transport, leaders, settings);
+    const trust = new NodeTrust(urls);
+    const leaders = new LeaderLocator(
+      urls,
+      (url, timeoutMs) => this.#probe(url, timeoutMs),
+      (url) => trust.has(url),
+    );
+    const caller = new RetryingCaller(this.#transport, leaders, trust, settings);
     const api = new ApiCaller(caller, settings, describeServer(urls));
     this.#api = api;
     const requestsMax = settings.ordered ? 1 : settings.maxConcurrentPublishes;
@@ -302,11 +308,13 @@ export class RrmqClient {
   }
 
   async #probe(url: string, timeoutMs: number): Promise<NodeStatus> {
-    const report = await this.#api.pending.runUncounted({ timeoutMs }, (scope) =>
-      this.#report(url, scope),
-    );
-    if (!report.reachable) throw report.error;
-    return report;
+    try {
+      return await this.#api.pending.runUncounted({ timeoutMs }, (scope) =>
+        this.#api.probe(url, scope),
+      );
+    } catch (error) {
+      throw error instanceof RrmqError ? explainHangUp(error) : error;
+    }
   }
 }
 

@@ -62,6 +62,11 @@ export const headers = {
    */
   cluster: 'RRMQ-Cluster',
   /**
+   * A cluster's founding ID, or `none`. Nodes send it with their status and with redirects. If a
+   * request has this header, a node of another founding rejects it with `no-leader`.
+   */
+  founding: 'RRMQ-Founding',
+  /**
    * How many milliseconds a write currently takes to commit. The leader sends it with successful responses only while
    * writes are slow, so that clients wait longer instead of retrying.
    */

@@ -176,8 +176,10 @@ const ROLES = {
 } as const;
 
 async function memberRow({ client, call }: Session, { id, url }: MemberView): Promise<NodeRow> {
-  const startedMs = performance.now();
   try {
+    await client.cluster.status({ ...call, from: url, sameCluster: true });
+    // The latency must not include that check.
+    const startedMs = performance.now();
     const { role, term } = await client.cluster.status({ ...call, from: url });
     return reachableRow(id, {
       url,

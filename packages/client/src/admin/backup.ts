@@ -176,7 +176,7 @@ export class BackupClient {
       try {
         // The timeout applies only until the transfer starts.
         const signal = anyOf(scope.signal, options.signal);
-        const headers = caller.withEpoch(api.headersFor('saveBackup'));
+        const headers = caller.withIdentity(url, api.headersFor('saveBackup'));
         const sent = { method: 'GET', path: PATH, headers, signal } as const;
         const response = await scope.race(transport.download(url, sent));
         if (response.status === 200) return { kind: 'success', value: { response, url } };

@@ -44,6 +44,11 @@ export interface AddMemberResult extends MemberAdded {
 export interface ClusterStatusOptions extends CallOptions {
   /** URL of a specific node to query, without retries. Default: the leader, or any node if there is no leader. */
   readonly from?: string;
+  /**
+   * Rejects with `unreachable` if `from` leads to another cluster than the client's own URLs. Set
+   * it when you pass the URL that a member advertises. Default: `false`.
+   */
+  readonly sameCluster?: boolean;
 }
 
 export interface TransferOptions extends CallOptions {
@@ -83,11 +88,11 @@ export class ClusterClient {
   /** Returns the leader's view of the cluster, or another node's view if the leader is unavailable. */
   async status(options: ClusterStatusOptions = {}): Promise<ClusterView> {
     checkOptions('cluster.status()', options, OPTIONS.clusterStatus);
-    const { from } = options;
+    const { from, sameCluster = false } = options;
     return this.#api.pending.run(options, (scope) =>
       from === undefined
         ? this.#bestView(scope)
-        : this.#viewOf(parseUrls([from]).urls[0] ?? '', scope),
+        : this.#viewOf(parseUrls([from]).urls[0] ?? '', sameCluster, scope),
     );
   }
 
@@ -215,7 +220,8 @@ export class ClusterClient {
       .toSorted((a, b) => b.term - a.term)[0];
   }
 
-  async #viewOf(url: string, scope: CallScope): Promise<ClusterView> {
+  async #viewOf(url: string, sameCluster: boolean, scope: CallScope): Promise<ClusterView> {
+    if (sameCluster) await this.#api.probe(url, scope);
     const asked = await this.#api.ask(url, { name: 'getCluster' }, scope);
     if (asked.kind === 'failure') throw asked.error;
     return asked.value.body;

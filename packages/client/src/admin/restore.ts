@@ -117,7 +117,7 @@ async function upload(
 ): Promise<AttemptResult<Restored>> {
   const headers = {
     // Allow forwarding, because a proxy may route the upload to a node other than the leader.
-    ...caller.withEpoch(api.credentialsFor('restoreBackup')),
+    ...caller.withIdentity(url, api.credentialsFor('restoreBackup')),
     'content-type': BACKUP_MEDIA_TYPE,
     // Ask the node for progress reports. The OS buffers megabytes of a slow upload, so the client cannot otherwise
     // tell that data is flowing.

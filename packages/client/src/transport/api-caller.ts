@@ -67,6 +67,8 @@ export interface V1Request<Name extends V1EndpointName> {
    * Marks a request that is not idempotent. Such a request is not retried after an attempt that may have taken effect.
    */
   readonly isNonIdempotent?: boolean;
+  /** Sends the request without a token. */
+  readonly isAnonymous?: boolean;
 }
 
 /** A request that carries messages. The caller encodes and decodes the bodies. */
@@ -284,8 +286,23 @@ export class ApiCaller {
 
   /** Requests one node's role and term, without retries. Never rejects. */
   async askStatus(url: string, scope: CallScope): Promise<AttemptResult<ReplyOf<'status'>>> {
-    const asked = await this.#caller.ask(url, rootRequest('status', {}), scope);
+    const request = rootRequest('status', {});
+    const isAnonymous = !this.#caller.trust.isConfigured(url);
+    let asked = await this.#caller.ask(url, { ...request, isAnonymous }, scope);
+    // A node needs no token for this request, but a gateway in front of it may.
+    if (isAnonymous && asked.kind === 'success' && [401, 403].includes(asked.value.status))
+      asked = await this.#caller.ask(url, request, scope);
     return asked.kind === 'failure' ? asked : parseRootReply('status', asked.value);
+  }
+
+  /** Returns a node's status. Rejects if the node does not respond, or is in another cluster. */
+  async probe(url: string, scope: CallScope): Promise<ReplyOf<'status'>> {
+    const status = await this.askStatus(url, scope);
+    if (status.kind === 'failure') throw status.error;
+    await this.#caller.trust.verify(url, (node, isAnonymous) =>
+      this.ask(node, { name: 'getCluster', isAnonymous }, scope),
+    );
+    return status.value;
   }
 
   /** Sends a request to one node, without retries. Never rejects. */
@@ -406,12 +423,13 @@ export class ApiCaller {
       method,
       path: fillPath(path, params) + queryOf(query),
       headers: {
-        ...this.headersFor(name),
+        ...(request.isAnonymous === true ? {} : this.headersFor(name)),
         ...(method === 'GET' ? {} : { [headers.timeoutMs]: String(clientWaitMs) }),
         ...(text === undefined ? {} : { 'content-type': 'application/json' }),
         ...request.headers,
       },
       body: text,
+      isAnonymous: request.isAnonymous,
       responseTimeoutMs,
       // These requests are rare, and get no second attempt after a silent one.
       needsNewConnection: isNonIdempotent === true || changesCluster(name),

@@ -43,7 +43,7 @@ const FAILING_MS = 400;
 /** Minimum interval between searches for a direct path while requests take a detour through a follower. */
 const DETOUR_CHECK_MS = 1000;
 
-/** Requests a node's status. Rejects if the node does not respond in time. */
+/** Requests a node's status. Rejects if the node does not respond in time or is not trusted. */
 export type Probe = (url: string, timeoutMs: number) => Promise<NodeStatus>;
 
 interface ProbeResult {
@@ -66,6 +66,7 @@ export class LeaderLocator {
   /** When each node first failed a probe after its last response. */
   readonly #failingSinceMs = new Map<string, number>();
   readonly #probe: Probe;
+  readonly #isTrusted: (url: string) => boolean;
   #leader: string | undefined;
   /** The highest term seen. A node that claims leadership in an earlier term is a stale leader. */
   #term = 0;
@@ -80,19 +81,26 @@ export class LeaderLocator {
   #rotation = 0;
   #forwardUntilMs = 0;
 
-  constructor(urls: readonly string[], probe: Probe) {
+  constructor(urls: readonly string[], probe: Probe, isTrusted = (_url: string): boolean => true) {
     this.#configured = urls;
     this.#protocols = new Set(urls.map((url) => new URL(url).protocol));
     this.#probe = probe;
+    this.#isTrusted = isTrusted;
   }
 
-  /** The configured node URLs plus the discovered URLs. */
+  /** The configured node URLs plus the discovered URLs that lead to the same cluster. */
   get known(): readonly string[] {
+    return this.#candidates.filter(this.#isTrusted);
+  }
+
+  /** The URLs to probe. A member that has been down so far can become trusted in any search. */
+  get #candidates(): readonly string[] {
     return [...new Set([...this.#configured, ...this.#discovered])];
   }
 
   /** The URL of the leader, or of the follower that forwards this client's requests, if either is known. */
   get leader(): string | undefined {
+    if (this.#leader !== undefined && !this.#isTrusted(this.#leader)) this.#leader = undefined;
     return this.#leader;
   }
 
@@ -104,8 +112,8 @@ export class LeaderLocator {
 
   /** All known node URLs, with the leader first. */
   get nodes(): readonly string[] {
-    const { known } = this;
-    return this.#leader === undefined ? known : [...new Set([this.#leader, ...known])];
+    const { known, leader } = this;
+    return leader === undefined ? known : [...new Set([leader, ...known])];
   }
 
   /**
@@ -114,7 +122,8 @@ export class LeaderLocator {
    * otherwise with `unreachable`.
    */
   locate(): Promise<string> {
-    if (this.#leader !== undefined) return Promise.resolve(this.#leader);
+    const { leader } = this;
+    if (leader !== undefined) return Promise.resolve(leader);
     this.#isNew = false;
     this.#search ??= this.#searchAll().finally(() => {
       this.#search = undefined;
@@ -124,7 +133,7 @@ export class LeaderLocator {
 
   /** Looks for a node other than `url` that claims to be the leader. Concurrent calls share one search. Never rejects. */
   findSuccessor(url: string): Promise<string | undefined> {
-    const others = this.known.filter((each) => each !== url);
+    const others = this.#candidates.filter((each) => each !== url);
     this.#successorSearch ??= this.#leaderAmong(
       others.map((each) => this.#probeRole(each)),
     ).finally(() => {
@@ -135,7 +144,7 @@ export class LeaderLocator {
 
   /** Returns whether the node at `url` fails a status probe. Returns `false` if no other node is known. Never rejects. */
   async isUnresponsive(url: string): Promise<boolean> {
-    if (this.known.length === 1) return false;
+    if (this.#candidates.length === 1) return false;
     return (await this.#probeRole(url).catch(() => undefined)) === undefined;
   }
 
@@ -143,7 +152,7 @@ export class LeaderLocator {
   checkDetour(): void {
     if (this.#detourCheckMs === undefined || performance.now() < this.#detourCheckMs) return;
     this.#detourCheckMs = performance.now() + DETOUR_CHECK_MS;
-    const probes = this.known.map((url) => this.#probeRole(url, HINT_PROBE_MS));
+    const probes = this.#candidates.map((url) => this.#probeRole(url, HINT_PROBE_MS));
     void this.#leaderAmong(probes).then((leader) => this.#endDetour(leader));
   }
 
@@ -154,8 +163,10 @@ export class LeaderLocator {
   addMembers(url: string, { node, members }: ClusterView): void {
     if (!members.some((member) => member.id === node && member.url === url)) return;
     for (const member of members) {
-      if (member.url !== url && this.#mayTry(member.url, url))
-        remember(this.#discovered, member.url);
+      if (this.#candidates.includes(member.url) || !this.#mayTry(member.url, url)) continue;
+      remember(this.#discovered, member.url);
+      // The lease thread cannot check an address itself.
+      this.#probe(member.url, HINT_PROBE_MS).catch(() => undefined);
     }
   }
 
@@ -164,7 +175,7 @@ export class LeaderLocator {
    * stays. A client that gets no redirects would never leave a follower, so it keeps looking for the leader.
    */
   confirm(url: string, getsRedirects: boolean): void {
-    if (this.#leader === undefined && !getsRedirects && this.known.length > 1)
+    if (this.#leader === undefined && !getsRedirects && this.#candidates.length > 1)
       this.#startDetour(url);
     this.#leader ??= url;
     this.#markResponsive(url);
@@ -201,7 +212,7 @@ export class LeaderLocator {
   /**
    * Handles a hint from the node at `from` that the leader is at `url`. Returns whether the leader is directly
    * reachable. If the leader is not reachable, the client switches to sending requests through followers. An unknown
-   * address is used only if it responds to a probe and has the same protocol as a configured URL. Never rejects.
+   * address is used only if it passes a probe and has the same protocol as a configured URL. Never rejects.
    */
   async follow(url: string, from: string): Promise<boolean> {
     const leader = url.replace(/\/+$/, '');
@@ -286,13 +297,13 @@ export class LeaderLocator {
   }
 
   async #searchAll(): Promise<string> {
-    const { known } = this;
-    const probes = known.map((url) => this.#probeRole(url));
+    const urls = this.#candidates;
+    const probes = urls.map((url) => this.#probeRole(url));
     const responded = new Set<string>();
     const late = Promise.any(
       probes.map(async (probe) => {
         responded.add((await probe).url);
-        const isComplete = known.every((url) => responded.has(url) || this.#silent.has(url));
+        const isComplete = urls.every((url) => responded.has(url) || this.#silent.has(url));
         await delay(isComplete ? SILENT_WAIT_MS : LEADER_LATE_MS, { ref: false });
       }),
     ).catch(() => undefined);
@@ -302,9 +313,9 @@ export class LeaderLocator {
       this.#leader ??= leader;
       return this.#leader;
     }
-    const next = this.#next(known.filter((url) => responded.has(url)));
+    const next = this.#next(urls.filter((url) => responded.has(url)));
     if (next === undefined) return this.#nextSlow(await Promise.allSettled(probes));
-    for (const url of known.filter((each) => !responded.has(each))) {
+    for (const url of urls.filter((each) => !responded.has(each))) {
       if (!this.#failingSinceMs.has(url)) this.markSilent(url);
       this.#startDetour(this.#leader ?? (this.#silent.has(url) ? next : undefined));
     }
@@ -344,9 +355,11 @@ export class LeaderLocator {
    */
   #nextSlow(probes: readonly PromiseSettledResult<unknown>[]): string {
     const reasons = probes.flatMap((a) => (a.status === 'rejected' ? [a.reason as unknown] : []));
-    const url = this.#next(reasons.flatMap(slowNode));
+    const url = this.#next(reasons.flatMap(slowNode).filter(this.#isTrusted));
     if (url !== undefined) return url;
-    const failed = reasons.find((reason) => isHandshakeFailure(reason) || isReplaced(reason));
+    const failed = reasons
+      .filter((reason) => reason instanceof RrmqError && this.#isTrusted(reason.url ?? ''))
+      .find((reason) => isHandshakeFailure(reason) || isReplaced(reason));
     throw failed ?? noneReachable(reasons);
   }
 }

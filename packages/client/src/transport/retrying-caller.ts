@@ -10,6 +10,7 @@ import type { CallScope } from './call-scope.ts';
 import { ClusterEpoch } from './cluster-epoch.ts';
 import type { Hold } from './connection.ts';
 import type { LeaderLocator } from './leader-locator.ts';
+import type { NodeTrust } from './node-trust.ts';
 import { type Failure, type RawReply, type AttemptResult, failed } from './reply.ts';
 import { allowCertificateRetry, isHandshakeFailure } from './tls-errors.ts';
 import type { RawRequest, TransportPort } from './transport.ts';
@@ -69,6 +70,7 @@ type RetrySettings = Pick<
 export class RetryingCaller {
   readonly #transport: TransportPort;
   readonly #leaders: LeaderLocator;
+  readonly trust: NodeTrust;
   readonly #settings: RetrySettings;
   readonly #epoch = new ClusterEpoch();
   /** Extra time for each attempt while the leader reports slow commits, and otherwise 0. */
@@ -76,7 +78,13 @@ export class RetryingCaller {
   /** Whether a certificate has passed verification, which shows that the TLS options are right. */
   #hasVerified = false;
 
-  constructor(transport: TransportPort, leaders: LeaderLocator, settings: RetrySettings) {
+  constructor(
+    transport: TransportPort,
+    leaders: LeaderLocator,
+    trust: NodeTrust,
+    settings: RetrySettings,
+  ) {
+    this.trust = trust;
     this.#transport = transport;
     this.#leaders = leaders;
     this.#settings = settings;
@@ -90,8 +98,15 @@ export class RetryingCaller {
     return !this.#leaders.isHidden;
   }
 
-  /** Adds the highest known cluster epoch to a request's headers, if the client has seen a takeover. */
-  withEpoch(fields: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  /** Adds the headers that make a replaced cluster, or an unrelated one, reject a request. */
+  withIdentity(url: string, fields: RawRequest['headers']): RawRequest['headers'] {
+    const founding = this.trust.findExpected(url);
+    return this.#withEpoch(
+      founding === undefined ? fields : { ...fields, [headers.founding]: founding },
+    );
+  }
+
+  #withEpoch(fields: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
     const { header } = this.#epoch;
     return header === undefined ? fields : { ...fields, [headers.cluster]: header };
   }
@@ -102,7 +117,8 @@ export class RetryingCaller {
     given: RawRequest & Partial<LeaderRequest>,
     scope: CallScope,
   ): Promise<AttemptResult<RawReply>> {
-    const fields = this.withEpoch(given.headers);
+    const isProbe = given.name === 'status';
+    const fields = isProbe ? this.#withEpoch(given.headers) : this.withIdentity(url, given.headers);
     const request = this.#withPatience(
       fields === given.headers ? given : { ...given, headers: fields },
     );
@@ -127,7 +143,8 @@ export class RetryingCaller {
       return failed(reply);
     }
     this.#hasVerified ||= url.startsWith('https:');
-    if (this.#epoch.observe(reply)) this.#leaders.startOver();
+    this.trust.observe(reply, isProbe);
+    if (this.trust.has(url) && this.#epoch.observe(reply)) this.#leaders.startOver();
     this.#observeCommits(reply, request.name);
     return { kind: 'success', value: reply };
   }

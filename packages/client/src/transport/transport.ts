@@ -81,6 +81,8 @@ export interface RawRequest {
   readonly responseTimeoutMs?: number;
   /** Whether to avoid pooled connections, which may be dead. `fetch` cannot do this. */
   readonly needsNewConnection?: boolean;
+  /** Omits the token, because the address may lead to another cluster. */
+  readonly isAnonymous?: boolean | undefined;
   /** Called when the response headers arrive. */
   readonly onHeaders?: (() => void) | undefined;
   /** Asks the node to hold a receive request. Only the SDK's own connections can read interim responses. */
@@ -260,7 +262,10 @@ export class Transport {
     const pool = target.pools[PROBES.has(request.name) ? 1 : 0];
     const { logins, token } = this.#settings;
     // A status request has no credentials of its own, but a gateway may require the token.
-    const bearer = request.name === 'status' && token !== undefined ? `Bearer ${token}` : undefined;
+    const bearer =
+      request.name === 'status' && !request.isAnonymous && token !== undefined
+        ? `Bearer ${token}`
+        : undefined;
     const { chunks, isLarge } = serialize(request, target, logins.get(url) ?? bearer);
     const transfer = scope.transfer(isLarge);
     return new Promise((resolve) => {
@@ -336,6 +341,7 @@ export class Transport {
         method,
         headers: {
           ...request.headers,
+          ...(request.isAnonymous && { authorization: undefined }),
           ...(isLarge ? { [names.progress]: 'yes' } : {}),
           ...this.#loginHeader(url),
         },

@@ -128,6 +128,8 @@ export class Transport {
           path,
           headers: {},
           body: undefined,
+          // An address that has only been probed may lead to another cluster.
+          isAnonymous: load.peak === 0,
         } as const;
         void this.exchange(url, request, scope).finally(() => {
           load.tests--;
@@ -143,11 +145,14 @@ export class Transport {
     for (const request of this.#requests) request.abort();
   }
 
-  #headersFor(url: string, { headers }: RawRequest | StreamRequest): Record<string, string> {
+  #headersFor(
+    url: string,
+    { headers, isAnonymous }: Pick<RawRequest, 'headers' | 'isAnonymous'>,
+  ): Record<string, string> {
     const { token, logins } = this.#settings;
     const login = logins.get(url);
     return {
-      ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+      ...(token === undefined || isAnonymous ? {} : { authorization: `Bearer ${token}` }),
       ...Object.fromEntries(
         Object.entries(headers).filter(([name]) => !OMITTED_HEADERS.includes(name)),
       ),

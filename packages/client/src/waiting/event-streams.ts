@@ -106,7 +106,7 @@ export class EventStreams {
     const request = {
       method: routes[name].method,
       path: fillPath(routes[name].path, params) + queryOf(query),
-      headers: this.#caller.withEpoch({
+      headers: this.#caller.withIdentity(url, {
         ...this.#api.credentialsFor(name),
         ...(text !== undefined && { 'content-type': 'application/json' }),
       }),

@@ -129,6 +129,7 @@ export class ScriptedCluster implements AsyncDisposable {
     response: http.ServerResponse,
   ): void {
     const { call, request, body } = asked;
+    response.setHeader(headers.founding, 'f00d');
     if (call === 'GET /status') return send(response, this.#status(node));
     const refuse = call.includes(' /v1/') ? refuseV1 : refuseSeed;
     if (node === this.staleLeader) return send(response, refuse('unconfirmed'));

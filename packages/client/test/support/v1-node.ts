@@ -17,7 +17,10 @@ export type Script = (seen: Seen, response: http.ServerResponse) => unknown;
 /** A real HTTP server that acts as a node and responds to `/v1` requests from a script. */
 export class V1Node implements AsyncDisposable {
   role: 'Leader' | 'Follower' = 'Leader';
+  founding = 'f00d';
   readonly seen: Seen[] = [];
+  /** The `Authorization` header of each request, including status probes. */
+  readonly credentials: (string | undefined)[] = [];
   readonly #server: http.Server;
   readonly #scheme: string;
   #isAlone = false;
@@ -63,6 +66,8 @@ export class V1Node implements AsyncDisposable {
 
   async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const call = `${request.method} ${request.url}`;
+    response.setHeader(headers.founding, this.founding);
+    this.credentials.push(request.headers.authorization);
     if (call === 'GET /status') return json(response, 200, { role: this.role, term: 1 });
     if (call === 'GET /v1/cluster' && this.#isAlone)
       return json(response, 200, viewOf([this.url], 1, 1));

@@ -6,6 +6,7 @@ import type { MaybeReply, Call } from '../request/call.ts';
 import { quote } from '../replies/error-text.ts';
 import { JSON_TYPE } from '../json/content.ts';
 import { COPIED_BYTES_MIN } from '../json/message-text.ts';
+import { foundingHead } from '../node/founding.ts';
 import { commandError, queueError } from '../request/queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupErrors } from '../replies/errors.ts';
 import { type Reply, jsonReply, jsonTextReply } from '../replies/reply.ts';
@@ -78,7 +79,7 @@ export const rootCalls: RootHandlers = {
 
   status({ node }) {
     const { role, term } = node.group.status();
-    return jsonReply(200, { role: roleOnTheWire[role], term });
+    return jsonReply(200, { role: roleOnTheWire[role], term }, foundingHead(node));
   },
 };
 

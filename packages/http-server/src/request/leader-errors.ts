@@ -1,5 +1,6 @@
 import { headers } from '@rrmq/contract';
 import type { RefusalReason } from '@rrmq/raft';
+import { foundingHead } from '../node/founding.ts';
 import { type ServingNode, baseUrl } from '../node/serving-node.ts';
 import { NO_LEADER, groupErrors } from '../replies/errors.ts';
 import { ErrorReply } from '../replies/reply.ts';
@@ -12,7 +13,7 @@ export const groupError = (call: Call, reason: RefusalReason): ErrorReply =>
 export function notLeader({ node, target }: Call): ErrorReply {
   const url = otherLeaderUrl(node);
   if (url === undefined) return NO_LEADER;
-  const head = ['Location', url + target, headers.leader, url];
+  const head = ['Location', url + target, headers.leader, url, ...foundingHead(node)];
   return new ErrorReply(
     'not-leader',
     `This node is not the leader. Send the request to ${url}.`,

@@ -3,6 +3,7 @@ import { UNIDENTIFIED, UNKNOWN_TOKEN, type Verdict } from '../access/guard.ts';
 import { NO_ACCESS } from '../access/tokens.ts';
 import { Call, type PathParams, type Route } from '../request/call.ts';
 import { checkEpoch } from '../node/cluster-epoch.ts';
+import { checkFounding } from '../node/founding.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import { allowsForwarding } from '../wire/hop-headers.ts';
 import type { Content } from '../json/content.ts';
@@ -39,8 +40,9 @@ export class RequestPipeline {
     const { counts, guard } = this.#node;
     counts.begin(route.name, response);
     const call = new Call(this.#node, route, response, params);
-    const superseded = checkEpoch(this.#node, call.request);
-    if (superseded !== undefined) return call.respond(superseded);
+    const misdirected =
+      checkFounding(this.#node, call.request) ?? checkEpoch(this.#node, call.request);
+    if (misdirected !== undefined) return call.respond(misdirected);
     const verdict = guard.authorize(call.accessRequest);
     if (verdict !== UNIDENTIFIED) this.#chooseNode(call, verdict);
     else

@@ -87,7 +87,7 @@ async function fetchMemberStates(
       .filter(({ url }) => matchesProtocol(session, url))
       .map(({ url }) =>
         client.cluster
-          .status({ ...call, from: url, timeoutMs: NODE_TIMEOUT_MS })
+          .status({ ...call, from: url, sameCluster: true, timeoutMs: NODE_TIMEOUT_MS })
           .catch(() => undefined),
       ),
   );
