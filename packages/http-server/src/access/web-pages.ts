@@ -9,7 +9,8 @@ import { isOwnHostName } from './local-client.ts';
  */
 const HARMLESS: ReadonlySet<Access> = new Set(['open', 'any-token']);
 
-const { error, leader, duplicate, index, cluster, commitMs, preferenceApplied } = headerNames;
+const { error, leader, duplicate, index, cluster, founding, commitMs, preferenceApplied } =
+  headerNames;
 /** Response headers that cross-origin scripts may read, in addition to the CORS-safelisted headers. */
 const exposed = [
   'ETag',
@@ -20,6 +21,7 @@ const exposed = [
   duplicate,
   index,
   cluster,
+  founding,
   commitMs,
   preferenceApplied,
   'x-amzn-query-error',
