@@ -8,6 +8,7 @@ from contextlib import AsyncContextDecorator, ContextDecorator
 from functools import partial
 from types import FunctionType, GeneratorType, MethodType
 
+from .._common.receipt import Receipt
 from .._errors import Reject
 
 _SCALARS = frozenset({type(None), bool, int, float, str, bytes})
@@ -29,7 +30,7 @@ class UnfinishedWork(Reject, TypeError):
 def _has_ended(value: object) -> bool:
     if isinstance(value, Future | asyncio.Future):
         return value.done() and not value.cancelled() and value.exception() is None
-    return isinstance(value, GeneratorType) and value.gi_frame is None
+    return isinstance(value, Receipt) or (isinstance(value, GeneratorType) and value.gi_frame is None)
 
 
 def _describe_lazy(value: object) -> str | None:

@@ -3,7 +3,7 @@
 import asyncio
 import inspect
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextvars import ContextVar
 from functools import update_wrapper
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
@@ -16,18 +16,19 @@ from .._common.call_shapes import check_options
 from .._common.durations import Duration
 from .._common.json import Json
 from .._common.log import log
-from .._common.receipt import Receipt
+from .._common.receipt import AwaitableReceipt, Receipt
 from .._consuming.job import ChildTask
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
-from .._platform.loop import await_on
+from .._platform.loop import await_on, block_on
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
 from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
+from .loops import find_running_loop
 from .options import TaskOptions, check_identifiers, parse_options, resolve_options
 from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE, Origin, to_path
 from .rules import DeadCall, split_options
@@ -229,7 +230,21 @@ class Task(BaseTask[P, R]):
 
 
 class AsyncTask(BaseTask[P, R]):
-    """Works like `Task`, but `enqueue` must be awaited. Declare one with `AsyncTopic.task`."""
+    """Works like `Task`, but async code must await `enqueue`. Declare one with `AsyncTopic.task`."""
 
-    async def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
-        return await self.aenqueue(*args, **kwargs)
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, Receipt]:
+        """Works like `aenqueue` on an event loop.
+
+        In any other thread, such as that of a regular view or task, it publishes the call at once. It then
+        returns a receipt, which can also be awaited.
+        """
+        if find_running_loop():
+            return self.aenqueue(*args, **kwargs)
+        message = self._encode(args, kwargs)
+        if interceptor := interceptors[-1]:
+            receipt = interceptor.enqueue(self, message)
+        else:
+            receipt = block_on(self._publish(self._topic._transport, message))
+        return AwaitableReceipt(**vars(receipt))
+
+    _mark_async(enqueue)

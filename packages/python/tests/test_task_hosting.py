@@ -1,0 +1,70 @@
+"""Tasks inside a web application, which has its own threads, event loop and life cycle."""
+
+import asyncio
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+from asgiref.sync import async_to_sync
+from cluster import TIMEOUT, Cluster
+from starlette.background import BackgroundTask
+
+import rrmq
+from rrmq._tasks.loops import get_shared_loop
+from rrmq.testing import eager
+
+
+@pytest.fixture
+def async_jobs(cluster: Cluster, jobs: rrmq.Topic) -> Iterator[rrmq.AsyncTopic]:
+    client = rrmq.connect_async(cluster.urls)
+    yield client.topic(jobs.name)
+    asyncio.run(client.close())
+
+
+async def ship(order: int) -> int:
+    return order
+
+
+async def await_call(create: Callable[[], Any]) -> Any:
+    return await create()
+
+
+async def gather(*calls: Any) -> Any:
+    return await asyncio.gather(*calls)
+
+
+FORMS: dict[str, Callable[[Any], Any]] = {
+    "a plain call": lambda enqueue: enqueue(7).id,
+    "await": lambda enqueue: asyncio.run(await_call(lambda: enqueue(7))).id,
+    "await later": lambda enqueue: asyncio.run(asyncio.wait_for(enqueue(7), None)).id,
+    "run": lambda enqueue: asyncio.run(enqueue(7)).id,
+    "gather": lambda enqueue: asyncio.run(gather(enqueue(7)))[0].id,
+    "threadsafe": lambda enqueue: asyncio.run_coroutine_threadsafe(enqueue(7), get_shared_loop()).result().id,
+    "async_to_sync": lambda enqueue: async_to_sync(enqueue)(7).id,
+    "BackgroundTask": lambda enqueue: asyncio.run(BackgroundTask(enqueue, 7)()),
+}
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize("form", FORMS)
+def test_each_form_of_enqueue_publishes_once(
+    async_jobs: rrmq.AsyncTopic, jobs: rrmq.Topic, form: str
+) -> None:
+    task = async_jobs.task(ship)
+    with eager() as calls:
+        FORMS[form](task.enqueue)
+    assert [each.args for each in calls] == [(7,)]
+    FORMS[form](task.enqueue)
+    assert [each.body["args"] for each in jobs.peek()] == [[7]]
+
+
+def test_a_regular_task_records_and_returns_receipts(async_jobs: rrmq.AsyncTopic, jobs: rrmq.Topic) -> None:
+    child = async_jobs.task(ship)
+
+    @jobs.task
+    def parent() -> object:
+        return [parent.job.step("first", child.enqueue, 1), child.enqueue(2)]
+
+    rrmq.start_tasks()
+    receipts = jobs.wait_for(parent.enqueue().id, timeout=TIMEOUT)
+    assert [jobs.wait_for(each["id"], timeout=TIMEOUT) for each in receipts] == [1, 2]
