@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 from asgiref.sync import async_to_sync
-from cluster import TIMEOUT, Cluster
+from cluster import TIMEOUT, Cluster, until
 from starlette.background import BackgroundTask
 
 import rrmq
@@ -68,3 +69,39 @@ def test_a_regular_task_records_and_returns_receipts(async_jobs: rrmq.AsyncTopic
     rrmq.start_tasks()
     receipts = jobs.wait_for(parent.enqueue().id, timeout=TIMEOUT)
     assert [jobs.wait_for(each["id"], timeout=TIMEOUT) for each in receipts] == [1, 2]
+
+
+@pytest.mark.anyio
+@pytest.mark.usefixtures("offline")
+async def test_an_application_starts_during_an_outage_and_its_workers_follow(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    @rrmq.periodic(every=3600)
+    def report() -> None: ...
+
+    @rrmq.periodic(cron="soon")
+    def mistyped() -> None: ...
+
+    monkeypatch.setattr("rrmq._tasks.workers.BLOCKING_SECONDS_MAX", 0.1)
+    with Cluster(tmp_path) as cluster:
+        cluster.__exit__()
+        async with rrmq.connect_async(cluster.urls) as client:
+            client.topic("broken").task(mistyped)
+            client.topic("reports").task(report, on_dead=print)
+            task = client.topic("orders").task(ship)
+            broken, *_ = rrmq.start_tasks()
+            cluster.restart()
+            until(lambda: "'broken' has stopped: The cluster refused the schedule" in caplog.text)
+            with pytest.raises(ValueError, match="refused the schedule"):
+                broken.wait()
+            [schedule] = until(lambda: cluster.api("GET", "schedules")["schedules"])
+            id = await client.schedules.run(schedule["name"])
+            await client.topic("reports").wait_for(id, timeout=TIMEOUT)
+            assert await client.topic("orders").wait_for((await task.aenqueue(7)).id, timeout=TIMEOUT) == 7
+
+
+@pytest.mark.anyio
+async def test_an_application_stops_during_an_outage(offline: rrmq.Topic) -> None:
+    offline.task(ship)
+    [worker] = rrmq.start_tasks()
+    await asyncio.wait_for(asyncio.to_thread(worker.stop), TIMEOUT)

@@ -54,6 +54,8 @@ CLEANUP_SECONDS = EXIT_SECONDS / 2
 
 
 class Child(Observer):
+    owns_process = True
+
     def __init__(
         self,
         settings: Settings,

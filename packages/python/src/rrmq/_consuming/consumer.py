@@ -61,6 +61,8 @@ class Observer:
     """Learns which jobs a process holds and runs. The worker command overrides these methods."""
 
     hard_timeout: float = math.inf
+    # Whether the process exists only to run workers, so that blocking it holds up no application.
+    owns_process = False
 
     def log_setup(self, text: str) -> None:
         """Logs a step of a worker's start."""

@@ -2,7 +2,7 @@
 
 import asyncio
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import Context
 from functools import partial
@@ -44,6 +44,7 @@ from .shutdown import blocking_for, stop_all, wait_for_any
 
 P = ParamSpec("P")
 T = TypeVar("T")
+SetUp = Callable[[Consumer], Awaitable[None]]
 
 # Each waiting handler keeps its thread, and with it any thread-local database connection.
 WAITING_DEFAULT = 64
@@ -215,6 +216,17 @@ def handle(
         job._settle(value, error)
 
 
+async def _prepare(set_up: SetUp | None, dead_hook: DeadHook | None, consumer: Consumer) -> None:
+    """Lets a consumer receive jobs. It never returns, because that would stop the consumer."""
+    if set_up:
+        await set_up(consumer)
+    if dead_hook:
+        await dead_hook.run(consumer)
+    else:
+        consumer.set_companions(())
+        await asyncio.Future()
+
+
 class Worker:
     """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
 
@@ -225,7 +237,9 @@ class Worker:
         options: WorkerOptions,
         parent: Consumer | None = None,
         context: Context | None = None,
+        set_up: SetUp | None = None,
     ) -> None:
+        """With `set_up`, the worker receives no job until that has finished, and stops if it raises."""
         require_real_threads()
         self._handler = check_handler(handler, options, is_async=False)
         self._middleware = check_middleware(options.get("middleware"), is_async=False)
@@ -234,6 +248,7 @@ class Worker:
         self._lock = threading.Lock()
         settings = parse_settings(options)
         hook, on_dead = combine_hooks(options), options.get("on_dead")
+        dead_hook = DeadHook(topic.name, on_dead, self._start_companion) if on_dead else None
         with self._lock:
             self._consumer = Consumer(
                 topic._transport,
@@ -242,7 +257,7 @@ class Worker:
                 WAITING_DEFAULT,
                 self._add_threads,
                 start_hook=HookThreads(hook, self._context).start if hook else None,
-                run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
+                run_companions=partial(_prepare, set_up, dead_hook) if set_up or dead_hook else None,
                 parent=parent,
             )
             self._host = StepHost(self._consumer, settings)

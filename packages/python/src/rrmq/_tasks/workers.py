@@ -1,15 +1,22 @@
 """Starts the workers for the tasks that `topic.task` has declared."""
 
+import asyncio
+import math
 import os
+import threading
 from collections.abc import Iterable
+from concurrent.futures import Future
 from functools import partial
 from typing import Any, cast
 
 from typing_extensions import Unpack
 
 from .._admin.topics import create_if_missing, encode_settings
+from .._common.log import log
+from .._consuming.consumer import Consumer
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
+from .._errors import RrmqError
 from .._messages.codec import TopicCodec
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
@@ -20,9 +27,13 @@ from .running import outlast_outage
 from .schedules import Schedulable, TopicSchedules
 from .task import declared, interceptors
 
+# A request may block an application's event loop this long, which is enough for a failover.
+BLOCKING_SECONDS_MAX = 4
 
-def _prepare(topic: BaseTopic[Any, Any]) -> None:
+
+def _prepare(topic: BaseTopic[Any, Any], timeout: float = math.inf) -> None:
     sender = topic._transport.to_blocking()
+    sender.timeout = min(sender.timeout, timeout)
     tasks = [Schedulable(each._declaration, each._to_message) for each in declared[topic.name].values()]
 
     def find_function(name: str) -> object:
@@ -35,17 +46,56 @@ def _prepare(topic: BaseTopic[Any, Any]) -> None:
         run_blocking(sender.network.close())
 
 
-def _start(topic: BaseTopic[Any, Any], options: WorkerOptions) -> Worker:
+def _prepare_now(topics: list[BaseTopic[Any, Any]]) -> list[BaseTopic[Any, Any]]:
+    """Returns the topics that an outage has left unprepared, because the application must not hang."""
+    may_block = Consumer.observer.owns_process or not find_running_loop()
+    for at, topic in enumerate(topics):
+        try:
+            if may_block:
+                outlast_outage(partial(_prepare, topic))
+            else:
+                _prepare(topic, BLOCKING_SECONDS_MAX)
+        except RrmqError as error:
+            if not error.retryable:
+                raise
+            log.warning("Cannot start the tasks yet, and will keep trying in the background: %s", error)
+            return topics[at:]
+    return []
+
+
+async def _prepare_later(topic: BaseTopic[Any, Any], consumer: Consumer) -> None:
+    outcome: Future[None] = Future()
+    outcome.set_running_or_notify_cancel()
+
+    def attempt() -> None:
+        if not consumer.is_stopping:
+            _prepare(topic)
+
+    def run() -> None:
+        try:
+            outcome.set_result(outlast_outage(attempt))
+        except Exception as error:
+            outcome.set_exception(error)
+
+    # Python would wait for the thread of an executor at exit.
+    threading.Thread(target=run, name="rrmq-setup", daemon=True).start()
+    await asyncio.wrap_future(outcome)
+
+
+def _start(topic: BaseTopic[Any, Any], options: WorkerOptions, *, is_prepared: bool) -> Worker:
     # The topic's schemas do not describe the calls of tasks.
     plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
     runner = Runner(topic.name, TaskLoop(find_running_loop()), options)
-    return Worker(plain, runner.handle, runner.options)
+    set_up = None if is_prepared else partial(_prepare_later, topic)
+    return Worker(plain, runner.handle, runner.options, set_up=set_up)
 
 
 def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
     """Starts one worker for each of `topics`, or for every topic with a task in the imported modules.
 
-    It first creates the missing topics, and stores the schedules of the periodic tasks.
+    It first creates the missing topics, and stores the schedules of the periodic tasks. During an outage, it
+    waits for the cluster. On an application's event loop, it returns after a few seconds instead, and the
+    workers finish that setup later. If it then fails, the worker logs the error and stops.
 
     Async tasks, middleware and hooks run on the event loop that is running now. If there is none, or once it
     has closed, they share a loop in a background thread. Regular functions run in the worker's threads.
@@ -61,11 +111,12 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
         raise LookupError(f"No imported module declares a task in the topic {min(unknown)!r}.")
     handles = [[*declared[name].values()][-1]._topic for name in names]
     interceptor = interceptors[-1]
-    if interceptor is None:
-        for topic in handles:
-            outlast_outage(partial(_prepare, topic))
+    unprepared = [] if interceptor else _prepare_now(handles)
     workers = []
     for topic in handles:
-        workers.append(interceptor.start(topic, options) if interceptor else _start(topic, options))
+        if interceptor:
+            workers.append(interceptor.start(topic, options))
+        else:
+            workers.append(_start(topic, options, is_prepared=topic not in unprepared))
         cast(Any, topic)._workers[workers[-1]] = os.getpid()
     return workers
