@@ -133,8 +133,7 @@ def test_the_fastapi_example_shares_its_engine_and_passes_its_tests(project: Pro
             **project.env,
             "DATABASE_URL": f"postgresql+asyncpg://postgres@/postgres?host={postgres.folder}",
         }
-        # The example's lifespan closes its client, so the test that needs a cluster comes first.
-        command = [sys.executable, "-m", "pytest", "shop/test_cluster.py", "shop/test_api.py"]
+        command = [sys.executable, "-m", "pytest", "shop/test_api.py", "shop/test_cluster.py"]
         done = subprocess.run(
             command, cwd=project.folder, env=env, capture_output=True, text=True, timeout=2 * TIMEOUT
         )

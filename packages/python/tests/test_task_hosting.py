@@ -12,7 +12,7 @@ from starlette.background import BackgroundTask
 
 import rrmq
 from rrmq._tasks.loops import get_shared_loop
-from rrmq.testing import eager
+from rrmq.testing import eager, redirect_tasks
 
 
 @pytest.fixture
@@ -105,3 +105,22 @@ async def test_an_application_stops_during_an_outage(offline: rrmq.Topic) -> Non
     offline.task(ship)
     [worker] = rrmq.start_tasks()
     await asyncio.wait_for(asyncio.to_thread(worker.stop), TIMEOUT)
+
+
+@pytest.mark.anyio
+async def test_a_lifespan_that_closes_its_client_can_run_again(cluster: Cluster, jobs: rrmq.Topic) -> None:
+    client = rrmq.connect_async(cluster.urls)
+    topic = client.topic(jobs.name)
+    task = topic.task(ship)
+    for order in range(2):
+        async with client:
+            rrmq.start_tasks()
+            assert await topic.wait_for((await task.aenqueue(order)).id, timeout=TIMEOUT) == order
+    # This application only publishes.
+    with redirect_tasks(cluster.urls[0]):
+        for order in range(2):
+            async with client:
+                await task.aenqueue(order)
+    assert jobs.count() == 2
+    with pytest.raises(rrmq.RrmqError, match="closed"):
+        await task.aenqueue(0)

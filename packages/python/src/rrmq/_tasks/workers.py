@@ -102,7 +102,8 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
     All middleware gets a synchronous `Job`, so leave durable calls to the task.
 
     On the event loop, stop a worker with `await asyncio.to_thread(worker.stop)`, or close its asyncio client.
-    A call that blocks the loop cannot wait for async tasks, so it releases their jobs.
+    A call that blocks the loop cannot wait for async tasks, so it releases their jobs. Starting the tasks
+    again reopens a closed client.
     """
     names = sorted({topics} if isinstance(topics, str) else set(topics) or declared)
     if not names:
@@ -110,6 +111,10 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
     if unknown := set(names) - declared.keys():
         raise LookupError(f"No imported module declares a task in the topic {min(unknown)!r}.")
     handles = [[*declared[name].values()][-1]._topic for name in names]
+    # A client outlives the lifespan that closes it, and each test of an application runs that lifespan again.
+    for name in names:
+        for task in declared[name].values():
+            task._topic._transport.reopen()
     interceptor = interceptors[-1]
     unprepared = [] if interceptor else _prepare_now(handles)
     workers = []

@@ -168,6 +168,9 @@ class Transport:
         self._connector.is_closed = True
         await self.network.close()
 
+    def reopen(self) -> None:
+        self._connector.is_closed = False
+
     async def get(self, path: str, wait: float = 0) -> Json:
         body: Json = parse_response((await self.request(path, wait=wait)).content)
         return body

@@ -18,10 +18,12 @@ STOP_SECONDS = 5
 def _replacing(transport: Transport, replacement: Transport) -> Iterator[None]:
     """Changes a transport in place, because a client's topics and helpers all refer to it."""
     original = vars(transport).copy()
-    vars(transport).update(vars(replacement))
+    # Later tests in the block need the client, so closing it only closes its idle connections.
+    vars(transport).update(vars(replacement), close=replacement.network.close)
     try:
         yield
     finally:
+        del vars(transport)["close"]
         vars(transport).update(original)
 
 
@@ -51,7 +53,7 @@ def redirect_tasks(url: str) -> Iterator[None]:
     """Makes each client that has a task use the server at `url`, also if the task is declared in the block.
 
     This affects all requests of those clients, and suspends an enclosing `eager` or `capture`. Start their
-    workers inside the block, which stops them at its end.
+    workers inside the block, which stops them at its end. A client stays usable if the application closes it.
     """
     redirected: set[Transport] = set()
     with ExitStack() as stack:
