@@ -76,6 +76,10 @@ class TopicTaskOptions(TaskOptions, total=False):
     """Works like the worker's `on_dead` and runs before it, but gets only the calls of this task."""
 
 
+class NoJob(RuntimeError, AttributeError):
+    """As an `AttributeError`, it lets `mock.create_autospec` and other tools inspect a task."""
+
+
 def _mark_async(task: Any) -> None:
     """Lets frameworks see that a direct call must be awaited, as FastAPI's `BackgroundTasks` needs."""
     if sys.version_info >= (3, 12):
@@ -153,7 +157,7 @@ class BaseTask(ChildTask[P], Generic[P, R]):
     def job(self) -> Any:
         """The job of the running task. It is an `rrmq.Job`, or an `rrmq.AsyncJob` in an async task."""
         if (job := current_job.get()) is None:
-            raise RuntimeError(
+            raise NoJob(
                 f"The task {self.name} has a job only while a worker runs it. "
                 "In a test, enqueue it inside `with rrmq.testing.eager():`."
             )
