@@ -1,7 +1,8 @@
 """The types in which the arguments of a task arrive."""
 
+import random
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -9,10 +10,11 @@ from enum import Enum, Flag, IntEnum
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedDict, TypeVar
 from unittest.mock import patch
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 import pytest
 from cluster import TIMEOUT
-from pydantic import AwareDatetime, BaseModel, Field, SecretStr
+from pydantic import AwareDatetime, BaseModel, Field, SecretStr, create_model
 from typing_extensions import TypeAliasType
 
 import rrmq
@@ -103,6 +105,8 @@ def send(topic: rrmq.Topic, annotation: object, value: object) -> Any:
         (AwareDatetime, NOW),
         (tuple[time, timedelta], (time(7), timedelta(days=1, microseconds=1))),
         (Annotated[Decimal, "price"], Decimal("1.10")),
+        (list[time], [time(7, tzinfo=ZoneInfo("Europe/Berlin")), time(8)] * 5),
+        (Any, {(1, 2)}),
         (Plan, Plan.PRO),
         (Plan, "pro"),
         (Literal[Plan.PRO], Plan.PRO),
@@ -142,6 +146,9 @@ def test_undeclared_tuples_and_string_enums_arrive_as_json(offline: rrmq.Topic, 
         (Any, object(), "cannot take a value of type object"),
         ("Missing", User(userId=ID), "does not name User"),
         (Line, SpecialLine(Decimal(1)), "does not name SpecialLine"),
+        (float, float("nan"), "the argument 'value'"),
+        (dict[int, str], {1: "a"}, "the argument 'value' .* list of pairs"),
+        (timedelta, timedelta.max, "Round it"),
         (Cents, Cents(1), "Cents.amount would reach"),
         (list[UUID | str], [ID, ""] * 1000, "items differ in type"),
     ],
@@ -190,3 +197,37 @@ def test_types_travel_outside_the_body_and_select_only_declared_classes(
             jobs.publish_and_wait(
                 stored.body, name="describe", attributes={"rrmq-types": types}, timeout=TIMEOUT
             )
+
+
+def test_thousands_of_partial_updates_keep_their_set_fields(offline: rrmq.Topic) -> None:
+    fields: dict[str, Any] = {f"field_{at}": (int | None, None) for at in range(10)}
+    update: Any = create_model("Update", **fields)
+    draw = random.Random(1)
+    changes = [{name: None for name in fields if draw.random() < 0.5} for _ in range(3000)]
+    received = send(offline, list[update], [update(**each) for each in changes])
+    assert [each.model_dump(exclude_unset=True) for each in received] == changes
+
+
+class Customer(BaseModel):
+    wants_mail: bool = True
+
+
+class Invoice(BaseModel):
+    customers: list[Customer]
+
+
+def test_a_row_without_its_values_is_refused(offline: rrmq.Topic, client: rrmq.Client) -> None:
+    row = Customer(wants_mail=False)
+    invoice = Invoice(customers=[row])
+    # A commit leaves a row of SQLModel in this state.
+    object.__setattr__(row, "__dict__", {"_sa_instance_state": object()})
+    attempts: list[Callable[[], object]] = [
+        lambda: send(offline, Customer, row),
+        lambda: send(offline, Box[Invoice], Box(invoice)),
+        lambda: client.topic(offline.name, schema=Invoice).publish(invoice),
+        lambda: offline.publish({"customer": row}),
+        lambda: offline.signal("1-1", "billed", invoice),
+    ]
+    for attempt in attempts:
+        with pytest.raises(ValueError, match=r"no value for wants_mail.*Pass the row's ID"):
+            attempt()

@@ -2,8 +2,9 @@
 
 import dataclasses
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
-from datetime import datetime
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from datetime import datetime, time
+from enum import Enum
 from typing import Any
 
 _SCALARS = (str, int, float, bool, type(None))
@@ -29,6 +30,47 @@ def get_fields(value: Any) -> dict[str, Any] | None:
     if dataclasses.is_dataclass(value):
         return {each.name: getattr(value, each.name, None) for each in dataclasses.fields(value)}
     return None
+
+
+def list_missing_fields(value: object) -> list[str]:
+    """Returns the declared fields for which a model has no value, as in the expired row of an ORM."""
+    if not hasattr(value, "__pydantic_fields_set__"):
+        return []
+    return [name for name in get_field_infos(value) or () if name not in vars(value)]
+
+
+def walk_models(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yields the Pydantic models in a value, each with a path of field names, such as ".lines.product".
+
+    The models with one path have the same order in every process.
+    """
+    if type(value) in _SCALARS:
+        return
+    items: Iterable[object] = ()
+    if (fields := get_fields(value)) is not None:
+        if hasattr(value, "__pydantic_fields_set__"):
+            yield path, value
+        for name, each in fields.items():
+            yield from walk_models(each, f"{path}.{name}")
+    elif isinstance(value, Mapping):
+        items = (value[key] for key in sorted(value, key=_to_sort_key))
+    elif isinstance(value, set | frozenset):
+        items = sorted(value, key=_to_sort_key)
+    elif isinstance(value, _SEQUENCES):
+        items = value
+    for item in items:
+        yield from walk_models(item, path)
+
+
+def _to_sort_key(value: object) -> str:
+    """Returns a text that stays the same on the way to a worker, unlike a `repr` or the order of a set."""
+    if isinstance(value, Enum):
+        return _to_sort_key(value.value)
+    if (fields := get_fields(value)) is not None:
+        value = list(fields.values())
+    if isinstance(value, frozenset):
+        value = sorted(map(_to_sort_key, value))
+    return ",".join(map(_to_sort_key, value)) if isinstance(value, _SEQUENCES) else str(value)
 
 
 def _get_private(value: object) -> dict[str, Any]:
@@ -76,6 +118,8 @@ def find_change(sent: Any, received: Any, to_json: Callable[[Any], Any] | None =
         return find_in("[{!r}]", ((key, each, received.get(at, _MISSING)) for (key, each), at in pairs))
     if (fields := get_fields(sent)) is not None:
         if type(sent) is type(received) or _get_class(sent) is _get_class(received):
+            if not to_json and (missing := list_missing_fields(sent)):
+                return f".{missing[0]}"
             fields.update(_get_private_data(sent))
             others = {**_get_private(received), **(get_fields(received) or {})}
         elif to_json and getattr(sent, "__pydantic_root_model__", False):
@@ -94,6 +138,8 @@ def _is_equal(sent: Any, received: Any) -> bool:
     if type(sent) is type(received):
         if isinstance(sent, datetime):  # In the hour in which clocks change, `==` is false across time zones.
             return bool(sent == received or sent.isoformat() == received.isoformat())
+        if isinstance(sent, time):  # `==` ignores a zone whose offset depends on the date.
+            return bool(sent == received) and (sent.tzinfo is None) == (received.tzinfo is None)
         if hasattr(sent, "tolist"):  # The `==` of an array returns an array.
             return bool(sent.tolist() == received.tolist())
         if sent.__class__.__eq__ is object.__eq__ and hasattr(sent, "__dict__"):

@@ -12,7 +12,15 @@ from numbers import Number
 from typing import Any, cast
 from uuid import UUID
 
-from .models import find_change, find_ignored_field, get_field_infos, get_fields, restore_input
+from .models import (
+    find_change,
+    find_ignored_field,
+    get_field_infos,
+    get_fields,
+    list_missing_fields,
+    restore_input,
+    walk_models,
+)
 
 # Types that hold data although JSON lacks them. The arrays of NumPy and pandas do too.
 _DATA_TYPES = (bytes, bytearray, memoryview, Set, Mapping, Sequence, Number, timedelta)
@@ -57,8 +65,19 @@ def to_json(value: object, *, is_for_display: bool = False) -> bytes:
     return (_display_encoder if is_for_display else _encoder).encode(value).encode(errors="backslashreplace")
 
 
-def check_keys(value: Any) -> None:
-    """Refuses keys that JSON would turn into strings. Call it after `to_json`, which detects cycles."""
+def _check_complete(model: object) -> None:
+    if missing := list_missing_fields(model):
+        raise ValueChanged(
+            f"{type(model).__name__} has no value for {', '.join(missing)}. A database row loses its values "
+            "when its session commits. Pass the row's ID instead, and load the row in the worker."
+        )
+
+
+def check_payload(value: Any) -> None:
+    """Refuses expired rows, and keys that JSON would turn into strings.
+
+    Call it after `to_json`, which detects cycles.
+    """
     if isinstance(value, dict):
         for key in value:
             if not isinstance(key, str):
@@ -70,10 +89,14 @@ def check_keys(value: Any) -> None:
     elif dataclasses.is_dataclass(value) and get_field_infos(value) is None:
         value = (get_fields(value) or {}).values()
     elif not isinstance(value, list | tuple):
+        for _, model in walk_models(value):
+            # Unlike a row of SQLAlchemy, a model that an API client has built may be partial on purpose.
+            if hasattr(model, "_sa_instance_state"):
+                _check_complete(model)
         return
     for item in value:
-        if not isinstance(item, str | int | float):
-            check_keys(item)
+        if not isinstance(item, str | int | float | None):
+            check_payload(item)
 
 
 def _validate(validate: Callable[[Any], Any], value: object) -> Any:
@@ -170,6 +193,8 @@ class Schema:
             if (path := find_change(value, received, loosen)) is None:
                 return form
             problems.append(f"{name}{path} would arrive with a different value or type")
+        for _, model in walk_models(value):
+            _check_complete(model)
         # The second form has no masked secrets or mismatched aliases, which would hide the real problem.
         raise ValueChanged(
             f"{problems[1]}. A value must be the same after it is converted to JSON and validated again. "

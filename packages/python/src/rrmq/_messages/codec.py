@@ -10,7 +10,7 @@ from typing_extensions import Never, TypeVar, Unpack
 from .._common.call_shapes import NO_BODY, check_options, refuse_extra
 from .._common.durations import Duration, to_ms, to_timestamp
 from .._common.json import Json
-from .._common.schema import Schema, check_keys, to_json
+from .._common.schema import Schema, check_payload, to_json
 from .._common.tracing import add_trace_context
 
 Body = TypeVar("Body", default=Any)
@@ -87,7 +87,7 @@ def encode_signal(name: str, payload: object, append: bool, dedup_id: str | None
             raise TypeError("A signal's dedup_id needs append=True. Other signals are deduplicated by name.")
         fields["dedupId"] = dedup_id
     encoded = encode_value(fields)
-    check_keys(payload)
+    check_payload(payload)
     return encoded
 
 
@@ -174,7 +174,7 @@ class TopicCodec:
         if isinstance(body, bytes | bytearray | memoryview):
             message = {"bodyBase64": base64.b64encode(body).decode()}
         encoded = encode_value({**message, **fields})
-        check_keys(body)
+        check_payload(body)
         return encoded
 
     def encode_many(self, bodies: Iterable[object], options: Mapping[str, object]) -> list[bytes]:

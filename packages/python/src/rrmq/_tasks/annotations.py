@@ -103,3 +103,15 @@ def list_argument_classes(function: Callable[..., Any], argument: int | str) -> 
         matches = [each for each in parameters if each.kind <= each.VAR_POSITIONAL][: argument + 1][-1:]
     names = getattr(inner, "__globals__", {})
     return frozenset(found for each in matches for found in _walk(each.annotation, names, []))
+
+
+def name_argument(function: Callable[..., Any], argument: int | str) -> str:
+    """Describes the argument with this position or keyword, for an error message."""
+    if isinstance(argument, int):
+        # A decorator can supply arguments, so the names of the function that it wraps may not match.
+        parameters = read_signature(function, follow_wrapped=False).parameters.values()
+        names = [each.name for each in parameters if each.kind < each.VAR_POSITIONAL]
+        if argument >= len(names):
+            return f"argument {argument + 1}"
+        argument = names[argument]
+    return f"the argument {argument!r}"

@@ -2,7 +2,8 @@
 
 The body has only JSON forms. An attribute has the shape of the converted values, such as
 `{"at":{"args":{"at":{"0":{"type":"UUID"}}}}}`. A type's name selects a standard type or a class that the
-task's annotations mention, so a message can never cause an import.
+task's annotations mention, so a message can never cause an import. Workers ignore the keys of a shape
+that they do not know, so they can run the calls of a later release.
 """
 
 import dataclasses
@@ -16,12 +17,14 @@ from enum import Enum
 from types import NoneType
 from typing import Any, NamedTuple
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 from .._common.json import Json
 from .._common.models import find_change, get_fields
-from .._common.schema import ValueChanged, check_keys, get_schema
-from .annotations import Classes, list_argument_classes, list_field_classes
+from .._common.schema import ValueChanged, get_schema
+from .annotations import Classes, list_argument_classes, list_field_classes, name_argument
 from .calls import Declaration
+from .fields_set import apply_corrections, find_corrections, pack_corrections, unpack_corrections
 
 TYPES_ATTRIBUTE = "rrmq-types"
 # This leaves a quarter of the space for attributes to the application and to tracing.
@@ -32,6 +35,15 @@ LISTED_ITEMS_MAX = 8
 _SCALARS = frozenset({str, int, float, bool, NoneType})
 _JSON_CLASSES = _SCALARS | {list, dict}
 _COLLECTIONS: dict[str, type] = {"tuple": tuple, "set": set, "frozenset": frozenset}
+
+
+def _to_seconds(duration: timedelta) -> float:
+    seconds = duration.total_seconds()
+    if Decimal(f"{seconds:.6f}e6") != duration // timedelta.resolution:
+        raise ValueChanged("The timedelta is too long to keep its microseconds. Round it to seconds.")
+    return seconds
+
+
 # Each type has its conversions to JSON and back. A `datetime` is also a `date`, so it comes first.
 _STANDARD: dict[str, tuple[type, Callable[[Any], object], Callable[[Any], object]]] = {
     "UUID": (UUID, str, UUID),
@@ -39,7 +51,7 @@ _STANDARD: dict[str, tuple[type, Callable[[Any], object], Callable[[Any], object
     "datetime": (datetime, datetime.isoformat, datetime.fromisoformat),
     "date": (date, date.isoformat, date.fromisoformat),
     "time": (time, time.isoformat, time.fromisoformat),
-    "timedelta": (timedelta, timedelta.total_seconds, lambda seconds: timedelta(seconds=seconds)),
+    "timedelta": (timedelta, _to_seconds, lambda seconds: timedelta(seconds=seconds)),
 }
 
 
@@ -50,6 +62,8 @@ class _Node(NamedTuple):
     type: str = ""
     children: Mapping[str, Any] = {}
     keys: str = ""
+    # The zone of a time, whose JSON form has no UTC offset if that depends on the date.
+    zone: str = ""
 
 
 class _MixedTypes(Exception):
@@ -107,17 +121,27 @@ def _convert(value: Any, classes: Classes) -> _Node:
         return _Node(value)
     if not classes <= _JSON_CLASSES:
         if kind in (set, frozenset):
+            # A set cannot hold the list that an undeclared tuple would become.
+            items = (_convert(each, classes | {tuple}) for each in value)
             # The order of a set differs between processes, which would change a schedule at each start.
-            return _to_array(sorted((_convert(each, classes) for each in value), key=repr), kind.__name__)
+            return _to_array(sorted(items, key=repr), kind.__name__)
         for name, (standard, dump, _) in _STANDARD.items():
             if isinstance(value, standard):
-                return _Node(dump(value), name)
+                return _Node(dump(value), name, zone=_get_zone(value))
     if _is_custom(kind):
         raise TypeError(
             f"The annotation does not name {kind.__name__}. Add that exact class, and define or import it "
             "at the top level of the module, outside of `if TYPE_CHECKING`"
         )
     raise TypeError(f"This parameter cannot take a value of type {kind.__name__}")
+
+
+def _get_zone(value: object) -> str:
+    if not isinstance(value, time) or value.tzinfo is None or value.utcoffset() is not None:
+        return ""
+    if not (isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key):
+        raise ValueChanged("The time would arrive without its zone. Use a zone from zoneinfo.ZoneInfo.")
+    return value.tzinfo.key
 
 
 def _find_declared(kind: type, classes: Classes) -> type | None:
@@ -152,18 +176,23 @@ def _convert_dict(value: dict[Any, Any], classes: Classes) -> _Node:
     keys = [_convert(key, classes) for key in value]
     names = {key.type for key in keys}
     items = [_convert(each, classes) for each in value.values()]
-    if len(names) == 1 and all(isinstance(key.form, str) for key in keys):
+    if len(names) == 1 and all(isinstance(key.form, str) and not key.zone for key in keys):
         return _to_object({key.form: each for key, each in zip(keys, items, strict=True)}, keys=names.pop())
-    check_keys(dict.fromkeys(value))
+    for key in value:
+        if not isinstance(key, str):
+            raise ValueChanged(
+                f"A dictionary key of type {type(key).__name__} would arrive as a string. "
+                "Use string keys, or pass a list of pairs."
+            )
     return _to_object(dict(zip(value, items, strict=True)))
 
 
 def _describe(nodes: list[_Node]) -> Json:
     """Returns the shape that all the nodes have. It is empty if nothing in them was converted."""
-    names = {(each.type, each.keys) for each in nodes if each.form is not None}
+    names = {(each.type, each.keys, each.zone) for each in nodes if each.form is not None}
     if len(names) > 1:
         raise _MixedTypes
-    shape: Json = dict(zip(("type", "keys"), names.pop(), strict=True)) if names else {}
+    shape: Json = dict(zip(("type", "keys", "zone"), names.pop(), strict=True)) if names else {}
     columns: dict[str, list[_Node]] = defaultdict(list)
     for node in nodes:
         for key, child in node.children.items():
@@ -185,6 +214,8 @@ def _restore(form: Any, shape: Json, classes: Classes) -> Any:
     if form is None or not shape or classes <= _JSON_CLASSES:
         return form
     name = shape.get("type")
+    if "zone" in shape:
+        return time.fromisoformat(form).replace(tzinfo=ZoneInfo(shape["zone"]))
     if name in _STANDARD:
         return _STANDARD[name][2](form)
     if name and name not in _COLLECTIONS:
@@ -227,35 +258,51 @@ def _restore_custom(form: Any, shape: Json, classes: Classes) -> object:
     return value
 
 
-def _convert_argument(task: Declaration, key: int | str, value: object) -> _Node:
+def _convert_argument(task: Declaration, key: int | str, value: object, corrections: Json) -> _Node:
+    """Converts one argument, and adds what its models need to `corrections`."""
     classes = list_argument_classes(task.function, key)
     node = _convert(value, classes)
-    # A constructor can change its input, as a `__post_init__` that converts a unit does.
-    if any(map(dataclasses.is_dataclass, classes)):
-        path = find_change(value, _restore(node.form, _describe([node]), classes))
-        if path is not None:
-            raise ValueChanged(f"{type(value).__name__}{path} would reach {task.name} with another value.")
+    json.dumps(node.form, allow_nan=False)
+    if any(_is_custom(each) and not issubclass(each, Enum) for each in classes):
+        restored = _restore(node.form, _describe([node]), classes)
+        # A constructor can change its input, as a `__post_init__` that converts a unit does.
+        if (path := find_change(value, restored)) is not None:
+            raise ValueChanged(f"{type(value).__name__}{path} would reach the task with another value.")
+        corrections.update(find_corrections(key, value, restored))
     return node
+
+
+def _explain_refusal(task: Declaration, key: int | str, error: Exception) -> Exception:
+    text = f"Cannot send {name_argument(task.function, key)} of {task.name}. {str(error).removesuffix('.')}."
+    if isinstance(error, ValueChanged):
+        return ValueChanged(text)
+    return TypeError(
+        f"{text} The arguments of {task.name} must be JSON values, or UUIDs, dates, decimals, enums, "
+        "dataclasses or Pydantic models that its annotations allow."
+    )
 
 
 def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Json, str]:
     """Returns the body of a call and the value of its attribute, which is empty if nothing was converted."""
     body: Json = {"args": list(args), "kwargs": dict(kwargs)}
-    shape: Json = {}
-    try:
-        if not _is_plain(body):
-            positional = _to_array(_convert_argument(task, at, each) for at, each in enumerate(args))
-            named = _to_object({key: _convert_argument(task, key, each) for key, each in kwargs.items()})
-            root = _to_object({"args": positional, "kwargs": named})
-            body, shape = root.form, _describe([root])
-        json.dumps(body, allow_nan=False)
-    except ValueChanged:
-        raise
-    except (TypeError, ValueError, RecursionError) as error:
-        raise TypeError(
-            f"The arguments of {task.name} must be JSON values, or UUIDs, dates, decimals, enums, "
-            f"dataclasses or Pydantic models that its annotations allow. {error}."
-        ) from None
+    with suppress(ValueError, RecursionError):  # The conversion below names the invalid argument.
+        if _is_plain(body):
+            json.dumps(body, allow_nan=False)
+            return body, ""
+    corrections: Json = {}
+
+    def convert(key: int | str, value: object) -> _Node:
+        try:
+            return _convert_argument(task, key, value, corrections)
+        except (TypeError, ValueError, RecursionError) as error:
+            raise _explain_refusal(task, key, error) from None
+
+    positional = _to_array(convert(at, each) for at, each in enumerate(args))
+    named = _to_object({key: convert(key, each) for key, each in kwargs.items()})
+    root = _to_object({"args": positional, "kwargs": named})
+    body, shape = root.form, _describe([root])
+    if corrections:
+        shape["fieldsSet"] = pack_corrections(corrections)
     attribute = json.dumps(shape, separators=(",", ":")) if shape else ""
     if len(attribute) <= SHAPE_BYTES_MAX:
         return body, attribute
@@ -264,8 +311,8 @@ def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
         json.dumps([args, dict(kwargs)])
         return body, ""
     raise TypeError(
-        f"The arguments of {task.name} have a large collection whose items differ in type. "
-        "Put that collection into a Pydantic model, or split the call."
+        f"The arguments of {task.name} have a large collection whose items differ in type, or in the fields "
+        "that are set. Split the call. If only the types differ, you can also use a Pydantic model instead."
     )
 
 
@@ -274,10 +321,14 @@ def load_arguments(task: Declaration, body: Json, attributes: Mapping[str, str])
     if TYPES_ATTRIBUTE not in attributes:
         return body["args"], body["kwargs"]
     shape = json.loads(attributes[TYPES_ATTRIBUTE])
+    corrections = unpack_corrections(shape.get("fieldsSet", {}))
 
     def restore(part: str, key: int | str) -> object:
         classes = list_argument_classes(task.function, key)
-        return _restore(body[part][key], _select(_select(shape, part), key), classes)
+        value = _restore(body[part][key], _select(_select(shape, part), key), classes)
+        if corrections:
+            apply_corrections(key, value, corrections)
+        return value
 
     args = [restore("args", at) for at in range(len(body["args"]))]
     return args, {key: restore("kwargs", key) for key in body["kwargs"]}
