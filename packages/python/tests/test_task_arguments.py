@@ -175,7 +175,7 @@ def test_a_lazy_annotation_may_be_unresolvable(offline: rrmq.Topic) -> None:
 
 
 def test_types_travel_outside_the_body_and_select_only_declared_classes(
-    jobs: rrmq.Topic, client: rrmq.Client
+    jobs: rrmq.Topic, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     @jobs.task(name="describe")
     @rrmq.periodic(every=3600, args=[ID])
@@ -192,7 +192,9 @@ def test_types_travel_outside_the_body_and_select_only_declared_classes(
         describe.using(attributes=stored.attributes).enqueue("text").id,
     ]
     assert [jobs.wait_for(id, timeout=TIMEOUT) for id in ids] == ["UUID", "UUID", "str", "str"]
-    for types in ("[", stored.attributes["rrmq-types"].replace("UUID", "Cents")):
+    # Only the second call could be valid for a newer worker, so the first does not wait for one.
+    for types, seconds in (("[", 900), (stored.attributes["rrmq-types"].replace("UUID", "Cents"), 0)):
+        monkeypatch.setattr("rrmq._tasks.runner.UNKNOWN_TASK_SECONDS", seconds)
         with pytest.raises(rrmq.JobFailed, match="not a valid call"):
             jobs.publish_and_wait(
                 stored.body, name="describe", attributes={"rrmq-types": types}, timeout=TIMEOUT

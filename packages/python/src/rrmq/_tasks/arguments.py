@@ -316,11 +316,14 @@ def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
     )
 
 
-def load_arguments(task: Declaration, body: Json, attributes: Mapping[str, str]) -> tuple[list[Any], Json]:
+def parse_shape(attributes: Mapping[str, str]) -> Json:
+    return dict(json.loads(attributes[TYPES_ATTRIBUTE])) if TYPES_ATTRIBUTE in attributes else {}
+
+
+def load_arguments(task: Declaration, body: Json, shape: Json) -> tuple[list[Any], Json]:
     """Returns the arguments of a parsed body. The application's classes can raise any exception."""
-    if TYPES_ATTRIBUTE not in attributes:
+    if not shape:
         return body["args"], body["kwargs"]
-    shape = json.loads(attributes[TYPES_ATTRIBUTE])
     corrections = unpack_corrections(shape.get("fieldsSet", {}))
 
     def restore(part: str, key: int | str) -> object:

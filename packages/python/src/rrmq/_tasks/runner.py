@@ -3,9 +3,9 @@
 import inspect
 import shlex
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any
 
+from .._common.json import Json
 from .._consuming.async_worker import AsyncJob
 from .._consuming.dead_hook import DeadJob
 from .._consuming.middleware import check_handler
@@ -14,7 +14,7 @@ from .._consuming.sync_worker import Job
 from .._errors import Reject
 from .._handlers.returned import require_finished
 from .._messages.delivery import current_delivery
-from .arguments import load_arguments
+from .arguments import load_arguments, parse_shape
 from .async_options import adapt_options, call_hook
 from .calls import parse_body
 from .loops import TaskLoop
@@ -24,11 +24,15 @@ from .running import (
     UNKNOWN_TASK_SECONDS,
     UNKNOWN_TASK_TEXT,
     call_async,
+    call_task,
     find_attribute,
     require_task,
     snooze_during_deploy,
+    snooze_unfit_call,
 )
 from .task import AnyTask, BaseTask, current_job, declared
+
+INVALID_CALL_TEXT = "The job is not a valid call"
 
 
 def find_task(topic: str, name: str) -> AnyTask | None:
@@ -58,13 +62,33 @@ def _is_for_other_function(task: AnyTask, attributes: Mapping[str, str]) -> bool
     return bool(task._hidden_name) and attributes.get(FUNCTION_ATTRIBUTE) not in (None, task._hidden_name)
 
 
+def _load_call(task: AnyTask, job: Job[Any]) -> tuple[list[Any], Json]:
+    text = f"{INVALID_CALL_TEXT} of {job.name}."
+    try:
+        body = parse_body(job.body)
+        shape = parse_shape(job.attributes)
+    except Exception as error:
+        raise Reject(text) from error
+    try:
+        return load_arguments(task._declaration, body, shape)
+    except Exception as error:
+        snooze_unfit_call(job, UNKNOWN_TASK_SECONDS, error)
+        raise Reject(text) from error
+
+
 def _to_dead_call(task: AnyTask, job: DeadJob) -> DeadCall:
     args, kwargs = [], {}
-    # Invalid arguments may be why the call has failed.
-    with suppress(Exception):
+    shape = None
+    try:
         body = parse_body(job.body)
         args, kwargs = body["args"], body["kwargs"]
-        args, kwargs = load_arguments(task._declaration, body, job.attributes)
+        shape = parse_shape(job.attributes)
+        args, kwargs = load_arguments(task._declaration, body, shape)
+    except Exception:
+        # A call that has died of its arguments has already waited for a deploy.
+        if shape and INVALID_CALL_TEXT not in job.reason and (copy := current_delivery.get()):
+            warning = f"The dead letter {job.id} waits for a worker that can restore its arguments."
+            snooze_during_deploy(copy, UNKNOWN_TASK_SECONDS, warning)
     return DeadCall(**vars(job), args=tuple(args), kwargs=kwargs)
 
 
@@ -83,15 +107,12 @@ class Runner:
 
     def handle(self, job: Job[Any]) -> object:
         task = self._require_task(job)
-        try:
-            args, kwargs = load_arguments(task._declaration, parse_body(job.body), job.attributes)
-        except Exception as error:
-            raise Reject(f"The job is not a valid call of {job.name}.") from error
+        args, kwargs = _load_call(task, job)
         job._delivery.retry_on = task._rules.retry_on
         if task._rules.timeout:
             job._consumer.set_timeout(job._delivery, task._rules.timeout)
         current_job.set(job)
-        value = task.func(*args, **kwargs)
+        value = call_task(job, UNKNOWN_TASK_SECONDS, task.func, args, kwargs)
         if not inspect.isawaitable(value):
             return value
 

@@ -3,18 +3,20 @@
 import asyncio
 import sys
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from datetime import datetime, timezone
 from functools import partial
 from inspect import getattr_static
 from threading import current_thread, main_thread
 from typing import Any, TypeVar
 
+from .._common.call_shapes import read_signature
 from .._common.durations import parse_timestamp
 from .._common.log import log
 from .._consuming.async_worker import AsyncJob
 from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
+from .._handlers.failures import summarize
 from .._messages.delivery import Delivery
 from .loops import post
 
@@ -52,6 +54,27 @@ def require_task(job: Job[Any], find: Callable[[str], T | None], seconds: float,
     warning = f"Job {job.id} in {job.topic!r} waits for a worker with newer code. {text}"
     snooze_during_deploy(job._delivery, seconds, warning)
     raise LookupError(text)
+
+
+def snooze_unfit_call(job: Job[Any], seconds: float, error: Exception) -> None:
+    """Leaves a call to a worker whose task has the parameters and the classes that its arguments need."""
+    text = f"Job {job.id} in {job.topic!r} waits for a worker whose task {job.name!r} accepts its arguments."
+    snooze_during_deploy(job._delivery, seconds, f"{text} {type(error).__name__}: {summarize(error)}")
+
+
+def call_task(
+    job: Job[Any], seconds: float, function: Callable[..., T], args: Sequence[Any], kwargs: Mapping[str, Any]
+) -> T:
+    """Calls a task's function. A call that does not fit its parameters waits until it is `seconds` old."""
+    try:
+        return function(*args, **kwargs)
+    except TypeError:
+        # Reading the signature for every job would cost more than a quick task.
+        try:
+            read_signature(function, follow_wrapped=False).bind(*args, **kwargs)
+        except TypeError as mismatch:
+            snooze_unfit_call(job, seconds, mismatch)
+        raise
 
 
 def outlast_outage(prepare: Callable[[], T]) -> T:

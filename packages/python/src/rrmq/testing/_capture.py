@@ -15,7 +15,7 @@ from .._errors import JobFailed
 from .._messages.codec import MessageOptions
 from .._messages.validation import check_message
 from .._publishing.producer import BaseTopic, local_results
-from .._tasks.arguments import TYPES_ATTRIBUTE, load_arguments
+from .._tasks.arguments import TYPES_ATTRIBUTE, load_arguments, parse_shape
 from .._tasks.origins import FUNCTION_ATTRIBUTE
 from .._tasks.task import AnyTask, interceptors
 from ._cluster import to_published
@@ -86,7 +86,7 @@ class Recorder:
     def _record(self, task: AnyTask, message: bytes) -> TaskCall:
         check_message(message)
         fields = json.loads(message)
-        args, kwargs = load_arguments(task._declaration, fields["body"], fields["attributes"])
+        args, kwargs = load_arguments(task._declaration, fields["body"], parse_shape(fields["attributes"]))
         for name in ("name", TYPES_ATTRIBUTE, FUNCTION_ATTRIBUTE):
             fields["attributes"].pop(name, None)
         options = to_published({**fields, "topic": task._topic.name}).options

@@ -21,7 +21,7 @@ from ..._handlers.reports import report_failure
 from ..._messages.codec import encode_value
 from ..._steps.caller import Suspended
 from ..._sync import Topic
-from ..._tasks.running import call_async, require_task
+from ..._tasks.running import call_async, call_task, require_task
 from ._calls import Call, is_early_id, parse_call, round_trip
 from ._context import JobContext
 from ._registry import find_task
@@ -87,7 +87,7 @@ class Runner:
             nonlocal current
             current = given
             context = [JobContext(task_result=result, job=given)] if call.task.takes_context else []
-            return call.task.func(*context, *call.args, **call.kwargs)
+            return call_task(job, self._unknown_seconds, call.task.func, [*context, *call.args], call.kwargs)
 
         try:
             task_started.send(self._sender, task_result=result)
