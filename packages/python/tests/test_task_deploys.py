@@ -1,12 +1,15 @@
 """Calls whose producer and worker run different releases of the application or of the SDK."""
 
+import json
 from dataclasses import make_dataclass
 from enum import Enum
+from pathlib import Path
 from typing import Any
 
 import pytest
 from cluster import TIMEOUT, until
 from pydantic import create_model
+from released_calls import VALUES, describe
 
 import rrmq
 from rrmq._tasks.task import declared
@@ -89,3 +92,18 @@ def test_an_unset_field_keeps_the_default_of_its_producer(jobs: rrmq.Topic) -> N
     deploy(jobs, new)
     rrmq.start_tasks()
     assert jobs.wait_for(id, timeout=TIMEOUT) == "Order(region='eu')"
+
+
+def test_released_calls_run_and_new_calls_add_only_what_released_workers_ignore(jobs: rrmq.Topic) -> None:
+    def read_shape(attributes: Any) -> object:
+        return json.loads(attributes.get("rrmq-types", "{}")) | {"fieldsSet": None}
+
+    task = jobs.task(describe, name="describe")
+    rrmq.start_tasks()
+    calls = json.loads(Path(__file__).with_name("released_calls.json").read_text())
+    for value, old in zip(VALUES, calls, strict=True):
+        assert jobs.publish_and_wait(old["body"], attributes=old["attributes"], timeout=TIMEOUT) == repr(
+            value
+        )
+        new = jobs.message(task.enqueue(value).id)
+        assert (new.body, read_shape(new.attributes)) == (old["body"], read_shape(old["attributes"]))

@@ -31,6 +31,8 @@ TYPES_ATTRIBUTE = "rrmq-types"
 SHAPE_BYTES_MAX = 12_288
 # The items of a larger collection share one shape if they can.
 LISTED_ITEMS_MAX = 8
+# A float resolves microseconds up to this duration, which is 272 years.
+EXACT_SECONDS_MAX = 2**33
 
 _SCALARS = frozenset({str, int, float, bool, NoneType})
 _JSON_CLASSES = _SCALARS | {list, dict}
@@ -39,7 +41,7 @@ _COLLECTIONS: dict[str, type] = {"tuple": tuple, "set": set, "frozenset": frozen
 
 def _to_seconds(duration: timedelta) -> float:
     seconds = duration.total_seconds()
-    if Decimal(f"{seconds:.6f}e6") != duration // timedelta.resolution:
+    if duration.microseconds and abs(seconds) >= EXACT_SECONDS_MAX:
         raise ValueChanged("The timedelta is too long to keep its microseconds. Round it to seconds.")
     return seconds
 
@@ -158,7 +160,9 @@ def _convert_custom(value: Any, kind: Any, classes: Classes) -> _Node:
     if isinstance(value, Enum):
         return _Node(_dump_member(value), name)
     if _is_model(kind):
-        return _Node(get_schema(kind).dump(value), name)
+        if (form := get_schema(kind).dump(value)) is None:
+            raise ValueChanged(f"{name} would arrive as None. Pass None instead.")
+        return _Node(form, name)
     fields = value._asdict() if _is_named_tuple(kind) else get_fields(value) or {}
     children = {key: _convert(each, _enter_field(kind, key, classes)) for key, each in fields.items()}
     return _to_array(children.values(), name) if _is_named_tuple(kind) else _to_object(children, name)
@@ -266,7 +270,8 @@ def _convert_argument(task: Declaration, key: int | str, value: object, correcti
     if any(_is_custom(each) and not issubclass(each, Enum) for each in classes):
         restored = _restore(node.form, _describe([node]), classes)
         # A constructor can change its input, as a `__post_init__` that converts a unit does.
-        if (path := find_change(value, restored)) is not None:
+        path = find_change(value, restored) if any(map(dataclasses.is_dataclass, classes)) else None
+        if path is not None:
             raise ValueChanged(f"{type(value).__name__}{path} would reach the task with another value.")
         corrections.update(find_corrections(key, value, restored))
     return node

@@ -31,10 +31,12 @@ def _list_changes(sent: Any, restored: Any) -> set[str]:
 
 
 def find_corrections(argument: int | str, sent: object, restored: object) -> Json:
-    """Compares an argument with its restored copy, which must have the same values."""
+    """Compares an argument with its restored copy."""
     corrections: Json = {}
     copies = _group_models(argument, restored)
     for path, models in _group_models(argument, sent).items():
+        if len(models) != len(copies[path]):
+            continue  # The type arguments of a generic model have turned dictionaries into models.
         by_model = list(map(_list_changes, models, copies[path]))
         if changes := sorted(set().union(*by_model)):
             masks = [sum(1 << changes.index(each) for each in own) for own in by_model]
