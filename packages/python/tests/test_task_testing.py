@@ -134,3 +134,47 @@ async def test_redirected_tasks_use_the_server_until_the_block_ends(
     worker.wait()
     with pytest.raises(rrmq.RrmqError):
         early.enqueue(2)
+
+
+def test_a_topic_answers_for_the_calls_of_a_test_without_a_server(offline: rrmq.Topic) -> None:
+    @offline.task
+    def invert(value: int) -> float:
+        invert.job.progress(50)
+        return 1 / value
+
+    with eager(propagate=False):
+        done, dead = (offline.message(invert.enqueue(each).id) for each in (2, 0))
+        assert (done.state, done.name, done.result, done.progress) == ("completed", invert.name, 0.5, 50)
+        assert dead.state == "dead" and "ZeroDivisionError" in str(dead.reason)
+        with pytest.raises(rrmq.RrmqError, match="already completed"):
+            offline.cancel(done.id)
+        for method, rest in (("signal", ["paid"]), ("steps", []), ("output", [])):
+            with pytest.raises(rrmq.RrmqError, match="kept from the cluster"):
+                getattr(offline, method)(done.id, *rest)
+    with pytest.raises(rrmq.RrmqError, match="has no job"):
+        offline.message(done.id)
+
+
+def test_a_test_reaches_a_real_call_only_by_its_own_id(jobs: rrmq.Topic, topic: rrmq.Topic) -> None:
+    @jobs.task
+    def remind() -> object:
+        return remind.job.id
+
+    @jobs.task
+    def parent() -> object:
+        return parent.job.call("child", remind)
+
+    later = remind.using(dedup_id="a", delay=600)
+    real = later.enqueue().id
+    plain = topic.publish(dedup_id="a").id
+    with eager():
+        for id in ("dedup:a", jobs.wait_for(parent.enqueue().id)):
+            with pytest.raises(rrmq.RrmqError, match="among the calls"):
+                jobs.cancel(id)
+        assert later.enqueue().id == jobs.wait_for("dedup:a")
+    with capture() as calls:
+        assert jobs.message(later.enqueue().id).state == "delayed"
+        jobs.cancel("dedup:a")
+        assert calls[0].cancelled
+        assert (jobs.message(real).state, topic.message("dedup:a").id) == ("delayed", plain)
+    assert jobs.message("dedup:a").id == real

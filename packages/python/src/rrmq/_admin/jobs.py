@@ -13,6 +13,7 @@ from .._messages.codec import Fields, TopicCodec, to_request
 from .._messages.stored import State, StoredMessage, parse_stored
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
+from .._publishing.local_jobs import find_local_job, refuse_local_job
 from .._transport.transport import Transport, topic_path
 
 # "all" omits the completed jobs. "step-retrying" selects the jobs with a step that waits for its retry.
@@ -65,9 +66,12 @@ class StoredJobs:
         self._codec = codec
 
     async def get(self, id: str) -> StoredMessage[Any, Any]:
+        if local := find_local_job(self._codec.name, id):
+            return parse_stored(local.describe(), self._codec)
         return parse_stored(await self._transport.get(self._to_path(id)), self._codec)
 
     async def list_steps(self, id: str) -> list[Json]:
+        refuse_local_job(self._codec.name, id, "steps()", "Read the call's outcome.steps")
         pages = await self._transport.get_pages(f"{self._to_path(id)}/steps")
         return [step for page in pages for step in page["steps"]]
 
@@ -98,6 +102,8 @@ class StoredJobs:
         return count
 
     async def cancel(self, id: str, free_dedup_id: bool) -> None:
+        if local := find_local_job(self._codec.name, id):
+            return local.cancel()
         if free_dedup_id:
             await self._require_version(FREE_DEDUP_ID_VERSION, "The option free_dedup_id")
         query = "?freeDedupId=true" if free_dedup_id else ""

@@ -1,7 +1,6 @@
 """Publishes messages, waits for results and sends signals."""
 
 import math
-from collections.abc import Callable
 from functools import partial
 from time import monotonic
 from typing import Any, Generic
@@ -19,6 +18,7 @@ from .._messages.delivery import note_wait
 from .._messages.stored import describe_death
 from .._platform.network import LimitReached
 from .._transport.transport import POLL_SECONDS, Transport, topic_path
+from .local_jobs import find_local_job, refuse_local_job
 
 # A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
 ROUND_SECONDS = 3
@@ -29,8 +29,6 @@ FINAL_STATES = ("completed", "dead")
 
 # The clients that have warned about a dropped result. A handler that returns a logger does so for every job.
 _warned_clients: WeakSet[Transport] = WeakSet()
-# For each call that a test has kept from the cluster, a function that returns its result.
-local_results: dict[str, Callable[[], object]] = {}
 
 
 class BaseTopic(Generic[Body, Result]):
@@ -84,8 +82,8 @@ class BaseTopic(Generic[Body, Result]):
             raise
 
     async def _wait_for(self, id: str, timeout: Duration | None) -> object:
-        if read_result := local_results.get(id):
-            return read_result()
+        if local := find_local_job(self.name, id):
+            return local.read_result()
         note_wait(self.name)
         try:
             if timeout is None:
@@ -153,6 +151,7 @@ class BaseTopic(Generic[Body, Result]):
         return result
 
     async def _signal(self, id: str, signal: bytes) -> bool:
+        refuse_local_job(self.name, id, "signal()", "Pass the option signals to eager()")
         path = topic_path(self.name, "messages", id, "signals")
         return not (await self._sender.request(path, signal, once=True)).json()["duplicate"]
 

@@ -21,6 +21,7 @@ from .._errors import RrmqError
 from .._messages.delivery import note_wait
 from .._platform.loop import WAKE_SECONDS, submit
 from .._platform.network import run_blocking
+from .._publishing.local_jobs import refuse_local_job
 from .._transport.transport import Transport
 from .output_stream import Item, OutputStream
 
@@ -73,6 +74,7 @@ class OutputOptions(TypedDict, total=False):
 class OutputReader:
     def __init__(self, transport: Transport, topic: str, id: str, options: OutputOptions) -> None:
         check_options(options, OutputOptions.__annotations__)
+        refuse_local_job(topic, id, "output()", "Read the call's outcome.output")
         note_wait(topic)
         timeout = options.get("timeout")
         self._deadline = math.inf if timeout is None else monotonic() + to_ms(timeout) / 1000

@@ -5,7 +5,8 @@ time. `eager` runs enqueued tasks in the same way, and `capture` only records th
 a real server, and `redirect_tasks` sends tasks there.
 """
 
-from ._capture import TaskCall, capture
+from ._calls import TaskCall
+from ._capture import capture
 from ._eager import EagerOptions, eager
 from ._outcome import Emitted, Outcome, Published, Step
 from ._redirect import redirect_tasks

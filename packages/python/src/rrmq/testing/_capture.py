@@ -3,48 +3,27 @@
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 
-from .._common.json import Json
 from .._common.receipt import Receipt
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import WAITING_DEFAULT, Worker
-from .._errors import JobFailed
-from .._messages.codec import MessageOptions
+from .._errors import RrmqError
 from .._messages.validation import check_message
-from .._publishing.producer import BaseTopic, local_results
+from .._publishing.local_jobs import finders
+from .._publishing.producer import BaseTopic
 from .._tasks.arguments import TYPES_ATTRIBUTE, load_arguments, parse_shape
 from .._tasks.origins import FUNCTION_ATTRIBUTE
-from .._tasks.task import AnyTask, interceptors
+from .._tasks.task import AnyTask, declared, interceptors
+from ._calls import RecordedJob, TaskCall
 from ._cluster import to_published
 from ._execution import IdleConsumer
-from ._outcome import Outcome
+
+# The ID of a real job never starts with this.
+ID_PREFIX = "test-"
 
 _numbers = count(1)
-
-
-@dataclass
-class TaskCall:
-    """An enqueued call. Its arguments are those that a worker would pass to the function."""
-
-    id: str
-    topic: str
-    name: str
-    args: tuple[Any, ...]
-    kwargs: Json
-    options: MessageOptions
-    """The options of the job. Durations are in seconds."""
-    outcome: Outcome | None = field(default=None, repr=False)
-    """How the job ended, if `eager` has run it."""
-
-    def _read_result(self) -> object:
-        if self.outcome is None:
-            raise AssertionError(f"The call of {self.name} has not run. Use eager() instead of capture().")
-        if self.outcome.state == "dead":
-            raise JobFailed(self.topic, self.id, self.outcome.reason or "")
-        return self.outcome.result
 
 
 class _IdleWorker(Worker):
@@ -55,10 +34,12 @@ class _IdleWorker(Worker):
 
 
 class Recorder:
+    runs_calls = False
+
     def __init__(self) -> None:
         self._calls: list[TaskCall] = []
         # A test may clear the list of calls.
-        self._ids: list[str] = []
+        self.jobs: list[RecordedJob] = []
         self._workers: list[Worker] = []
 
     @contextmanager
@@ -68,8 +49,6 @@ class Recorder:
             yield self._calls
         finally:
             interceptors.remove(self)
-            for id in self._ids:
-                del local_results[id]
             for worker in self._workers:
                 worker.stop()
 
@@ -90,12 +69,27 @@ class Recorder:
         for name in ("name", TYPES_ATTRIBUTE, FUNCTION_ATTRIBUTE):
             fields["attributes"].pop(name, None)
         options = to_published({**fields, "topic": task._topic.name}).options
-        # No real job has such an ID, so a call such as `topic.cancel` cannot affect one.
-        call = TaskCall(f"test-{next(_numbers)}", task._topic.name, task.name, tuple(args), kwargs, options)
+        id = f"{ID_PREFIX}{next(_numbers)}"
+        call = TaskCall(id, task._topic.name, task.name, tuple(args), kwargs, options)
         self._calls.append(call)
-        self._ids.append(call.id)
-        local_results[call.id] = call._read_result
+        self.jobs.append(RecordedJob(call, json.loads(message), self.runs_calls))
         return call
+
+
+def _find_job(topic: str, id: str) -> RecordedJob | None:
+    # A real job may have the same deduplication ID as a call that the test has enqueued or expects.
+    may_mean_call = id.startswith("dedup:") and topic in declared and interceptors[-1] is not None
+    if not (may_mean_call or id.startswith(ID_PREFIX)):
+        return None
+    for recorder in reversed(interceptors):
+        for job in reversed(recorder.jobs if isinstance(recorder, Recorder) else []):
+            if job.matches(topic, id):
+                return job
+    text = f'Topic "{topic}" has no job {id} among the calls of an open eager() or capture() block.'
+    raise RrmqError(text, "unknown-message")
+
+
+finders.append(_find_job)
 
 
 @contextmanager

@@ -52,7 +52,7 @@ def _read_body(message: Json) -> Any:
     return deepcopy(message["body"]) if "body" in message else base64.b64decode(message["bodyBase64"])
 
 
-def _read_delay_ms(message: Json) -> int:
+def read_delay_ms(message: Json) -> int:
     if "deliverAt" in message:
         return to_ms(datetime.fromisoformat(message["deliverAt"]) - datetime.now(timezone.utc))
     return int(message.get("delayMs", 0))
@@ -75,7 +75,7 @@ def to_published(message: Json) -> Published:
 
 class StoredJob:
     def __init__(self, cluster: "Cluster", topic: Topic, message: Json) -> None:
-        self.id = f"1-{len(cluster.jobs) + 1}"
+        self.id = f"{cluster.id_prefix}1-{len(cluster.jobs) + 1}"
         self.topic = topic
         self.message = message
         self.state: Literal["delayed", "ready", "leased", "waiting", "completed", "dead"] = "delayed"
@@ -94,7 +94,7 @@ class StoredJob:
         self._cluster = cluster
         self._published_at = format_now()
         cluster.jobs.append(self)
-        cluster.clock.add(_read_delay_ms(message), self.make_ready)
+        cluster.clock.add(read_delay_ms(message), self.make_ready)
 
     @property
     def max_failures(self) -> int | None:
@@ -183,6 +183,7 @@ class Cluster:
     def __init__(self, topic: Topic, message: Json, dependencies: Json, *, resumes: bool) -> None:
         self.clock = Clock()
         self.resumes = resumes
+        self.id_prefix = ""
         self.dependencies = dependencies
         # A child gets its topic's fixed result or exception, or else runs the topic's handler.
         self.answers: dict[str, object] = {}
@@ -225,7 +226,8 @@ class Cluster:
         if topic in self.answers:
             answer = self.answers[topic]
             reason = describe(answer) if isinstance(answer, Exception) else None
-            self.clock.add(_read_delay_ms(message), partial(end, f"2-{len(parent.children)}", answer, reason))
+            child_id = f"{self.id_prefix}2-{len(parent.children)}"
+            self.clock.add(read_delay_ms(message), partial(end, child_id, answer, reason))
         elif topic in self.topics:
             child = StoredJob(self, self.topics[topic], message)
             child.on_end, child.depth = end, parent.depth + 1

@@ -23,7 +23,8 @@ from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
 from .._tasks.task import AnyTask, declared
 from ._activity import WatchedLoop
-from ._capture import Recorder, TaskCall
+from ._calls import TaskCall
+from ._capture import Recorder
 from ._cluster import Topic
 from ._running import run_cluster
 from ._setup import Surroundings, fill_cluster
@@ -68,6 +69,8 @@ class _Runner(Runner):
 
 
 class _Eager(Recorder):
+    runs_calls = True
+
     def __init__(self, options: EagerOptions, *, propagates: bool) -> None:
         super().__init__()
         self._options = options
@@ -120,6 +123,7 @@ class _Eager(Recorder):
         cluster = fill_cluster(topics[call.topic], message, self._options)
         cluster.topics = topics | cluster.topics
         cluster.root.id = call.id
+        cluster.id_prefix = f"{call.id}."
         call.outcome = outcome = run_cluster(cluster)
         if outcome.state == "dead" and self._propagates:
             chain.errors.append(outcome.error or JobFailed(call.topic, call.id, outcome.reason or ""))
@@ -141,7 +145,8 @@ def eager(*, propagate: bool = True, **options: Unpack[EagerOptions]) -> Iterato
     """Makes `enqueue` run its task to the end, as `run_handler` would. Yields a list of the calls.
 
     It applies to all threads. If a call becomes a dead letter, the outermost `enqueue` raises the task's
-    exception, unless `propagate` is false. `topic.wait_for` works with the receipts inside the block.
+    exception, unless `propagate` is false. A topic's `wait_for`, `message` and `cancel` work with the calls
+    of the block, by their IDs or by "dedup:" references.
 
     `start_tasks` returns idle workers, whose options and event loop apply to the calls. Without that loop, an
     async task runs on the loop that awaits the call, or else on a background loop. A regular task runs in the
