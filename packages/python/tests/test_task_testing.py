@@ -2,10 +2,12 @@
 
 import asyncio
 import threading
+from collections.abc import Callable
 from datetime import date, timedelta
 
+import flask
 import pytest
-from cluster import TIMEOUT, Cluster
+from cluster import TIMEOUT, Cluster, until
 
 import rrmq
 from rrmq.testing import capture, eager, redirect_tasks
@@ -178,3 +180,24 @@ def test_a_test_reaches_a_real_call_only_by_its_own_id(jobs: rrmq.Topic, topic: 
         assert calls[0].cancelled
         assert (jobs.message(real).state, topic.message("dedup:a").id) == ("delayed", plain)
     assert jobs.message("dedup:a").id == real
+
+
+def test_an_eager_hook_lacks_the_context_of_its_caller_as_on_a_worker(jobs: rrmq.Topic) -> None:
+    web = flask.Flask("shop")
+    seen: list[bool] = []
+
+    def with_app_context(job: rrmq.Job, call_next: Callable[[], object]) -> object:
+        with web.app_context():
+            return call_next()
+
+    @jobs.task(on_dead=lambda call: seen.append(flask.has_app_context()))
+    def fail() -> None:
+        seen.append(flask.has_app_context())
+        raise KeyError
+
+    with eager(propagate=False, middleware=[with_app_context]), web.app_context():
+        fail.enqueue()
+    rrmq.start_tasks(middleware=[with_app_context])
+    fail.enqueue()
+    until(lambda: len(seen) == 4)
+    assert seen == [True, False] * 2

@@ -73,7 +73,10 @@ class TopicTaskOptions(TaskOptions, total=False):
     Add `TimeoutError` to retry after `timeout`. The option does not apply to crashes and hard timeouts.
     """
     on_dead: Callable[[DeadCall], object] | None
-    """Works like the worker's `on_dead` and runs before it, but gets only the calls of this task."""
+    """Works like the worker's `on_dead` and runs before it, but gets only the calls of this task.
+
+    Like every hook, it runs outside of the middleware.
+    """
 
 
 class NoJob(RuntimeError, AttributeError):

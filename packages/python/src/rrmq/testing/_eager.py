@@ -1,11 +1,12 @@
 """Runs each enqueued call at once, with the handler of a real worker."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from typing_extensions import Unpack
@@ -68,6 +69,12 @@ class _Runner(Runner):
         return self._task if is_own else super().find(name)
 
 
+def _call_hook_in(context: Context, hook: Callable[..., object], *args: object) -> object:
+    context = context.copy()
+    context.run(_current_chain.set, _current_chain.get())
+    return context.run(hook, *args)
+
+
 class _Eager(Recorder):
     runs_calls = True
 
@@ -75,11 +82,12 @@ class _Eager(Recorder):
         super().__init__()
         self._options = options
         self._propagates = propagates
-        # The loop and the options with which the application has started each topic.
-        self._started: dict[str, tuple[Loop | None, WorkerOptions]] = {}
+        self._context = copy_for_threads()
+        # The loop, the options and the context with which the application has started each topic.
+        self._started: dict[str, tuple[Loop | None, WorkerOptions, Context]] = {}
 
     def start(self, topic: BaseTopic[Any, Any], options: WorkerOptions) -> Worker:
-        self._started[topic.name] = (find_running_loop(), options)
+        self._started[topic.name] = (find_running_loop(), options, copy_for_threads())
         return super().start(topic, options)
 
     def enqueue(self, task: AnyTask, message: bytes) -> Receipt:
@@ -129,7 +137,7 @@ class _Eager(Recorder):
             chain.errors.append(outcome.error or JobFailed(call.topic, call.id, outcome.reason or ""))
 
     def _create_topic(self, name: str, task: AnyTask, chain: _Chain) -> Topic:
-        own, started = self._started.get(name, (None, {}))
+        own, started, context = self._started.get(name, (None, {}, self._context))
         free = (each for each in (own, *chain.awaiting) if each and each not in chain.blocked)
         running = next((each for each in free if each.is_running()), None)
         loop = WatchedLoop(running or get_shared_loop(len(chain.blocked)))
@@ -137,6 +145,12 @@ class _Eager(Recorder):
             key: each for key, each in self._options.items() if key in WorkerOptions.__annotations__
         }
         runner = _Runner(name, loop, started | given, task)
+        # Without the worker's setup, the caller's context stands in for it. With it, a hook must not see
+        # the caller's context, such as that of a Flask request, which it would lack on a worker.
+        if name in self._started or given.get("middleware"):
+            for option in ("on_completed", "on_failed", "on_dead"):
+                if hook := runner.options.get(option):
+                    runner.options[option] = partial(_call_hook_in, context, hook)
         return Topic(TopicCodec(name), runner.handle, False, runner.options, max_failures=1, watch=loop.watch)
 
 
