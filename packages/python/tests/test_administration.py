@@ -5,7 +5,7 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 import pytest
-from cluster import Cluster, until
+from cluster import TIMEOUT, Cluster, until
 
 import rrmq
 
@@ -166,3 +166,31 @@ def test_an_invalid_schedule_is_not_saved(
     with pytest.raises((TypeError, ValueError, rrmq.RrmqError), match=text):
         client.schedules.put("invalid", topic, **options)
     assert client.schedules.list(topic) == []
+
+
+@pytest.mark.anyio
+async def test_a_purge_deletes_what_its_preview_counts(
+    cluster: Cluster, client: rrmq.Client, topic: rrmq.Topic
+) -> None:
+    topic.publish_many([1, 2, rrmq.Message(3, delay=600)])
+    assert client.topics.purge(topic, older_than=600).purged == 0
+    preview = client.topics.purge(topic, "ready", dry_run=True)
+    assert preview == client.topics.purge(topic, "ready") == rrmq.PurgeResult(2, False, [])
+    async with rrmq.connect_async(cluster.urls) as other:
+        assert (await other.topics.purge(topic.name)).purged == 1
+    assert topic.count("all") == 0
+
+
+@pytest.mark.anyio
+async def test_a_client_lists_the_workers(cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic) -> None:
+    with rrmq.connect(cluster.urls, worker_name=topic.name) as client:
+        client.topic(topic.name).start(lambda job: None)
+        topic.publish_and_wait(timeout=TIMEOUT)
+        [worker] = client.workers(topic)
+        assert (worker.name, worker.topics[0]["topic"], client.workers(target)) == (
+            topic.name,
+            topic.name,
+            [],
+        )
+        async with rrmq.connect_async(cluster.urls) as other:
+            assert worker.name in [each.name for each in await other.workers()]

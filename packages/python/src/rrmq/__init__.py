@@ -2,7 +2,8 @@
 
 from ._admin.jobs import JobFilter
 from ._admin.schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
-from ._admin.topics import AsyncTopics, KeyLimits, Rate, TopicInfo, Topics, TopicSettings
+from ._admin.topics import AsyncTopics, KeyLimits, PurgeResult, Rate, TopicInfo, Topics, TopicSettings
+from ._admin.workers import WorkerInfo
 from ._async import AsyncClient, AsyncTopic, connect_async
 from ._common.receipt import Receipt
 from ._consuming.async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
@@ -49,6 +50,7 @@ __all__ = [
     "OutputOptions",
     "PeriodicOptions",
     "PolicySteps",
+    "PurgeResult",
     "RaceResult",
     "Rate",
     "Receipt",
@@ -73,6 +75,7 @@ __all__ = [
     "Topics",
     "Truncated",
     "Worker",
+    "WorkerInfo",
     "WorkerOptions",
     "connect",
     "connect_async",

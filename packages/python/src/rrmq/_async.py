@@ -11,6 +11,7 @@ from typing_extensions import Never, Self, Unpack
 from ._admin.jobs import JobFilter, Selection, StoredJobs, to_query
 from ._admin.schedules import AsyncSchedules
 from ._admin.topics import AsyncTopics
+from ._admin.workers import WorkerInfo, list_workers
 from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
 from ._common.durations import Duration
 from ._common.receipt import Receipt
@@ -22,7 +23,7 @@ from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, 
 from ._messages.stored import StoredMessage
 from ._platform.loop import await_on
 from ._platform.process import refuse_main_import
-from ._publishing.producer import BaseTopic
+from ._publishing.producer import BaseTopic, TopicRef
 from ._tasks.task import AsyncTask, TopicTaskOptions
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
@@ -187,6 +188,10 @@ class AsyncClient:
         See `Client.topic` for the values that it refuses.
         """
         return AsyncTopic(self, TopicCodec(name, schema, result))
+
+    async def workers(self, topic: TopicRef | None = None) -> list[WorkerInfo]:
+        """Returns up to 1,000 workers that the leader has seen recently, in all topics or in one."""
+        return await await_on(list_workers(self._transport, topic))
 
     async def close(self) -> None:
         """Stops the client's workers gracefully and closes its connections."""

@@ -11,6 +11,7 @@ from typing_extensions import Never, Self, Unpack
 from ._admin.jobs import JobFilter, Selection, StoredJobs, to_query
 from ._admin.schedules import Schedules
 from ._admin.topics import Topics
+from ._admin.workers import WorkerInfo, list_workers
 from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
 from ._common.durations import Duration
 from ._common.receipt import Receipt
@@ -23,7 +24,7 @@ from ._messages.stored import StoredMessage
 from ._platform.loop import block_on, has_loop
 from ._platform.network import run_blocking
 from ._platform.process import refuse_main_import
-from ._publishing.producer import BaseTopic
+from ._publishing.producer import BaseTopic, TopicRef
 from ._tasks.task import Task, TopicTaskOptions
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
@@ -209,6 +210,10 @@ class Client:
         be strings.
         """
         return Topic(self, TopicCodec(name, schema, result))
+
+    def workers(self, topic: TopicRef | None = None) -> list[WorkerInfo]:
+        """Returns up to 1,000 workers that the leader has seen recently, in all topics or in one."""
+        return run_blocking(list_workers(self._sender, topic))
 
     def close(self) -> None:
         """Stops the client's workers gracefully and closes its connections."""

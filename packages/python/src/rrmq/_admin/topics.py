@@ -15,12 +15,15 @@ from .._common.json import Json
 from .._common.log import log
 from .._errors import RrmqError
 from .._messages.codec import Fields, encode, to_request
+from .._messages.stored import State
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._publishing.producer import TopicRef, to_codec
 from .._transport.transport import Transport, topic_path
 
 ENSURE_USAGE = 'ensure("emails", max_failures=3) or ensure(["emails", "reports"])'
+# The response waits this long for a purge to finish. A dead connection goes unnoticed for as long.
+PURGE_SECONDS = 10
 # A string is a sequence too, so `Sequence` would be ambiguous.
 TopicList = list[Any] | tuple[TopicRef, ...]
 
@@ -95,6 +98,16 @@ class TopicInfo:
     """The topic's current settings, with the names and units of the HTTP API."""
     stats: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """The topic's job counts and other statistics, with the names of the HTTP API."""
+
+
+@dataclass(frozen=True)
+class PurgeResult:
+    purged: int
+    """The number of jobs that have been deleted so far, or that a dry run would delete."""
+    goes_on: bool
+    """Whether the purge continues in the background, or a dry run has found too many jobs to count."""
+    cascade: list[Mapping[str, Any]]
+    """The effects on child jobs and dependent jobs, with the names of the HTTP API."""
 
 
 def _to_limit(limit: object) -> object:
@@ -225,6 +238,16 @@ class BaseTopics:
         names = [to_codec(topic).name for topic in topics]
         return [await self._ensure_one(name, body) for name in names]
 
+    async def _purge(
+        self, topic: TopicRef, state: str, older_than: Duration | None, dry_run: bool
+    ) -> PurgeResult:
+        age = {} if older_than is None else {"olderThanMs": to_ms(older_than, ms_max=COMPLETED_MS_MAX)}
+        query = f"?timeoutMs={to_ms(PURGE_SECONDS)}" + ("&dryRun=true" if dry_run else "")
+        path = topic_path(to_codec(topic).name, "purge") + query
+        body = encode({"state": state, **age})
+        fields = (await self._transport.request(path, body, wait=PURGE_SECONDS, once=True)).json()
+        return PurgeResult(fields["purged"], fields["goesOn"], fields.get("cascade", []))
+
     async def _ensure_one(self, name: str, settings: bytes) -> TopicInfo:
         topic = await create_if_missing(self._transport, name, settings)
         differences = ", ".join(_list_differences(json.loads(settings), topic.settings))
@@ -257,6 +280,17 @@ class Topics(BaseTopics):
         """Returns a topic's settings and statistics, or raises `RrmqError` with the code "unknown-topic"."""
         return run_blocking(fetch_topic(self._transport, to_codec(topic).name))
 
+    def purge(
+        self,
+        topic: TopicRef,
+        state: State | Literal["all"] = "all",
+        *,
+        older_than: Duration | None = None,
+        dry_run: bool = False,
+    ) -> PurgeResult:
+        """Deletes the jobs in one state. "all" includes running and dead jobs, but not completed ones."""
+        return run_blocking(self._purge(topic, state, older_than, dry_run))
+
 
 class AsyncTopics(BaseTopics):
     """Available as `client.topics`."""
@@ -275,3 +309,14 @@ class AsyncTopics(BaseTopics):
     async def get(self, topic: TopicRef) -> TopicInfo:
         """Returns a topic's settings and statistics, or raises `RrmqError` with the code "unknown-topic"."""
         return await await_on(fetch_topic(self._transport, to_codec(topic).name))
+
+    async def purge(
+        self,
+        topic: TopicRef,
+        state: State | Literal["all"] = "all",
+        *,
+        older_than: Duration | None = None,
+        dry_run: bool = False,
+    ) -> PurgeResult:
+        """Deletes the jobs in one state. "all" includes running and dead jobs, but not completed ones."""
+        return await await_on(self._purge(topic, state, older_than, dry_run))
