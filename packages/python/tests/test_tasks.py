@@ -354,3 +354,41 @@ def test_a_schedule_uses_tz_or_warns(
         deploy_report(jobs, "report")
     assert client.schedules.list(jobs)[0].time_zone == zone
     assert (f"uses UTC, because TZ={variable}" in caplog.text) == (zone == "UTC")
+
+
+def test_a_job_maps_a_task_over_its_arguments(jobs: rrmq.Topic) -> None:
+    @jobs.task(key="{name}", dedup_id="{name}")
+    def greet(day: date, name: str = "all") -> object:
+        return [day.year, greet.job.key, greet.job.priority]
+
+    @jobs.task
+    def in_thread() -> object:
+        job: rrmq.Job = in_thread.job
+        with pytest.raises(ValueError, match="shorter"):
+            job.call_many("invalid", greet, [date.min], [])
+        return job.call_many("greet", greet, [date.min, date.max], ["Ada", "Bo"], priority=9)
+
+    @jobs.task
+    async def on_loop() -> object:
+        return await on_loop.job.call_many("greet", greet.using(priority=1), iter([date.min]))
+
+    rrmq.start_tasks()
+    assert finish(jobs, in_thread.enqueue()) == [[1, "Ada", 9], [9999, "Bo", 9]]
+    assert finish(jobs, on_loop.enqueue()) == [[1, "all", 1]]
+
+
+def test_a_schedule_takes_a_task_with_its_options(jobs: rrmq.Topic, client: rrmq.Client) -> None:
+    @jobs.task(key="{shop}", dedup_id="{shop}")
+    def report(day: date, shop: str) -> object:
+        return [day.year, report.job.key, report.job.attributes["tenant"]]
+
+    with pytest.raises(TypeError, match="cannot take these arguments"):
+        client.schedules.put(jobs.name, report, every=3600)
+    with pytest.raises(TypeError, match=r"args=\[42\]"):
+        client.schedules.put(jobs.name, report, [date.min, "a"], every=3600)
+    schedule = client.schedules.put(
+        jobs.name, report, args=[date.min], kwargs={"shop": "a"}, every=3600, attributes={"tenant": "t"}
+    )
+    assert (schedule.topic, schedule.overlap) == (jobs.name, "skip")
+    rrmq.start_tasks()
+    assert jobs.wait_for(client.schedules.run(schedule.name), timeout=TIMEOUT) == [1, "a", "t"]

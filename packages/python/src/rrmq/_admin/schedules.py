@@ -1,10 +1,10 @@
 """Manages schedules. The cluster publishes a schedule's message once at each run time."""
 
 import builtins
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta, tzinfo
-from typing import Literal
+from typing import Any, Literal
 
 from typing_extensions import Never, Unpack
 
@@ -12,10 +12,11 @@ from .._common.call_shapes import check_options, refuse_extra
 from .._common.durations import Duration, to_ms, to_timestamp
 from .._common.json import Json
 from .._errors import RrmqError
-from .._messages.codec import Fields, RepeatableOptions, encode, to_request, with_field
+from .._messages.codec import Fields, Message, RepeatableOptions, encode, to_request, with_field
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._publishing.producer import TopicRef, to_codec
+from .._publishing.task_ref import TaskRef
 from .._transport.transport import Transport, api_path
 
 PUT_USAGE = 'put(name, topic, body, cron="0 9 * * *")'
@@ -31,6 +32,9 @@ class ScheduleOptions(RepeatableOptions, total=False):
     catch_up: bool | None
     overlap: Literal["allow", "skip"] | None
     dry_run: bool | None
+    args: Sequence[Any]
+    """With `kwargs`, the arguments of a task that is passed in place of the topic."""
+    kwargs: Mapping[str, Any]
 
 
 @dataclass(frozen=True)
@@ -55,6 +59,9 @@ _FIELDS: Fields = {
     "at": ("at", lambda moment: to_timestamp(moment, "at")),
     "catch_up": ("catchUp", None),
     "overlap": ("overlap", None),
+}
+_TOPIC_OPTIONS = {
+    name: each for name, each in ScheduleOptions.__annotations__.items() if name not in ("args", "kwargs")
 }
 
 
@@ -83,8 +90,27 @@ def _to_path(name: str, *segments: str) -> str:
     return api_path("schedules", name, *segments)
 
 
-def _encode_schedule(topic: TopicRef, body: object, options: Mapping[str, object]) -> bytes:
-    check_options(options, ScheduleOptions.__annotations__)
+def to_schedule_options(call: Message[Any], timing: Mapping[str, Any]) -> Json:
+    """Returns the options with which `put` repeats a task's call. A unique call skips overlapping runs."""
+    overlap = timing.get("overlap") or (None if call.options.get("dedup_id") is None else "skip")
+    repeatable = {name: call.options.get(name) for name in RepeatableOptions.__annotations__}
+    return {**timing, **repeatable, "overlap": overlap}
+
+
+def _encode_task_schedule(task: TaskRef[...], body: object, options: Json) -> bytes:
+    args = options.pop("args", ())
+    if body is not None or not isinstance(args, list | tuple):
+        raise TypeError("Pass the arguments of a task as in put(name, task, args=[42], every=60).")
+    own = {name: options[name] for name in RepeatableOptions.__annotations__ if options.get(name) is not None}
+    call = task.using(**own)._to_call(args, options.pop("kwargs", {}))
+    message = Message(call.body, name=call.options["name"])
+    return _encode_schedule(task._topic.name, message, to_schedule_options(call, options))
+
+
+def _encode_schedule(topic: TopicRef | TaskRef[...], body: object, options: Mapping[str, object]) -> bytes:
+    if isinstance(topic, TaskRef):
+        return _encode_task_schedule(topic, body, dict(options))
+    check_options(options, _TOPIC_OPTIONS)
     if sum(options.get(name) is not None for name in ("cron", "every", "at")) != 1:
         raise TypeError(f"A schedule needs exactly one of the options cron, every and at, as in {PUT_USAGE}.")
     codec = to_codec(topic)
@@ -99,8 +125,10 @@ class BaseSchedules:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
 
-    async def _put(self, name: str, definition: bytes, dry_run: bool | None) -> Schedule:
+    async def _put(self, name: str, topic: object, definition: bytes, dry_run: bool | None) -> Schedule:
         path = _to_path(name) + ("?dryRun=true" if dry_run else "")
+        if isinstance(topic, TaskRef) and not dry_run:
+            await topic._create_topic(self._transport)
         return _parse_schedule((await self._transport.request(path, definition, method="PUT")).json())
 
     async def _get(self, name: str) -> Schedule:
@@ -134,7 +162,7 @@ class Schedules(BaseSchedules):
     def put(
         self,
         name: str,
-        topic: TopicRef,
+        topic: TopicRef | TaskRef[...],
         body: object = None,
         *extra: Never,
         **options: Unpack[ScheduleOptions],
@@ -142,9 +170,13 @@ class Schedules(BaseSchedules):
         """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts.
 
         A paused schedule stays paused, and the next run time changes only if the timing does.
+
+        In place of a topic and a body, you can pass a task with `args` or `kwargs`. The schedule then has the
+        task's options, and a missing topic is created.
         """
         refuse_extra(extra, PUT_USAGE)
-        return run_blocking(self._put(name, _encode_schedule(topic, body, options), options.get("dry_run")))
+        definition = _encode_schedule(topic, body, options)
+        return run_blocking(self._put(name, topic, definition, options.get("dry_run")))
 
     def get(self, name: str) -> Schedule:
         """Returns a schedule, or raises `RrmqError` with the code "unknown-schedule"."""
@@ -177,14 +209,15 @@ class AsyncSchedules(BaseSchedules):
     async def put(
         self,
         name: str,
-        topic: TopicRef,
+        topic: TopicRef | TaskRef[...],
         body: object = None,
         *extra: Never,
         **options: Unpack[ScheduleOptions],
     ) -> Schedule:
         """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts."""
         refuse_extra(extra, PUT_USAGE)
-        return await await_on(self._put(name, _encode_schedule(topic, body, options), options.get("dry_run")))
+        definition = _encode_schedule(topic, body, options)
+        return await await_on(self._put(name, topic, definition, options.get("dry_run")))
 
     async def get(self, name: str) -> Schedule:
         """Returns a schedule, or raises `RrmqError` with the code "unknown-schedule"."""

@@ -18,6 +18,7 @@ from .._platform.loop import await_awake, await_on
 from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
 from .._publishing.producer import BaseTopic, to_codec
+from .._publishing.task_ref import TaskRef
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import AsyncSignalLoop
@@ -29,7 +30,6 @@ from .dead_hook import DeadHook
 from .job import (
     UNCHANGED,
     BaseJob,
-    ChildTask,
     StepContext,
     current_consumer,
     describe_child,
@@ -109,7 +109,7 @@ class AsyncJob(BaseJob[Body]):
         return AsyncPolicySteps(self, policy)
 
     @overload
-    async def call(self, name: str, task: ChildTask[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    async def call(self, name: str, task: TaskRef[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
     @overload
     async def call(
         self,
@@ -132,16 +132,31 @@ class AsyncJob(BaseJob[Body]):
         [value] = await self._durable().call(child)
         return to_codec(child.topic).result.load(value)
 
+    @overload
+    async def call_many(
+        self,
+        name: str,
+        topic: TaskRef[...],
+        bodies: Iterable[Any],
+        *more: Iterable[Any],
+        **options: Unpack[ChildOptions],
+    ) -> list[Any]: ...
+    @overload
     async def call_many(
         self,
         name: str,
         topic: str | BaseTopic[T, Result],
         bodies: Iterable[T | Message[T]],
         **options: Unpack[ChildOptions],
-    ) -> list[Result]:
-        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
-        values = await self._durable().call(describe_children(name, topic, bodies, options))
-        return list(map(to_codec(topic).result.load, values))
+    ) -> list[Result]: ...
+    async def call_many(self, name: str, topic: Any, bodies: Any, *more: Any, **options: Any) -> list[Any]:
+        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on.
+
+        With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
+        """
+        children = describe_children(name, topic, (bodies, *more), options)
+        values = await self._durable().call(children)
+        return list(map(to_codec(children.topic).result.load, values))
 
     async def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker."""

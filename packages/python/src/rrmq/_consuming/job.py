@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from time import monotonic
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any, Generic, TypeVar
 from urllib.parse import quote
 
 from typing_extensions import Never, Unpack
@@ -30,7 +30,6 @@ from .._handlers.settlements import Kind, Settlement, make_settlement
 from .._messages.codec import (
     Body,
     ChildOptions,
-    Message,
     MessageOptions,
     check_many,
     encode,
@@ -42,13 +41,13 @@ from .._messages.delivery import JSON_TYPE, Delivery
 from .._output.buffer import VALUE_DEPTH_MAX
 from .._platform.loop import is_io_thread
 from .._publishing.producer import BaseTopic, TopicRef, to_codec
+from .._publishing.task_ref import TaskRef
 from .._steps.caller import Attempt, Caller, Children
 from .._steps.host import StepHost
 from .._transport.transport import topic_path
 from .._transport.version import explain_large_result
 from .consumer import Consumer
 
-P = ParamSpec("P")
 T = TypeVar("T")
 
 # The default body of `job.update`, because `None` is a valid body.
@@ -60,15 +59,6 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: current_consumer.set(None))
 
 
-class ChildTask(Generic[P]):
-    """What `job.call` needs from a task."""
-
-    _topic: BaseTopic[Any, Any]
-
-    def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
-        raise NotImplementedError
-
-
 def describe_child(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Children:
     """Parses the arguments of `job.call`. After a task, every keyword belongs to that task, even `name`."""
 
@@ -78,21 +68,32 @@ def describe_child(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Children:
         usage = 'job.call(step_name, topic, rrmq.Message(data, name="welcome"))'
         return Children(topic, partial(refuse_extra, extra, usage), [(name, body)], options)
 
-    if args and isinstance(args[0], ChildTask):
+    if args and isinstance(args[0], TaskRef):
         raise TypeError('A step needs a name, as in job.call("receipt", send_receipt, 42).')
-    if len(args) > 1 and isinstance(task := args[1], ChildTask):
+    if len(args) > 1 and isinstance(task := args[1], TaskRef):
         return call(args[0], task._topic.name, task._to_child(args[2:], kwargs))
     return call(*args, **kwargs)
 
 
 def describe_children(
-    name: str, topic: TopicRef, bodies: Iterable[object], options: ChildOptions
+    name: str, topic: TopicRef | TaskRef[...], columns: tuple[Iterable[object], ...], options: ChildOptions
 ) -> Children:
+    """Parses the arguments of `job.call_many`. `columns` has the bodies, or the values of each parameter."""
+    if isinstance(topic, TaskRef):
+        task = topic.using(**options)
+        for column in columns:
+            check_many(column, options)
+        calls = [task._to_child(args, {}) for args in zip(*columns, strict=True)]
+        if calls:
+            check_many(calls, calls[0].options)
+        return describe_children(name, task._topic.name, (calls,), {})
+    refuse_extra(columns[1:], "job.call_many(step_name, topic, [data, data])")
+
     def name_bodies() -> Iterator[tuple[str, object]]:
-        for at, body in enumerate(bodies):
+        for at, body in enumerate(columns[0]):
             yield f"{name}:{at}", body
 
-    return Children(topic, partial(check_many, bodies, options), name_bodies(), options)
+    return Children(topic, partial(check_many, columns[0], options), name_bodies(), options)
 
 
 class StepContext:

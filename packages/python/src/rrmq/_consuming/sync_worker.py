@@ -21,6 +21,7 @@ from .._platform.loop import block_on, submit, wait_for_result
 from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
 from .._publishing.producer import BaseTopic, to_codec
+from .._publishing.task_ref import TaskRef
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import SignalLoop
@@ -32,7 +33,6 @@ from .dead_hook import DeadHook
 from .job import (
     UNCHANGED,
     BaseJob,
-    ChildTask,
     StepContext,
     current_consumer,
     describe_child,
@@ -119,7 +119,7 @@ class Job(BaseJob[Body]):
         return PolicySteps(self, policy)
 
     @overload
-    def call(self, name: str, task: ChildTask[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    def call(self, name: str, task: TaskRef[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
     @overload
     def call(
         self,
@@ -140,16 +140,31 @@ class Job(BaseJob[Body]):
         [value] = self._durable().call(child)
         return to_codec(child.topic).result.load(value)
 
+    @overload
+    def call_many(
+        self,
+        name: str,
+        topic: TaskRef[...],
+        bodies: Iterable[Any],
+        *more: Iterable[Any],
+        **options: Unpack[ChildOptions],
+    ) -> list[Any]: ...
+    @overload
     def call_many(
         self,
         name: str,
         topic: str | BaseTopic[T, Result],
         bodies: Iterable[T | Message[T]],
         **options: Unpack[ChildOptions],
-    ) -> list[Result]:
-        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
-        values = self._durable().call(describe_children(name, topic, bodies, options))
-        return list(map(to_codec(topic).result.load, values))
+    ) -> list[Result]: ...
+    def call_many(self, name: str, topic: Any, bodies: Any, *more: Any, **options: Any) -> list[Any]:
+        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on.
+
+        With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
+        """
+        children = describe_children(name, topic, (bodies, *more), options)
+        values = self._durable().call(children)
+        return list(map(to_codec(children.topic).result.load, values))
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker.

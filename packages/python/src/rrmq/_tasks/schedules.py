@@ -6,12 +6,12 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from .._admin.schedules import Schedules
+from .._admin.schedules import Schedules, to_schedule_options
 from .._common.json import Json
 from .._common.log import log
 from .._consuming.consumer import Consumer
 from .._errors import RrmqError
-from .._messages.codec import Message, RepeatableOptions
+from .._messages.codec import Message
 from .._platform.network import run_blocking
 from .._transport.transport import Transport, api_path
 from .calls import Declaration, check_arguments
@@ -100,14 +100,12 @@ class TopicSchedules:
         args, kwargs = timing.pop("args", ()), timing.pop("kwargs", {})
         check_arguments(task, args, kwargs)
         call = schedulable.to_message(args, kwargs)
-        options: Json = {**call.options}
-        timing.setdefault("overlap", None if options.get("dedup_id") is None else "skip")
-        if "cron" in timing and "time_zone" not in timing:
-            timing["time_zone"] = time_zone or self._read_time_zone(name)
+        options = to_schedule_options(call, timing)
+        if "cron" in options and "time_zone" not in options:
+            options["time_zone"] = time_zone or self._read_time_zone(name)
         if (successor := self._to_name(task.name, label)) != name:
-            options["attributes"] = {**options.get("attributes", {}), SUCCESSOR_ATTRIBUTE: successor}
-        repeatable = {key: options.get(key) for key in RepeatableOptions.__annotations__}
-        self._schedules.put(name, self._topic, Message(call.body, name=task.name), **timing, **repeatable)
+            options["attributes"] = {**(options["attributes"] or {}), SUCCESSOR_ATTRIBUTE: successor}
+        self._schedules.put(name, self._topic, Message(call.body, name=task.name), **options)
 
     def _read_time_zone(self, name: str) -> str | None:
         """Returns the zone in `TZ`, which can also hold a file's path or a POSIX rule."""

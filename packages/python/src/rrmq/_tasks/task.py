@@ -17,7 +17,6 @@ from .._common.durations import Duration
 from .._common.json import Json
 from .._common.log import log
 from .._common.receipt import AwaitableReceipt, Receipt
-from .._consuming.job import ChildTask
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
@@ -25,6 +24,7 @@ from .._messages.codec import ChildOptions, Message, TopicCodec
 from .._platform.loop import await_on, block_on
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
+from .._publishing.task_ref import TaskRef
 from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
@@ -91,7 +91,7 @@ def _mark_async(task: Any) -> None:
         task._is_coroutine = vars(asyncio.coroutines)["_is_coroutine"]
 
 
-class BaseTask(ChildTask[P], Generic[P, R]):
+class BaseTask(TaskRef[P], Generic[P, R]):
     """The logic that `Task` and `AsyncTask` share."""
 
     def __init__(self, topic: BaseTopic[Any, Any], function: Callable[P, R], given: TopicTaskOptions) -> None:
@@ -199,15 +199,21 @@ class BaseTask(ChildTask[P], Generic[P, R]):
         check_arguments(self._declaration, args, kwargs)
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
-    def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
+    def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
         self._check_not_replaced()
         check_arguments(self._declaration, args, kwargs)
-        message = self._to_message(args, kwargs)
+        return self._to_message(args, kwargs)
+
+    def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
+        message = self._to_call(args, kwargs)
         # A child cannot share the result of its duplicate, so a declared ID would fail the parent.
         message.options["dedup_id"] = self._overrides.get("dedup_id")
         message.options.pop("dedup_until", None)
         message.options.pop("on_duplicate", None)
         return message
+
+    async def _create_topic(self, sender: Transport) -> None:
+        await create_if_missing(sender, self._topic.name, encode_settings(TOPIC_DEFAULTS))
 
     async def _publish(self, sender: Transport, message: bytes) -> Receipt:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
@@ -218,7 +224,7 @@ class BaseTask(ChildTask[P], Generic[P, R]):
         except RrmqError as error:
             if error.code != "unknown-topic":
                 raise
-        await create_if_missing(sender, topic.name, encode_settings(TOPIC_DEFAULTS))
+        await self._create_topic(sender)
         return (await topic._publish([message]))[0]
 
 
