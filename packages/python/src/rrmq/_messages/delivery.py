@@ -94,7 +94,7 @@ class Delivery:
 
     @property
     def id(self) -> str:
-        topic, _, sequence = self.fields["id"].partition("-")
+        topic, _, sequence = self.fields["id"].rpartition("-")
         return f"{topic}-{int(sequence) + (self.position or 0)}"
 
     @property

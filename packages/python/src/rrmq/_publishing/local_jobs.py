@@ -27,4 +27,4 @@ def find_local_job(topic: str, id: str) -> LocalJob | None:
 def refuse_local_job(topic: str, id: str, method: str, advice: str) -> None:
     if find_local_job(topic, id):
         text = f"{method} does not work with job {id}, which eager() or capture() has kept from the cluster."
-        raise RrmqError(f"{text} {advice}, or use the fixture rrmq_tasks.", "invalid-request")
+        raise RrmqError(f"{text} {advice}, or use the fixture rrmq_tasks.", "not-simulated")
