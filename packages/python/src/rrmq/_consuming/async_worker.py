@@ -246,6 +246,8 @@ async def handle(
         if job._caller:
             error = await job._durable().close(error)
         job._settle(value, error)
+        # The traceback refers to this frame, so these names would keep the handler's variables in a cycle.
+        del value, error
 
 
 class AsyncWorker:

@@ -40,7 +40,7 @@ def _name_hook(outcome: object) -> str:
 def _running(job: BaseJob[Any], outcome: object) -> Iterator[None]:
     consumer = job._consumer
     # The observer tracks this copy apart from the handler, which may not have left its slot yet.
-    delivery = replace(job._delivery)
+    delivery = replace(job._delivery, error=None)
     consumer.observer.note_started(consumer, delivery, is_new=False)
     with isolate():
         tag_events(delivery, job.topic)
@@ -105,6 +105,7 @@ class HookThreads:
                 log_safely(f"{_name_hook(call[1])} failed for job {call[0].id}.", error)
             finally:
                 call[0]._consumer.end_hook()
+                del call  # An idle thread must not keep the last exception.
 
 
 class HookTasks:

@@ -76,7 +76,10 @@ def check_middleware(items: Sequence[Middleware] | None, *, is_async: bool) -> t
 
 def _unwrap(value: object) -> object:
     if isinstance(value, BaseException):
-        raise value
+        try:
+            raise value
+        finally:
+            del value  # The traceback refers to this frame, which must not refer back to the exception.
     return value
 
 
@@ -85,7 +88,7 @@ class _Next:
 
     def __init__(self, item: Middleware, job: BaseJob[Any]) -> None:
         self.name = _name(item)
-        # The result or the exception of the rest of the chain.
+        # The result or the exception of the rest of the chain. Its owner clears it to avoid a cycle.
         self.outcome: object = None
         self._job = job
         self._is_called = False
@@ -110,14 +113,14 @@ class _Next:
             self._has_ended = True
 
     def conclude(self, value: object) -> object:
-        """Returns or raises the outcome of a middleware that has returned `value`."""
+        """Returns the result or the exception of a middleware that has returned `value`."""
         if self._is_called and not self._has_ended:
             raise TypeError(f"{self.name} returned before call_next() had finished. Await it or wait for it.")
         if value is None and not self._is_called:
             raise TypeError(
                 f"{self.name} did not call call_next(). To skip the handler, return a value other than None."
             )
-        return _unwrap(self.outcome if value is None else require_finished(value, self.name))
+        return self.outcome if value is None else require_finished(value, self.name)
 
 
 def call_handler(middleware: Sequence[Middleware], handler: Handler, job: BaseJob[Any]) -> object:
@@ -134,7 +137,10 @@ def call_handler(middleware: Sequence[Middleware], handler: Handler, job: BaseJo
             rest.outcome = call_handler(middleware[1:], handler, job)
         return rest.outcome
 
-    return rest.conclude(middleware[0](job, call_next))
+    try:
+        return _unwrap(rest.conclude(middleware[0](job, call_next)))
+    finally:
+        rest.outcome = None
 
 
 async def call_handler_async(middleware: Sequence[Middleware], handler: Handler, job: BaseJob[Any]) -> object:
@@ -157,6 +163,7 @@ async def call_handler_async(middleware: Sequence[Middleware], handler: Handler,
         return run_rest()
 
     try:
-        return rest.conclude(await middleware[0](job, call_next))
+        return _unwrap(rest.conclude(await middleware[0](job, call_next)))
     finally:
         has_returned = True
+        rest.outcome = None

@@ -194,6 +194,8 @@ class Settler:
     def _forget(self, settlement: Settlement) -> None:
         self._blocked.pop(settlement, None)
         if settlement.kind != "progress":
+            # The job and the exception's traceback both refer back to the delivery.
+            settlement.delivery.job = settlement.delivery.error = None
             self._on_settled(settlement.delivery)
 
     def _handle_refusal(self, settlement: Settlement, code: str, detail: str) -> None:

@@ -229,6 +229,8 @@ def handle(
         if job._caller:
             error = job._durable().close(error)
         job._settle(value, error)
+        # The traceback refers to this frame, so these names would keep the handler's variables in a cycle.
+        del value, error
 
 
 async def _prepare(set_up: SetUp | None, dead_hook: DeadHook | None, consumer: Consumer) -> None:

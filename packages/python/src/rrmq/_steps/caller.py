@@ -278,6 +278,7 @@ class Caller:
                 self._delegating.remove(attempt)
             _current_attempt.reset(marker)
         self._post(self._conclude(attempt))
+        attempt.value = None  # The traceback of an exception refers back to the attempt.
 
     def _conclude(self, attempt: Attempt) -> Callable[[], None]:
         """Returns the event for a function that has returned or raised."""

@@ -1,5 +1,6 @@
 """Tracks the step failures that a handler has received, and whether it caught them or let them escape."""
 
+from collections import deque
 from dataclasses import dataclass
 
 from .._common.json import Json
@@ -14,6 +15,9 @@ from .outbox import Outbox, Update
 
 # The search for an escaping error follows this many causes, and one more for each received failure.
 CAUSES_MAX = 100
+# A traceback keeps the variables of its function. Two are enough to raise a failure after its cleanup has
+# failed too. Older caught failures have no traceback, as in a resumed run.
+TRACEBACKS_MAX = 2
 
 
 @dataclass(eq=False)
@@ -32,6 +36,12 @@ class Failure:
     @property
     def is_final(self) -> bool:
         return self.is_exhausted or self.call.kind == "call"
+
+    def drop_tracebacks(self) -> None:
+        for error in (self.error, self.call.outcome and self.call.outcome.raised):
+            for each in () if error is None else (error, *list_causes(error)):
+                for name in ("__traceback__", "__context__"):
+                    BaseException.__setattr__(each, name, None)  # The class may be a frozen dataclass.
 
 
 def _read_error(step: Step) -> Json:
@@ -61,6 +71,7 @@ class Failures:
         # The failures after which their scope has made no call, and those that `mark_survived` has not seen.
         self._undecided: dict[Failure, None] = {}
         self._fresh: list[Failure] = []
+        self._traced: deque[Failure] = deque()
 
     @property
     def has_fresh(self) -> bool:
@@ -76,7 +87,15 @@ class Failures:
             # A step with a policy stays failed without a mark.
             if not failure.is_exhausted:
                 self._fresh.append(failure)
+        self._traced.append(failure)
+        while len(self._traced) > TRACEBACKS_MAX and self._traced[0] not in self._undecided:
+            if (oldest := self._traced.popleft()).is_caught:
+                oldest.drop_tracebacks()
         return failure
+
+    def forget(self) -> None:
+        for failures in (self._received, self._undecided, self._fresh, self._traced):
+            failures.clear()
 
     def mark_caught(self, scope: Scope) -> None:
         """Makes the failures that a scope has received final, because it has continued."""

@@ -3,6 +3,7 @@
 import json
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import replace
 from itertools import chain
 
 from .._common.contract import (
@@ -52,6 +53,7 @@ class Ledger:
         self._unplaced: dict[Call, None] = {}
         # The new steps that count toward the job's limit, although the journal does not have them yet.
         self._reserved: set[Key] = set()
+        self._failed_results: list[Finished] = []
         self._has_cancelled = False
         self._is_cleaning_up = False
         # The journal's last order when the run began.
@@ -264,6 +266,7 @@ class Ledger:
             is_recent = call.outcome is not None or step.fields.get("failedIn") == this_attempt
             self._is_cleaning_up |= is_recent and not failure.is_final and call.scope is self.root
             finished = Finished(call, step, order.position, failure.error, failure.is_final)
+            self._failed_results.append(finished)
         call.reply(finished)
         return finished
 
@@ -370,6 +373,20 @@ class Ledger:
     def unwind(self) -> None:
         for call in self.list_in(*self._by_state):
             call.reply(Unwind())
+
+    def forget_errors(self) -> None:
+        """Drops the exceptions of a run that has ended."""
+        self.failures.forget()
+        for call in (*self._by_key.values(), *self.list_in(*self._by_state)):
+            if call.outcome and call.outcome.raised:
+                call.outcome = replace(call.outcome, raised=None)
+            if call.misuse:
+                call.misuse = RuntimeError("The call was invalid.")
+        for result in self._failed_results:
+            # A thread that outlives its handler must not take this result for a success.
+            result.error = RrmqError(
+                f'Step "{result.call.name}" has failed, and its run has ended.', "aborted"
+            )
 
     def _list_postponed(self) -> list[Call]:
         """Returns the blocked calls, and the waits of which later runs must know whether they are added."""

@@ -63,7 +63,7 @@ class Run:
 
     @property
     def has_failed(self) -> bool:
-        return self._lifecycle.state is RunState.ENDED and self._lifecycle.handler_error is not None
+        return self._lifecycle.state is RunState.ENDED and self._lifecycle.has_raised
 
     @property
     def needs_lease(self) -> bool:

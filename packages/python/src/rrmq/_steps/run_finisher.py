@@ -47,7 +47,12 @@ class RunFinisher:
             if self._delivery.output and self._output.may_repeat:
                 self._delivery.output.end_early()
             await asyncio.shield(self._lifecycle.close(error))
-        return self._lifecycle.handler_error
+        decider = self._lifecycle.handler_error
+        # The parts of a run refer to each other, so they outlive it until the next full collection. Their
+        # exceptions would keep the variables of the handler and its functions for as long.
+        self._lifecycle.handler_error = self._lifecycle.own_error = None
+        self._ledger.forget_errors()
+        return decider
 
     def discard(self) -> None:
         """Unwinds the handler without settling the job."""

@@ -25,6 +25,7 @@ class RunLifecycle:
         # The error that decides the job. The run's own reason for ending overrides the handler's outcome.
         self.handler_error: BaseException | None = None
         self.own_error: BaseException | None = None
+        self.has_raised = False
         # Created when the handler ends, and resolved when the run ends.
         self.closed: asyncio.Future[None] | None = None
         self.drain_deadline = 0.0
@@ -36,6 +37,7 @@ class RunLifecycle:
     def close(self, error: BaseException | None) -> asyncio.Future[None]:
         """Takes the handler's outcome, and returns a future for the end of the run."""
         self.handler_error = error
+        self.has_raised = error is not None
         self.closed = self._host.loop.create_future()
         self._turns.schedule()
         return self.closed

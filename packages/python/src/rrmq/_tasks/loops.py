@@ -81,13 +81,30 @@ async def wait_for_cleanup(seconds: float) -> None:
         await asyncio.sleep(REVIEW_SECONDS)
 
 
+class _Outcome(Future[object]):
+    """Hands its exception over once. Keeping it would form a cycle with the frames in its traceback."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._errors: list[BaseException] = []
+
+    def fail(self, error: BaseException) -> None:
+        self._errors.append(error)
+        self.set_result(None)
+
+    def take(self) -> object:
+        if self._errors:
+            raise self._errors.pop()
+        return self.result()
+
+
 class _Call:
     """One piece of async work. The job's thread creates it, and then serves its inbox."""
 
     def __init__(self, loop: Loop, work: Work) -> None:
         self.loop = loop
         self.delivery = current_delivery.get()
-        self.outcome: Future[object] = Future()
+        self.outcome = _Outcome()
         # The functions that the work needs the thread to call. `None` follows the outcome.
         self.inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self.outcome.add_done_callback(lambda _: self.inbox.put(None))
@@ -140,7 +157,7 @@ class _Call:
         if error is None:
             self.outcome.set_result(value)
         else:
-            self.outcome.set_exception(error)
+            self.outcome.fail(error)
 
 
 _current_call: ContextVar[_Call] = ContextVar("current_call")
@@ -160,14 +177,14 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
         # A task that the middleware did not await must not start the handler of a failed job.
         raise asyncio.CancelledError
     inbox: asyncio.Queue[_Call | None] = asyncio.Queue()
-    outcome: Future[object] = Future()
+    outcome = _Outcome()
 
     def run() -> None:
         _waiting_task.set((call, inbox))
         try:
             outcome.set_result(function())
         except BaseException as error:
-            outcome.set_exception(error)
+            outcome.fail(error)
         post(call.loop, inbox.put_nowait, None)
 
     call.inbox.put(partial(copy_context().run, run))
@@ -182,10 +199,10 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
             await nested.perform()
             _current_call.set(call)
         elif nested and nested.outcome.set_running_or_notify_cancel():
-            nested.outcome.set_exception(cancellation)
+            nested.outcome.fail(cancellation)
     if cancellation or not outcome.done():
         raise cancellation or asyncio.CancelledError
-    return outcome.result()
+    return outcome.take()
 
 
 class TaskLoop:
@@ -202,11 +219,11 @@ class TaskLoop:
         waiting = _waiting_task.get()
         if waiting and waiting[0].delivery is current_delivery.get():
             call = _Call(waiting[0].loop, work)
-            return call.outcome.result() if self._serve(call, waiting[1].put_nowait) else self._release()
+            return call.outcome.take() if self._serve(call, waiting[1].put_nowait) else self._release()
         if self._loop and not self._is_unavailable(self._loop):
             call = _Call(self._loop, work)
             if self._serve(call, _Call.start):
-                return call.outcome.result()
+                return call.outcome.take()
             if not call.outcome.cancelled():
                 self._release()
         consumer = current_consumer.get()
@@ -220,7 +237,7 @@ class TaskLoop:
             self._release()
         call = _Call(get_shared_loop(), work)
         self._serve(call, _Call.start)
-        return call.outcome.result()
+        return call.outcome.take()
 
     def _serve(self, call: _Call, start: Callable[[_Call], None]) -> bool:
         """Returns whether the call has ended. Otherwise, it withdraws the call unless that has started."""

@@ -114,7 +114,10 @@ class Runner:
         current_job.set(job)
         value = call_task(job, UNKNOWN_TASK_SECONDS, task.func, args, kwargs)
         if not inspect.isawaitable(value):
-            return value
+            try:
+                return value
+            finally:
+                del value  # The traceback of a returned exception refers to this frame.
 
         async def finish(twin: AsyncJob[Any]) -> object:
             current_job.set(twin)

@@ -104,9 +104,12 @@ def call_async(
     run_on_loop: Callable[[Callable[[], Coroutine[Any, Any, object]]], object],
 ) -> object:
     """Runs an async task for a thread's job. `run_on_loop` must block until its function has returned."""
-    delivery, errors = job._delivery, list[BaseException]()
+    delivery = job._delivery
+    # A traceback refers to these frames, so they hand the outcome on without keeping it.
+    values: list[object] = []
+    errors: list[BaseException] = []
 
-    async def run() -> object:
+    async def run() -> None:
         twin: AsyncJob[Any] = AsyncJob(job._host, delivery)
         twin._describe, twin._follow_ups = job._describe, job._follow_ups
         value, error = None, None
@@ -122,11 +125,13 @@ def call_async(
             error = await twin._durable().close(error)
         if isinstance(error, KeyboardInterrupt) and current_thread() is main_thread():
             raise error
-        if error is not None:
+        if error is None:
+            values.append(value)
+        else:
             errors.append(error)
-        return value
+        del value, error
 
-    value = run_on_loop(run)
+    run_on_loop(run)
     if errors:
         raise errors.pop()
-    return value
+    return values.pop()

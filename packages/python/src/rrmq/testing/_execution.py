@@ -172,10 +172,15 @@ class _Api(StepApi):
 
 class _Host(StepHost[Consumer]):
     run: Run | None = None
+    own_error: BaseException | None = None
 
     def add(self, run: Any) -> None:
         self.run = run
         super().add(run)
+
+    def remove(self, run: Any) -> None:
+        self.own_error = run._lifecycle.own_error
+        super().remove(run)
 
 
 class Execution:
@@ -385,8 +390,8 @@ class Execution:
             job.has_lost_ack = True
             job.make_ready()
         else:
-            if settlement.kind in ("nack", "reject") and self._host.run:
+            if settlement.kind in ("nack", "reject"):
                 # An error that ends the run, such as a misuse, never passes through the handler.
-                job.error = self._host.run._lifecycle.own_error or job.error
+                job.error = self._host.own_error or job.error
             job.settle(settlement)
             self.hooks = job.list_hooks(settlement)
