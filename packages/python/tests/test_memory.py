@@ -5,21 +5,21 @@ import gc
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Any
+from typing import Any, ClassVar, NoReturn
 from weakref import WeakSet
 
 import pytest
-from cluster import TIMEOUT, Cluster, until
+from cluster import Cluster, until
 
 import rrmq
 from rrmq.testing import run_handler
 
 JOBS = 3
-POLICY = rrmq.StepPolicy(max_failures=2, backoff_initial=0.001, timeout=TIMEOUT)
+POLICY = rrmq.StepPolicy(max_failures=2, backoff_initial=0.001)
 
 
 class Picture:
-    alive: "WeakSet[Picture]" = WeakSet()
+    alive: ClassVar["WeakSet[Picture]"] = WeakSet()
     created = 0
 
     def __init__(self) -> None:
@@ -39,7 +39,7 @@ def without_collector() -> Iterator[None]:
     logging.disable(logging.NOTSET)
 
 
-def upload(*_: object) -> None:
+def upload(*_: object) -> NoReturn:
     _picture = Picture()
     raise ConnectionError("The storage is down.")
 

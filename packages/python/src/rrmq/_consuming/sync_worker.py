@@ -157,7 +157,9 @@ class Job(BaseJob[Body]):
         bodies: Iterable[T | Message[T]],
         **options: Unpack[ChildOptions],
     ) -> list[Result]: ...
-    def call_many(self, name: str, topic: Any, bodies: Any, *more: Any, **options: Any) -> list[Any]:
+    def call_many(
+        self, name: str, topic: Any, bodies: Any, *more: Any, **options: Unpack[ChildOptions]
+    ) -> list[Any]:
         """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on.
 
         With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.

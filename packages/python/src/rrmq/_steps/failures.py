@@ -38,7 +38,7 @@ class Failure:
         return self.is_exhausted or self.call.kind == "call"
 
     def drop_tracebacks(self) -> None:
-        for error in (self.error, self.call.outcome and self.call.outcome.raised):
+        for error in (self.error, self.call.outcome.raised if self.call.outcome else None):
             for each in () if error is None else (error, *list_causes(error)):
                 for name in ("__traceback__", "__context__"):
                     BaseException.__setattr__(each, name, None)  # The class may be a frozen dataclass.

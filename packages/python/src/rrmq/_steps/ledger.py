@@ -376,17 +376,18 @@ class Ledger:
 
     def forget_errors(self) -> None:
         """Drops the exceptions of a run that has ended."""
+        # A thread or a task that outlives its handler must not take a failure for a success.
+        ended = RrmqError("The step has failed, and its run has ended.", "aborted")
         self.failures.forget()
         for call in (*self._by_key.values(), *self.list_in(*self._by_state)):
             if call.outcome and call.outcome.raised:
                 call.outcome = replace(call.outcome, raised=None)
             if call.misuse:
-                call.misuse = RuntimeError("The call was invalid.")
+                call.misuse = ended
+            if call.race and call.race.failure:
+                call.race.failure.raised = ended
         for result in self._failed_results:
-            # A thread that outlives its handler must not take this result for a success.
-            result.error = RrmqError(
-                f'Step "{result.call.name}" has failed, and its run has ended.', "aborted"
-            )
+            result.error = ended
 
     def _list_postponed(self) -> list[Call]:
         """Returns the blocked calls, and the waits of which later runs must know whether they are added."""

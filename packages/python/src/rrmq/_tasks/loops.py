@@ -198,7 +198,7 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
         if nested and not cancellation:
             await nested.perform()
             _current_call.set(call)
-        elif nested and nested.outcome.set_running_or_notify_cancel():
+        elif nested and cancellation and nested.outcome.set_running_or_notify_cancel():
             nested.outcome.fail(cancellation)
     if cancellation or not outcome.done():
         raise cancellation or asyncio.CancelledError

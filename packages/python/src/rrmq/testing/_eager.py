@@ -149,7 +149,7 @@ class _Eager(Recorder):
         # the caller's context, such as that of a Flask request, which it would lack on a worker.
         if name in self._started or given.get("middleware"):
             for option in ("on_completed", "on_failed", "on_dead"):
-                if hook := runner.options.get(option):
+                if callable(hook := runner.options.get(option)):
                     runner.options[option] = partial(_call_hook_in, context, hook)
         return Topic(TopicCodec(name), runner.handle, False, runner.options, max_failures=1, watch=loop.watch)
 
