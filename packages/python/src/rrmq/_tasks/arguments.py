@@ -17,7 +17,6 @@ from enum import Enum
 from types import NoneType
 from typing import Any, NamedTuple
 from uuid import UUID
-from zoneinfo import ZoneInfo
 
 from .._common.json import Json
 from .._common.models import find_change, get_fields
@@ -141,6 +140,9 @@ def _convert(value: Any, classes: Classes) -> _Node:
 def _get_zone(value: object) -> str:
     if not isinstance(value, time) or value.tzinfo is None or value.utcoffset() is not None:
         return ""
+    # This import reads the configuration of the system, which few programs need.
+    from zoneinfo import ZoneInfo
+
     if not (isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key):
         raise ValueChanged("The time would arrive without its zone. Use a zone from zoneinfo.ZoneInfo.")
     return value.tzinfo.key
@@ -219,6 +221,8 @@ def _restore(form: Any, shape: Json, classes: Classes) -> Any:
         return form
     name = shape.get("type")
     if "zone" in shape:
+        from zoneinfo import ZoneInfo
+
         return time.fromisoformat(form).replace(tzinfo=ZoneInfo(shape["zone"]))
     if name in _STANDARD:
         return _STANDARD[name][2](form)
