@@ -255,12 +255,6 @@ importers:
       '@rrmq/client':
         specifier: workspace:*
         version: link:../../packages/client
-      '@rrmq/contract':
-        specifier: workspace:*
-        version: link:../../packages/contract
-      '@rrmq/queue':
-        specifier: workspace:*
-        version: link:../../packages/queue
       '@rrmq/test-support':
         specifier: workspace:*
         version: link:../../packages/test-support

@@ -7,7 +7,7 @@ import { Cluster, parseEvents } from './cluster/cluster.ts';
 import { MIB, sum, times } from './figures.ts';
 import { flag, namesOf, NODES_FLAG, type OptionsOf } from './flags.ts';
 import { assertNoErrors } from './load/measurement.ts';
-import { publishAsProducers } from './load/producers.ts';
+import { publishAsProducers, writeProducerBackup } from './load/producers.ts';
 import { REAL_JOB } from './load/queue-client.ts';
 import { Worker } from './load/worker.ts';
 import { privateMib, readUsage } from './machine/usage.ts';
@@ -76,7 +76,7 @@ export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS
     if (phase === 'producers') {
       // A restore needs an empty cluster. A short log makes the new node need a snapshot.
       await Promise.all(subjects.map(({ cluster }) => cluster.kill()));
-      await new Worker(run).call('writeProducerBackup', producers);
+      await writeProducerBackup(run, producers.file, producers.count);
       subjects = await startSubjects([], ['--keep-log-bytes=0']);
     }
     // The clusters work at the same time, so that a change in the machine's speed affects them all.

@@ -5,7 +5,6 @@ import { readTokens, startTokenWorker } from '../output/token-streams.ts';
 import { suspendJobs } from '../scale/fill.ts';
 import { startJobWorker } from '../torture/loads/job-worker.ts';
 import { loadByClient } from './client-load.ts';
-import { writeProducerBackup } from './producers.ts';
 
 /**
  * The jobs that a worker process can run. A job may call `onStart` once it has finished setting up, to signal that
@@ -17,7 +16,6 @@ const JOBS = {
   startTokenWorker,
   readTokens,
   suspendJobs,
-  writeProducerBackup,
   saveBackup: async (job: { urls: string[]; file: string; adminToken?: string }) => {
     await using client = connect(job.urls, { adminToken: job.adminToken });
     await pipeline(client.backup.save(), createWriteStream(job.file));

@@ -1,17 +1,14 @@
 // Fills and uses the table in which a cluster remembers its producers.
 import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
-import {
-  BACKUP_FORMAT,
-  encodeBackupChunkHead,
-  encodeBackupStart,
-  encodeBackupTrailer,
-  formatProducerHeaders,
-} from '@rrmq/contract';
-import type { Cluster } from '../cluster/cluster.ts';
+import { buffer } from 'node:stream/consumers';
+import { connect } from '@rrmq/client';
+import { Cluster } from '../cluster/cluster.ts';
 import { times } from '../figures.ts';
+import type { Run } from '../run.ts';
 import { poll } from '../waiting.ts';
 import { Connection, encodeRequest, isSuccess, NO_RESPONSE } from './connection.ts';
+import { copyProducer } from './copied-producers.ts';
 
 const TOPIC = 'topic-of-ended-producers';
 const CALLERS = 32;
@@ -22,28 +19,24 @@ const LAST_SEQUENCE = 64;
 const formatId = (number: number): string =>
   createHash('sha256').update(String(number)).digest('hex');
 
-/** Writes a backup that has `count` producers and no jobs. */
-export async function writeProducerBackup(job: { file: string; count: number }): Promise<void> {
-  // The other benchmarks must not pay for loading the queue.
-  const { backUpEndedProducers } = await import('@rrmq/queue/testing');
-  const chunks = [...(await backUpEndedProducers(TOPIC, times(job.count, formatId)))];
-  const createdAt = new Date().toISOString();
-  const parts = [
-    encodeBackupStart({
-      format: BACKUP_FORMAT,
-      clusterId: 'bench',
-      index: 0,
-      at: 0,
-      createdAt,
-      version: 'bench',
-    }),
-    ...chunks.flatMap((chunk) => [encodeBackupChunkHead(chunk), chunk]),
-  ];
-  const hash = createHash('sha256');
-  for (const part of parts) hash.update(part);
-  const bytes = chunks.reduce((total, { length }) => total + length, 0);
-  const trailer = encodeBackupTrailer({ chunks: chunks.length, bytes, sha256: hash.digest('hex') });
-  await writeFile(job.file, [...parts, trailer]);
+const encodePublish = (producer: number, sequence: number): Buffer =>
+  encodeRequest(`POST /v1/topics/${TOPIC}/messages`, '{"body":1}', {
+    'Producer-Id': formatId(producer),
+    'Producer-Epoch': '0',
+    'Producer-Sequence': String(sequence),
+  });
+
+/** Writes a backup that has `count` copies of a real producer. */
+export async function writeProducerBackup(run: Run, file: string, count: number): Promise<void> {
+  const cluster = await Cluster.start(run, { nodes: 1 }, [TOPIC]);
+  await sendAll(
+    cluster,
+    times(LAST_SEQUENCE, (at) => encodePublish(0, at + 1)),
+  );
+  await using client = connect(cluster.urls);
+  const backup = await buffer(client.backup.save());
+  await cluster.kill();
+  await writeFile(file, copyProducer(backup, times(count, formatId)));
 }
 
 /**
@@ -53,13 +46,7 @@ export async function writeProducerBackup(job: { file: string; count: number }):
 export async function publishAsProducers(cluster: Cluster, count: number): Promise<void> {
   const requests = times(Math.ceil(count / 10), (at) => {
     const isNew = at % 2 === 0;
-    const producerId = formatId(isNew ? count + at : count - at);
-    const headers = formatProducerHeaders({
-      producerId,
-      epoch: 0,
-      sequence: isNew ? 1 : LAST_SEQUENCE + 1,
-    });
-    return encodeRequest(`POST /v1/topics/${TOPIC}/messages`, '{"body":1}', headers);
+    return isNew ? encodePublish(count + at, 1) : encodePublish(count - at, LAST_SEQUENCE + 1);
   }).values();
   await Promise.all(times(CALLERS, () => sendAll(cluster, requests)));
 }

@@ -2,7 +2,6 @@
 
 export { /** @internal */ INITIAL_BUDGET, /** @internal */ RESULT_BYTES_MAX } from '../limits.ts';
 export { /** @internal */ commandOf } from './decoded-command.ts';
-export { /** @internal */ backUpEndedProducers } from './ended-producers.ts';
 export { /** @internal */ listFlows, /** @internal */ listOutput } from './flows-view.ts';
 export { /** @internal */ withoutLocalFields } from './local-fields.ts';
 export {
