@@ -28,7 +28,7 @@ const CASES: readonly { title: string; workload: Workload; max: Traffic }[] = [
 
 it('a worker with a concurrency of 1 keeps the order when it releases prefetched jobs', async () => {
   const workloads: Workload[] = [
-    { jobs: 600, concurrency: 1, burst: 53, disruption: 'stall' },
+    { jobs: 300, concurrency: 1, burst: 23, disruption: 'stall' },
     { jobs: 200, concurrency: 1, disruption: 'pause' },
   ];
   const main = new URL('../support/backlog/main.ts', import.meta.url);

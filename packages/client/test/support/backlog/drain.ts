@@ -38,7 +38,7 @@ export function drain(workload: Workload): Promise<Drained> {
     const worker = new Process(simulation);
     const { client, transport } = cluster.connect(worker, {});
     const traffic = { deliveries: 0, receives: 0, swaps: 0 };
-    if (disruption !== undefined) transport.distanceMs = 200;
+    if (disruption !== undefined) transport.distanceMs = 350;
     transport.onTraffic = (stage, { name }) => {
       if (stage === 'sent' && name === 'receive') traffic.receives++;
     };
@@ -55,7 +55,10 @@ export function drain(workload: Workload): Promise<Drained> {
         void consumer?.pause();
         consumer?.resume();
       }
-      if (++started % burst === 0 && started / burst <= stallsMax) stalled = worker.sleep(STALL_MS);
+      if (++started % burst === 0 && started / burst <= stallsMax)
+        stalled = worker.sleep(
+          disruption === undefined ? STALL_MS : simulation.random.between(500, 700),
+        );
       await (workload.isDurable === true ? job.step('work', () => stalled) : stalled);
     };
     await new Promise<void>((resolve) => {
