@@ -37,14 +37,14 @@ export class SignalQueues {
       next: () => {
         if (hasTimedOut) return Promise.resolve(DONE);
         const wait = this.#wait(name, options);
-        const next = wait.then((received) => {
-          this.#run.endings.noteDerived(next, wait);
+        const result = wait.then((received) => {
+          this.#run.endings.noteDerived(result, wait);
           hasTimedOut = received === undefined;
           return (received ?? DONE) as IteratorResult<Payload>;
         });
         // A wait can fail before the handler awaits it, which must not end the process.
-        next.catch(() => undefined);
-        return next;
+        result.catch(() => undefined);
+        return result;
       },
     };
     return iterator;

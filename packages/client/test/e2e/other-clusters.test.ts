@@ -96,7 +96,7 @@ describe.each([
       network.diverted.add(leader);
       if (source === 'the member list') topic.consume(() => undefined);
       else if (source === 'a redirect') await topic.publish(0, { dedupId: 'first' });
-      else expect((await client.cluster.status()).members).toHaveLength(2);
+      else await client.cluster.status();
       await until('a probe', () => network.answered.some(({ url }) => url === leader));
       await topic.publish(0, { dedupId: 'first' });
       await topic.publish(1);

@@ -97,7 +97,7 @@ class Handler {
       return [each.name, each.failsAt % 2 === 0 ? wait : wrap()] as const;
     });
     await this.#sleepUntil(job, TICKS + 1);
-    return String((await job.race(race.name, Object.fromEntries(entries))).key);
+    return (await job.race(race.name, Object.fromEntries(entries))).key;
   }
 
   async #race(job: Delivery, { name, branches }: Race): Promise<string> {
