@@ -10,7 +10,7 @@ export interface Workload {
   readonly burst?: number;
   readonly stallsMax?: number;
   readonly isDurable?: boolean;
-  /** Makes the cluster distant and the jobs uneven. A `pause` also interrupts the consumer. */
+  /** A `stall` also delays the receive response in flight. A `pause` interrupts the consumer. */
   readonly disruption?: 'stall' | 'pause';
 }
 
@@ -38,7 +38,7 @@ export function drain(workload: Workload): Promise<Drained> {
     const worker = new Process(simulation);
     const { client, transport } = cluster.connect(worker, {});
     const traffic = { deliveries: 0, receives: 0, swaps: 0 };
-    if (disruption !== undefined) transport.distanceMs = 350;
+    if (disruption !== undefined) transport.distanceMs = 20;
     transport.onTraffic = (stage, { name }) => {
       if (stage === 'sent' && name === 'receive') traffic.receives++;
     };
@@ -46,19 +46,23 @@ export function drain(workload: Workload): Promise<Drained> {
     let previous = -1;
     let consumer: HandlerConsumer | undefined;
     let stalled: Promise<void> | undefined;
+    const exchange = transport.exchange.bind(transport);
+    if (disruption === 'stall')
+      transport.exchange = async (url, request, scope) => {
+        const reply = await exchange(url, request, scope);
+        if (request.name === 'receive') await stalled;
+        return reply;
+      };
     const handle = async (job: Delivery): Promise<void> => {
       traffic.deliveries += job.deliveries;
       if (Number(job.body) < previous) traffic.swaps++;
       previous = Number(job.body);
-      if (disruption !== undefined) await worker.sleep(simulation.random.between(1, 40));
+      if (disruption !== undefined) await worker.sleep(simulation.random.between(1, 10));
       if (disruption === 'pause' && started % 17 === 16) {
         void consumer?.pause();
         consumer?.resume();
       }
-      if (++started % burst === 0 && started / burst <= stallsMax)
-        stalled = worker.sleep(
-          disruption === undefined ? STALL_MS : simulation.random.between(500, 700),
-        );
+      if (++started % burst === 0 && started / burst <= stallsMax) stalled = worker.sleep(STALL_MS);
       await (workload.isDurable === true ? job.step('work', () => stalled) : stalled);
     };
     await new Promise<void>((resolve) => {
