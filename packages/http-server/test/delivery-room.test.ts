@@ -52,14 +52,14 @@ describe('beside a slow download', () => {
     ['a large job of another topic', 'mails', 500_000, {}],
   ])('a worker receives %s', async (_name, topic, bytes, head) => {
     await using t = await start();
-    using _slow = await stallDownload(t);
+    using _ = await stallDownload(t);
     await publish(t, topic, bytes);
     expect((await t.receive(topic, head))?.body).toHaveLength(bytes);
   });
 
   it('a stream opens, and a client reads a large job', async () => {
     await using t = await start();
-    using _slow = await stallDownload(t);
+    using _ = await stallDownload(t);
     await publish(t, 'mails', 30_000);
     expect(await t.state('topics/mails/messages/2-1')).toBe('ready');
     using stream = await EventClient.open(t.node.port, '/v1/topics/mails/stream');
@@ -68,7 +68,7 @@ describe('beside a slow download', () => {
 
   it('a backlog of small jobs arrives in smaller batches', async () => {
     await using t = await start();
-    using _slow = await stallDownload(t);
+    using _ = await stallDownload(t);
     for (let count = 0; count < 5; count++) await publish(t, 'orders', 50_000);
     expect((await t.ok('POST', RECEIVE, { max: 5 }))['messages']).toHaveLength(2);
   });
@@ -90,7 +90,7 @@ describe('beside a slow download', () => {
     await using t = await start();
     await t.publish();
     const body = JSON.stringify({ waitMs: 0, settle: { ack: [await t.lease()] } });
-    using _slow = await stallDownload(t);
+    using _ = await stallDownload(t);
     await publish(t, 'orders', 200_000);
     let text = '';
     const socket = t.node.connect().on('data', (chunk) => (text += String(chunk)));
@@ -107,7 +107,7 @@ describe('beside a slow download', () => {
     'a request with the headers %j is refused at its timeout, and never reports an empty topic',
     async (head) => {
       await using t = await start();
-      using _slow = await stallDownload(t);
+      using _ = await stallDownload(t);
       await publish(t, 'orders', 200_000);
       const response = await t.send('POST', `${RECEIVE}?timeoutMs=1000`, { waitMs: 0 }, head);
       expect(response).toMatchObject({ code: 'overloaded' });

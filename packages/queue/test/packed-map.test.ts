@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PackedMap } from '../src/collections/packed-map.ts';
 
 /** The first two keys have the same FNV-1a hash. */
