@@ -66,8 +66,9 @@ class Cluster:
 
     def spawn(self, index: int) -> subprocess.Popen[bytes]:
         command = ["node", str(ROOT / "apps/node/bin/rrmq-node.js"), "config.json", str(index), *self.flags]
+        env = {**os.environ, "RRMQ_MEMORY_BYTES": str(256 * 2**20)}
         with (self.folder / f"{index}.log").open("a") as log:
-            return subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
+            return subprocess.Popen(command, cwd=self.folder, env=env, stdout=log, stderr=log)
 
     def find_leader(self) -> str | None:
         """Returns the leader's URL once every node is ready."""
