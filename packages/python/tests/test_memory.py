@@ -9,13 +9,13 @@ from typing import Any, ClassVar, NoReturn
 from weakref import WeakSet
 
 import pytest
-from cluster import Cluster, until
+from cluster import TIMEOUT, Cluster, until
 
 import rrmq
 from rrmq.testing import run_handler
 
 JOBS = 3
-POLICY = rrmq.StepPolicy(max_failures=2, backoff_initial=0.001)
+POLICY = rrmq.StepPolicy(max_failures=2, backoff_initial=0.001, timeout=TIMEOUT)
 
 
 class Picture:
@@ -112,3 +112,15 @@ def test_a_running_job_keeps_the_variables_of_only_its_latest_failed_steps() -> 
         return len(Picture.alive)
 
     assert run_handler(handle).result == 2
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("is_race", [False, True])
+async def test_a_failed_branch_keeps_no_variables(async_topic: rrmq.AsyncTopic, is_race: bool) -> None:
+    async def handle(job: rrmq.AsyncJob) -> None:
+        step = job.step("upload", upload)
+        await (job.race("first", {"upload": step}) if is_race else asyncio.gather(step))
+
+    async_topic.start(handle)
+    await async_topic.publish(max_failures=1)
+    await asyncio.to_thread(until, lambda: Picture.created and not Picture.alive)

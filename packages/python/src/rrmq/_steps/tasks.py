@@ -115,6 +115,8 @@ class TaskCaller(Caller):
                 if branches[key] is not each:
                     branches[key].cancel()
             raise
+        finally:
+            del branches, branch  # The traceback of a failed branch refers to this frame.
 
     async def _decide(
         self,
@@ -168,6 +170,7 @@ class TaskCaller(Caller):
         if isinstance(reply, Finished) and (task := asyncio.current_task()):
             # A closed wait is not an event that could win a race.
             self._orders[task] = None if "closed" in reply.step.fields else reply.step.order
+            del task  # The task may end with an exception whose traceback refers to this frame.
         return super()._receive(reply)
 
     def _note_wait(self, call: Call) -> Call:
@@ -254,6 +257,16 @@ class TaskCaller(Caller):
                 # In the task that `wait_for` creates, this exception would stop the application's event loop.
                 raise RuntimeError(f'Step "{attempt.call.name}" called sys.exit({error.code!r}).') from error
 
+        # A task must not keep an exception whose traceback refers back to that task.
+        errors: list[Exception] = []
+
+        async def work_in_task() -> object:
+            try:
+                return await work()
+            except Exception as error:
+                errors.append(error)
+                return None
+
         task = asyncio.current_task()
         assert task is not None
         self._working.append(task)
@@ -261,9 +274,13 @@ class TaskCaller(Caller):
             if attempt.timeout is None:
                 return await work()
             # This also waits for the cancelled function to end, so two attempts never overlap.
-            return await asyncio.wait_for(work(), attempt.timeout)
+            value = await asyncio.wait_for(work_in_task(), attempt.timeout)
+            if errors:
+                raise errors.pop()
+            return value
         finally:
             self._working.remove(task)
+            del task
 
     def _create_inbox(self) -> tuple[asyncio.Queue[Reply], Inbox]:
         replies: asyncio.Queue[Reply] = asyncio.Queue()
