@@ -615,6 +615,24 @@ tests:
           - labels: '{alertname="RRMQTopicPaused",job="q",kind="topic-paused",topic="t"}'
             value: 1
 
+  - name: failing backups warn, and page once they are overdue
+    interval: 1m
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="backup-failing",severity="warning"}
+        values: 1x5
+      - series: rrmq_problems{job="r",instance="a",kind="backup-failing",severity="critical"}
+        values: 1x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="RRMQBackupFailing",job="q"}'
+            value: 1
+          - labels: '{alertname="RRMQBackupFailing",job="r"}'
+            value: 1
+          - labels: '{alertname="RRMQBackupOverdue",job="r"}'
+            value: 1
+
   - name: certificates alert near the end of their lifetime
     interval: 1m
     input_series:

@@ -140,6 +140,22 @@ groups:
           summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: Renew the certificate now, because clients, peers and Prometheus cannot connect after it expires. A depth above 0 means the certificate of a CA.
 
+      - alert: RRMQBackupFailing
+        expr: max by (job) (max_over_time(rrmq_problems{kind="backup-failing"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The automatic backups of cluster {{ $labels.job }} are failing.
+          description: Run `rrmq problems` to see the cause and the age of the last good backup.
+
+      - alert: RRMQBackupOverdue
+        expr: max by (job) (max_over_time(rrmq_problems{kind="backup-failing",severity="critical"}[1m]))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} has not saved a backup for two intervals.
+          description: Run `rrmq problems` to see the cause. Until it is fixed, use `rrmq backup save` with another location.
+
       - alert: RRMQAuthFailures
         expr: sum by (job) (rate(rrmq_http_requests_total{status=~"401|403"}[5m])) > 1
         for: 5m

@@ -28,5 +28,6 @@ export type {
   /** @internal */ AwsReply,
   /** @internal */ NodeProblem,
 } from './aws/dialect.ts';
+export type { /** @internal */ BackupReport } from './observations/backup-reports.ts';
 export { /** @internal */ findDuplicateField } from './json/duplicate-fields.ts';
 export { /** @internal */ isJson } from './json/parse-json.ts';

@@ -17,6 +17,7 @@ export function ClusterPage() {
         <h1>Cluster</h1>
         {sample && <Health sample={sample} />}
         {sample && <p class="pill">Cluster version {sample.clusterVersion.current}</p>}
+        <LastBackup at={leader?.report?.lastBackupAt} />
         {isAdmin() && <ClusterActions />}
       </div>
       <Problem error={error} />
@@ -32,6 +33,16 @@ export function ClusterPage() {
         </>
       )}
     </>
+  );
+}
+
+function LastBackup({ at }: { at: string | null | undefined }) {
+  if (at === undefined) return null;
+  if (at === null) return <p class="pill warn">No backup yet</p>;
+  return (
+    <p class="pill" title={at}>
+      Last backup {formatAge(at)} ago
+    </p>
   );
 }
 

@@ -31,6 +31,10 @@ export const nodeReportSchema = object({
     z.array(object({ id: integer, lagMs: integer })).exactOptional(),
     'The `lagMs` of each learner, as in `GET /v1/cluster`. Only a leader that has learners reports this field.',
   ],
+  lastBackupAt: [
+    timeSchema.nullable().exactOptional(),
+    'Time of the last good automatic backup, or `null` if none is known. Only a leader that saves backups reports this field.',
+  ],
   events: [
     z.array(nodeEventSchema),
     'Recent events, oldest first. Event numbers keep increasing across restarts.',

@@ -101,6 +101,7 @@ export const PROBLEM_KINDS = [
   'node-down',
   'data-damaged',
   'certificate-expiring',
+  'backup-failing',
   'topic-full',
   'workers-crashing',
   'jobs-failing',

@@ -20,6 +20,7 @@ const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 /**
  * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
  * and add `problem-kinds=2` if they know `certificate-expiring`, `data-damaged` and `jobs-dying`.
+ * Those that know `backup-failing` add `problem-kinds=3` as well.
  */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
@@ -75,6 +76,8 @@ export function readableProblem(
   // `disk-low` is the only advance warning about a node that these clients can parse.
   const isAboutNode = problem.kind === 'certificate-expiring' || problem.kind === 'data-damaged';
   if (isAboutNode && !knowsNewKinds) return { ...problem, kind: 'disk-low' };
+  if (problem.kind === 'backup-failing' && !headers['prefer']?.includes('problem-kinds=3'))
+    return { ...problem, kind: 'disk-low' };
   if (headers['prefer']?.includes('problems=all')) return problem;
   const { jobs, action: _action, ...rest } = problem;
   if (jobs?.state === 'step-retrying') return { ...rest, jobs: { ...jobs, state: 'all' } };

@@ -16,6 +16,7 @@ import { KeepAlives } from '../wire/event-stream.ts';
 import { LeaderChanges } from './leader-changes.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { CallCounts } from '../metrics/call-counts.ts';
+import type { BackupReport } from '../observations/backup-reports.ts';
 import type { CertificateReport } from '../observations/certificates.ts';
 import type { DataReport } from '../observations/data-reports.ts';
 import { NodeReports } from '../observations/node-reports.ts';
@@ -49,6 +50,8 @@ export interface NodeInfo {
   readonly certificates?: () => readonly CertificateReport[];
   /** Returns the result of checking this node's log and store. */
   readonly data?: () => DataReport;
+  /** Returns the state of the automatic backups, while this node is the leader that saves them. */
+  readonly backups?: () => BackupReport | undefined;
   /** Resolves to the JSON response for another node's request during the repair of damaged data. */
   readonly repair?: (step: 'permit' | 'check', query: URLSearchParams) => Promise<object>;
   /** Resolves to whether any other member reports that it is ready. */

@@ -4,6 +4,7 @@ import type { Registry } from 'prom-client';
 import type { Problem, Problems } from '../calls/diagnosis/problems.ts';
 import { versionView } from '../node/cluster-version.ts';
 import type { ServingNode } from '../node/serving-node.ts';
+import type { BackupReport } from '../observations/backup-reports.ts';
 import type { CertificateReport } from '../observations/certificates.ts';
 import type { DataReport } from '../observations/data-reports.ts';
 import { EventLoopWatch } from '../metrics/event-loop-watch.ts';
@@ -87,6 +88,7 @@ export class Metrics {
       ...peerMetrics(status, gauges),
       ...diskMetrics(gauges, queue.reusableBytes),
       ...dataMetrics(info.data?.() ?? {}),
+      backupMetric(info.backups?.()),
       ...certificateMetrics(info.certificates?.() ?? []),
       gauge(
         'rrmq_receives_waiting',
@@ -152,6 +154,13 @@ function dataMetrics({ damaged, checkedAtMs }: DataReport): string[] {
     ),
   ];
 }
+
+const backupMetric = (report: BackupReport | undefined): string =>
+  gauge(
+    'rrmq_backup_success_timestamp_seconds',
+    'Unix time of the last good automatic backup, or 0 if none is known. Reported only by a leader that saves backups.',
+    report && (report.savedAtMs ?? 0) / 1000,
+  );
 
 function certificateMetrics(chain: readonly CertificateReport[]): string[] {
   const toSamples = (readMs: (certificate: CertificateReport) => number): Sample[] =>

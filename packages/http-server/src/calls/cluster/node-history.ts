@@ -32,6 +32,9 @@ export class NodeHistory {
     const learnerLags = members.flatMap(({ id, lagMs, ...member }) =>
       member.role === 'learner' && lagMs !== undefined ? [{ id, lagMs }] : [],
     );
+    const backups = this.#node.info.backups?.();
+    const savedAtMs = backups?.savedAtMs;
+    const lastBackupAt = savedAtMs === undefined ? null : new Date(savedAtMs).toISOString();
     return {
       node,
       role,
@@ -46,6 +49,7 @@ export class NodeHistory {
       startedAt: this.#startedAt,
       memoryBytes: process.memoryUsage.rss(),
       ...(learnerLags.length === 0 ? {} : { learnerLags }),
+      ...(backups && { lastBackupAt }),
       events: this.#events.slice(this.#events.findLastIndex(({ number }) => number <= after) + 1),
     };
   }

@@ -11,6 +11,7 @@ import type { ServingNode } from '../../node/serving-node.ts';
 import type { Scan } from '../selecting/scanning.ts';
 import { measureDiskUsage } from '../cluster/disk-usage.ts';
 import { getAlerts } from '../topics/topic-alerts.ts';
+import { findBackupFault } from './failing-backups.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
 import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
 
@@ -94,6 +95,8 @@ export function* findNodeFaults(
       details && { details },
     );
   }
+  const backupFault = findBackupFault(self, node.info.backups?.(), Date.now());
+  if (backupFault !== undefined) findings.push(backupFault);
   return { findings, isImpaired };
 }
 

@@ -1,0 +1,47 @@
+import { describe, expect, it } from '@jest/globals';
+import { findBackupFault } from '../src/calls/diagnosis/failing-backups.ts';
+import { startNode } from './support/node-under-test.ts';
+
+const HOUR_MS = 3_600_000;
+const failure = 'The bucket does not exist.';
+
+describe('automatic backups', () => {
+  it.each([
+    [1.9, 0, undefined, undefined],
+    [1, 0, failure, 'warning'],
+    [1.9, undefined, failure, 'warning'],
+    [2, 0, failure, 'critical'],
+    [2, undefined, failure, 'critical'],
+    [2, 0, undefined, 'critical'],
+    [5, 4, failure, 'warning'],
+  ])('at hour %d, saved at hour %s, with the failure %j are %s', (now, saved, cause, severity) => {
+    const savedAtMs = saved === undefined ? undefined : saved * HOUR_MS;
+    const report = { intervalMs: HOUR_MS, expectedSinceMs: 0, savedAtMs, failure: cause };
+    expect(findBackupFault(1, report, now * HOUR_MS)?.fields.severity).toBe(severity);
+  });
+
+  it('appear in the metrics, and in the problems of every SDK release', async () => {
+    const savedAtMs = Date.now() - 3 * HOUR_MS;
+    const backups = () => ({ intervalMs: HOUR_MS, expectedSinceMs: 0, savedAtMs, failure });
+    const info = { version: 'test', clusterId: 'c', clusterEpoch: 1, backups };
+    await using node = await startNode({}, { node: info });
+    const read = async (path: string, head = {}) =>
+      (await node.call('GET', path, undefined, head)).text;
+    expect(await read('/metrics')).toContain(
+      `rrmq_backup_success_timestamp_seconds ${savedAtMs / 1000}\n`,
+    );
+
+    const summary = expect.stringContaining('The last good backup is 3');
+    const agent = { 'User-Agent': 'rrmq-client/4' };
+    for (const [head, kind] of [
+      [{}, 'backup-failing'],
+      [{ ...agent, Prefer: 'problems=all, problem-kinds=2, problem-kinds=3' }, 'backup-failing'],
+      [{ ...agent, Prefer: 'problems=all, problem-kinds=2' }, 'disk-low'],
+      [agent, 'disk-low'],
+    ] as const) {
+      expect(JSON.parse(await read('/v1/problems', head))).toMatchObject({
+        problems: [{ kind, summary, error: failure, severity: 'critical' }],
+      });
+    }
+  });
+});
