@@ -157,6 +157,22 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'one day',
     ],
   ],
+  'Backup options:': [
+    [
+      'backupTo',
+      'location',
+      'Directory or s3://bucket/prefix in which the leader saves backups. S3 uses the AWS_* environment variables',
+      'no automatic backups',
+    ],
+    ['backupIntervalMs', 'ms', 'Milliseconds between automatic backups', 'one hour'],
+    ['backupKeep', 'count', 'Number of automatic backups to keep', '48'],
+    [
+      'restoreFrom',
+      'backup',
+      'Backup file or s3:// URL that a new single server restores before it serves clients. Deliveries stay paused until "rrmq backup resume"',
+      'none',
+    ],
+  ],
   'Security options:': [
     [
       'clusterSecretFile',

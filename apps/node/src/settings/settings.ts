@@ -79,6 +79,13 @@ export interface Settings {
   readonly reclaimAfterMs: number;
   /** Time between the background checks of the log and the store. */
   readonly checkIntervalMs: number;
+  /** The directory or `s3://` URL in which the leader saves backups. */
+  readonly backupTo: string | undefined;
+  readonly backupIntervalMs: number;
+  /** Number of automatic backups to keep. */
+  readonly backupKeep: number;
+  /** The backup that a new single server restores before it serves clients. */
+  readonly restoreFrom: string | undefined;
   /** The secret that authenticates peers. If `undefined`, peers are not authenticated. See `readSecrets`. */
   readonly clusterSecret: SecretSource | undefined;
   /** The token that authenticates operators. If `undefined`, admin requests are accepted only from this machine. */
@@ -135,6 +142,10 @@ const RESERVE_BYTES = { min: 2 ** 20, default: 2 ** 26, max: 2 ** 40 } as const;
 const CHECK_INTERVAL_MS = { min: 100, default: 86_400_000, max: 31_536_000_000 } as const;
 /** Range and default for the wait before disk space is reclaimed. The maximum is one year. */
 const RECLAIM_AFTER_MS = { min: 300, default: 30_000, max: 31_536_000_000 } as const;
+/** Range and default for the time between backups. The maximum is one year. */
+const BACKUP_INTERVAL_MS = { min: 100, default: 3_600_000, max: 31_536_000_000 } as const;
+/** Range and default for the number of backups. The leader lists all of them before each backup. */
+const BACKUP_KEEP = { min: 1, default: 48, max: 10_000 } as const;
 
 const originSchema = z.string().check((context) => {
   const { value } = context;
@@ -202,6 +213,10 @@ const schemas = {
   reserveBytes: integerSchema(RESERVE_BYTES.min, RESERVE_BYTES.max),
   reclaimAfterMs: integerSchema(RECLAIM_AFTER_MS.min, RECLAIM_AFTER_MS.max),
   checkIntervalMs: integerSchema(CHECK_INTERVAL_MS.min, CHECK_INTERVAL_MS.max),
+  backupTo: pathSchema,
+  backupIntervalMs: integerSchema(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max),
+  backupKeep: integerSchema(BACKUP_KEEP.min, BACKUP_KEEP.max),
+  restoreFrom: pathSchema,
   allowOrigin: listSchema(originSchema),
   listen: listSchema(endpointSchema),
   advertise: endpointSchema.refine(
@@ -261,6 +276,10 @@ export function resolveSettings(sources: SettingSources): Settings {
     reserveBytes: findSetting('reserveBytes', sources) ?? RESERVE_BYTES.default,
     reclaimAfterMs: findSetting('reclaimAfterMs', sources) ?? RECLAIM_AFTER_MS.default,
     checkIntervalMs: findSetting('checkIntervalMs', sources) ?? CHECK_INTERVAL_MS.default,
+    backupTo: findSetting('backupTo', sources),
+    backupIntervalMs: findSetting('backupIntervalMs', sources) ?? BACKUP_INTERVAL_MS.default,
+    backupKeep: findSetting('backupKeep', sources) ?? BACKUP_KEEP.default,
+    restoreFrom: findSetting('restoreFrom', sources),
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
     alertUrl: findSetting('alertUrl', sources),
