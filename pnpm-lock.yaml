@@ -57,6 +57,9 @@ catalogs:
     '@swc/core':
       specifier: 1.16.22
       version: 1.16.22
+    '@types/aws4':
+      specifier: 1.11.6
+      version: 1.11.6
     '@types/cors':
       specifier: 2.8.19
       version: 2.8.19
@@ -72,6 +75,9 @@ catalogs:
     ajv-formats:
       specifier: 3.0.1
       version: 3.0.1
+    aws4:
+      specifier: 1.13.2
+      version: 1.13.2
     axe-core:
       specifier: 4.14.1
       version: 4.14.1
@@ -280,6 +286,9 @@ importers:
         specifier: workspace:*
         version: link:../node
     devDependencies:
+      '@rrmq/backups':
+        specifier: workspace:*
+        version: link:../../packages/backups
       '@rrmq/client':
         specifier: workspace:*
         version: link:../../packages/client
@@ -335,6 +344,9 @@ importers:
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.9.1
+      '@rrmq/backups':
+        specifier: workspace:*
+        version: link:../../packages/backups
       '@rrmq/client':
         specifier: workspace:*
         version: link:../../packages/client
@@ -463,6 +475,22 @@ importers:
       tsx:
         specifier: 'catalog:'
         version: 4.21.0
+
+  packages/backups:
+    dependencies:
+      '@aws-sdk/xml-builder':
+        specifier: 'catalog:'
+        version: 3.972.45
+      aws4:
+        specifier: 'catalog:'
+        version: 1.13.2
+      got:
+        specifier: 'catalog:'
+        version: 14.6.6
+    devDependencies:
+      '@types/aws4':
+        specifier: 'catalog:'
+        version: 1.11.6
 
   packages/client:
     dependencies:
@@ -2598,6 +2626,9 @@ packages:
   '@tybys/wasm-util@0.10.5':
     resolution: {integrity: sha512-dOGOPxlaNV+G046mZzN+9C0dAcQZeSKcXiVaM0TYy/LM4ttTmgSBDxYfovcYI8Em3+eAbiAYpvWLOv8+ZVRJKA==}
 
+  '@types/aws4@1.11.6':
+    resolution: {integrity: sha512-5CnVUkHNyLGpD9AnOcK66YyP0qvIh6nhJJoeK8zSl5YKikUcUbdB7SlHevUYVqicgeh6j5AJa1qa/h08dSZHoA==}
+
   '@types/babel__core@7.20.5':
     resolution: {integrity: sha512-qoQprZvz5wQFJwMDqeseRXWv3rqMvhgpbXFfVyWhbx9X47POIA6i/+dXefEmZKoAgOaTdaIgNSMqMIU61yRyzA==}
 
@@ -3034,6 +3065,9 @@ packages:
   atomic-sleep@1.0.0:
     resolution: {integrity: sha512-kNOjDqAh7px0XWNI+4QbzoiR/nTkHAWNud2uvnJquD1/x5a7EQZMJT0AczqK0Qn67oY/TTQ1LbUKajZpp3I9tQ==}
     engines: {node: '>=8.0.0'}
+
+  aws4@1.13.2:
+    resolution: {integrity: sha512-lHe62zvbTB5eEABUVi/AwVh0ZKY9rMMDhmm+eeyuuUQbQ3+J+fONVQOZyj+DdrvD4BY33uYniyRJ4UJIaSKAfw==}
 
   axe-core@4.14.1:
     resolution: {integrity: sha512-FHfa+lmNjQZfJz1q8wKqIDwC6DExcHt/pkjNQb09a3NPjCKg2rhu5qb2S4r76ASyFNNtuFooJpZe37OgudVGtQ==}
@@ -6849,6 +6883,10 @@ snapshots:
       tslib: 2.9.1
     optional: true
 
+  '@types/aws4@1.11.6':
+    dependencies:
+      '@types/node': 20.19.43
+
   '@types/babel__core@7.20.5':
     dependencies:
       '@babel/parser': 7.29.14
@@ -7188,6 +7226,8 @@ snapshots:
   async-generator-function@1.0.0: {}
 
   atomic-sleep@1.0.0: {}
+
+  aws4@1.13.2: {}
 
   axe-core@4.14.1: {}
 

@@ -25,11 +25,13 @@ catalog:
   '@seriousme/openapi-schema-validator': 2.11.0
   '@smithy/signature-v4': 5.7.6
   '@swc/core': 1.16.22
+  '@types/aws4': 1.11.6
   '@types/cors': 2.8.19
   '@types/express': 5.0.6
   '@types/pg': 8.23.1
   ajv: 8.20.0
   ajv-formats: 3.0.1
+  aws4: 1.13.2
   axe-core: 4.14.1
   bullmq: 6.9.0
   commander: 14.0.3

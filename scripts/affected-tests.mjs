@@ -12,6 +12,7 @@ import { readPackages, root } from './packing/workspace.mjs';
 const SELF_CONTAINED = new Set([
   'apps/dashboard',
   'apps/simulator',
+  'packages/backups',
   'packages/contract',
   'packages/http-server',
   'packages/queue',

@@ -5,6 +5,7 @@ import { files, isDeprecatedList, read, root } from './repository-files.ts';
 
 /** The workspace packages that each package may import. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
+  '@rrmq/backups': [],
   '@rrmq/contract': [],
   '@rrmq/raft': [],
   '@rrmq/queue': ['@rrmq/raft'],
@@ -15,6 +16,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   '@rrmq/sqs': ['@rrmq/queue', '@rrmq/http-server'],
   '@rrmq/dashboard': ['@rrmq/contract'],
   'rrmq-node': [
+    '@rrmq/backups',
     '@rrmq/contract',
     '@rrmq/raft',
     '@rrmq/queue',
@@ -22,8 +24,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     '@rrmq/sqs',
     '@rrmq/dashboard',
   ],
-  '@rrmq/cli': ['@rrmq/client', '@rrmq/contract', '@rrmq/contract/openapi'],
-  '@rrmq/bench': ['@rrmq/client', '@rrmq/test-support/test-proxy'],
+  '@rrmq/cli': ['@rrmq/backups', '@rrmq/client', '@rrmq/contract', '@rrmq/contract/openapi'],
+  '@rrmq/bench': ['@rrmq/client', '@rrmq/test-support/s3-server', '@rrmq/test-support/test-proxy'],
   '@rrmq/test-support': ['@rrmq/client', '@rrmq/http-server', '@rrmq/queue', '@rrmq/raft'],
   '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
 };
