@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener } from 'node:http';
 import type { LookupFunction } from 'node:net';
+import type { ProblemCode, Restored } from '@rrmq/contract';
 import type { QueueResult, QueueView } from '@rrmq/queue';
 import type { Group, GroupAdmin } from '@rrmq/raft';
 import type { Logger } from 'pino';
@@ -9,6 +10,8 @@ import { AwsApi } from './aws/aws-api.ts';
 import type { AwsDialect } from './aws/dialect.ts';
 import { RequestPipeline } from './routing/request-pipeline.ts';
 import { releaseCall } from './request/call.ts';
+import { createBackup } from './calls/backups/backup-stream.ts';
+import { restorePaused } from './calls/backups/restore.ts';
 import { ClusterEvents } from './calls/cluster/cluster-events.ts';
 import { ClusterWatch } from './calls/cluster/cluster-watch.ts';
 import { Problems } from './calls/diagnosis/problems.ts';
@@ -101,6 +104,18 @@ export interface HttpServer {
    * certificates cannot be used.
    */
   renew(credentials: Pick<HttpServerOptions, 'adminToken' | 'clusterSecret' | 'tls'>): void;
+  /**
+   * Streams a backup of this node. The snapshot opens at the first read, and closes as soon as
+   * `signal` aborts, even if the reader has stalled.
+   */
+  createBackup(signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /**
+   * Restores a backup with its deliveries paused, on a single server whose `NodeInfo.isRestoring`
+   * keeps clients out. Resolves to the result or the refusal, and rejects if reading fails.
+   */
+  restoreBackup(
+    backup: AsyncIterable<Buffer>,
+  ): Promise<Restored | { readonly code: ProblemCode; readonly detail: string }>;
   /** Stops both ports. See `HttpPort.stop`. */
   stop(): Promise<void>;
 }
@@ -175,6 +190,8 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       for (const port of [external, internal]) port.renewTls(credentials.tls);
       ({ ca } = credentials.tls);
     },
+    createBackup: (signal) => createBackup(node, signal),
+    restoreBackup: (backup) => restorePaused(node, backup),
     stop: async () => {
       const { streams, receives, openCalls } = node;
       for (const part of [streams, events, watch, receives, openCalls, metrics, forwarder])
@@ -208,7 +225,7 @@ function externalPort(
   const listener: RequestListener = (request, response) => {
     // Even the check of a token uses the local state, so a follower catches up first.
     node.group.catchUp?.();
-    if (aws?.recognizes(request) === true) {
+    if (aws?.recognizes(request) === true && node.info.isRestoring?.() !== true) {
       pages.handleCors(request, response, () => aws.serve(response));
       return;
     }
@@ -230,7 +247,7 @@ function externalPort(
   port.openFastHttp({
     serve: (request, response) => {
       node.group.catchUp?.();
-      if (pages.needsCors(request.headers)) return false;
+      if (pages.needsCors(request.headers) || node.info.isRestoring?.() === true) return false;
       if (aws?.recognizes(request) !== true)
         return isFast(unprefixed(request)) && router.serveDirect(request, response);
       aws.serve(response);

@@ -44,6 +44,8 @@ export interface NodeInfo {
   readonly clusterEpoch: number;
   /** Returns a human-readable reason why this node cannot serve requests, if there is one. */
   readonly health?: () => string | undefined;
+  /** Returns whether the node is restoring a backup at startup. It then serves only health checks. */
+  readonly isRestoring?: () => boolean;
   /** Returns why a peer rejects this node. It is only a warning while the node can serve. */
   readonly refusal?: () => string | undefined;
   /** Returns the validity periods of this node's TLS certificate and then of its issuers. */

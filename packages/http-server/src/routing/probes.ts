@@ -4,11 +4,16 @@ import { roleOnTheWire } from '../calls/root.ts';
 import { findExpiry } from '../observations/certificates.ts';
 import { describeDamage } from '../observations/data-reports.ts';
 import { DISK_HUNG_MS, toDiskReport } from '../observations/disks.ts';
-import { type Reply, jsonReply } from '../replies/reply.ts';
+import { ErrorReply, type Reply, jsonReply } from '../replies/reply.ts';
 import { send } from '../wire/send.ts';
 import type { NodeInfo, ServingNode } from '../node/serving-node.ts';
 
 export const PROBE_PATHS = ['/', '/livez', '/health', '/readyz'];
+
+export const RESTORING = new ErrorReply(
+  'restoring',
+  'The server is restoring a backup, and accepts requests once that has finished.',
+);
 
 /**
  * Serves `/` and the liveness and readiness probes. Returns `false` for any other request. This function does not
@@ -149,6 +154,7 @@ function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInf
   const expiry = findExpiry(status.id, info.certificates?.() ?? [], Date.now());
   const damage = describeDamage(status.id, info.data?.());
   return [
+    ...(info.isRestoring?.() === true ? [check('restore', true, RESTORING.detail)] : []),
     checkPeers(status, info),
     check('leader', true, leaderProblem(status)),
     check('quorum', false, quorumProblem(status, gauges)),

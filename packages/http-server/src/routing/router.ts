@@ -10,7 +10,7 @@ import { FAST_ROUTES } from '@rrmq/contract/internal';
 import type { PathParams, Route } from '../request/call.ts';
 import { TO_DASHBOARD } from './dashboard.ts';
 import type { RouterParts } from './express-apps.ts';
-import { serveProbe } from './probes.ts';
+import { RESTORING, serveProbe } from './probes.ts';
 import { MALFORMED_PATH } from '../replies/errors.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
 import { readBody } from '../wire/request-body.ts';
@@ -55,6 +55,10 @@ export class Router {
   }
 
   serve(port: keyof Apps, request: IncomingMessage, response: ServerResponse): void {
+    if (this.#parts.node.info.isRestoring?.() === true) {
+      if (!serveProbe(this.#parts.node, request, response)) send(response, RESTORING);
+      return;
+    }
     if (port === 'external' && this.serveDirect(request, response)) return;
     if (port === 'external' && this.#wantsDashboard(request)) return send(response, TO_DASHBOARD);
     if (serveProbe(this.#parts.node, request, response)) return;

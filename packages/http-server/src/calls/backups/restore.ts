@@ -7,6 +7,7 @@ import {
   BackupMalformed,
   type BackupPart,
   type ProblemCode,
+  type Restored,
 } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import {
@@ -20,11 +21,17 @@ import {
   protocolOfBackup,
 } from '@rrmq/queue';
 import { planIdSkip } from '@rrmq/queue/internal';
-import type { CommandEffect, Outcome, ReadOutcome, Term } from '@rrmq/raft';
+import {
+  type CommandEffect,
+  type Outcome,
+  type ReadOutcome,
+  type Term,
+  acceptedVersion,
+} from '@rrmq/raft';
 import { withPeriod } from '../../replies/error-text.ts';
-import { checkVersion, willHaveSoon } from '../../node/cluster-version.ts';
+import { checkFeature, checkVersion, willHaveSoon } from '../../node/cluster-version.ts';
 import { groupErrors } from '../../replies/errors.ts';
-import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import { ErrorReply, jsonReply } from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { type TokensBefore, captureTokens, restoredBody } from './restored-body.ts';
@@ -82,7 +89,8 @@ export function backupRestorer(): Handlers['restoreBackup'] {
     isRunning = true;
     try {
       const restore = new Restore(node, query.restorePaused === 'true');
-      return await restore.run(request.iterator({ destroyOnReturn: false }));
+      const result = await restore.run(request.iterator({ destroyOnReturn: false }));
+      return result instanceof ErrorReply ? result : jsonReply(200, result);
     } catch (error) {
       if (!request.destroyed) throw error;
       node.log.warn({ err: error }, 'backup upload was interrupted, so nothing was restored');
@@ -91,6 +99,24 @@ export function backupRestorer(): Handlers['restoreBackup'] {
       isRunning = false;
     }
   };
+}
+
+/** See `HttpServer.restoreBackup`. */
+export async function restorePaused(
+  node: ServingNode,
+  backup: AsyncIterable<Buffer>,
+): Promise<Restored | ErrorReply> {
+  const { group, admin, queue, limits } = node;
+  const willRise = (): boolean =>
+    admin
+      .gauges()
+      .versions.members.every(({ offer }) => offer && acceptedVersion(offer) > queue.version);
+  // A server that has just started needs a moment to elect itself and to raise its version.
+  const giveUpAtMs = performance.now() + NEW_LEADER_WAIT_MS_MAX;
+  while ((!group.status().ready || willRise()) && performance.now() < giveUpAtMs)
+    await setTimeout(limits.retryMs);
+  if (!group.status().ready) return groupErrors.unconfirmed;
+  return checkFeature(node, 'pausedRestores') ?? new Restore(node, true).run(backup);
 }
 
 /**
@@ -119,10 +145,10 @@ class Restore {
 
   /**
    * Proposes the backup chunk by chunk, and reads the next chunk only after the previous chunk is committed. Resolves
-   * to the reply, or rejects if the upload is interrupted. After a failure, the partly restored data is discarded,
+   * to the result, or rejects if the upload is interrupted. After a failure, the partly restored data is discarded,
    * unless the leader has changed.
    */
-  async run(upload: AsyncIterable<Buffer>): Promise<Reply> {
+  async run(upload: AsyncIterable<Buffer>): Promise<Restored | ErrorReply> {
     try {
       return await this.#read(upload);
     } finally {
@@ -131,7 +157,7 @@ class Restore {
     }
   }
 
-  async #read(upload: AsyncIterable<Buffer>): Promise<Reply> {
+  async #read(upload: AsyncIterable<Buffer>): Promise<Restored | ErrorReply> {
     const decoder = new BackupDecoder();
     let sum: string | undefined;
     try {
@@ -153,7 +179,7 @@ class Restore {
     return sum === this.#hash.digest('hex') ? this.#end() : CHECKSUM_MISMATCH;
   }
 
-  async #restorePart(part: BackupPart): Promise<Reply | undefined> {
+  async #restorePart(part: BackupPart): Promise<ErrorReply | undefined> {
     if (part.kind === 'trailer') return undefined;
     this.#hash.update(part.raw);
     if (part.kind === 'header') return this.#begin(part.header);
@@ -168,7 +194,7 @@ class Restore {
     return failure;
   }
 
-  async #begin({ clusterId, index, createdAt }: BackupHeader): Promise<Reply | undefined> {
+  async #begin({ clusterId, index, createdAt }: BackupHeader): Promise<ErrorReply | undefined> {
     const text = `cluster ${clusterId}, index ${index}, saved at ${createdAt}`;
     // The ID depends only on the request, so a client continues a restore by repeating the request.
     this.#backupId = createHash('sha256')
@@ -245,18 +271,18 @@ class Restore {
     return { kind: 'restore-end' };
   }
 
-  async #end(): Promise<Reply> {
+  async #end(): Promise<Restored | ErrorReply> {
     const failure = await this.#propose(await this.#planEnd());
     if (failure !== undefined) return failure;
     this.#hasStarted = false;
-    return jsonReply(200, restoredBody(this.#node.queue, this.#isPaused, this.#tokensBefore));
+    return restoredBody(this.#node.queue, this.#isPaused, this.#tokensBefore);
   }
 
   /**
    * Proposes a command, and proposes it again if this node loses leadership and wins the next election. Resolves to
    * `undefined` once the command is applied, or to an error reply.
    */
-  async #propose(command: RestoreCommand): Promise<Reply | undefined> {
+  async #propose(command: RestoreCommand): Promise<ErrorReply | undefined> {
     const { group, queue } = this.#node;
     for (;;) {
       const failure = await this.#proposeInTerm(command);
@@ -293,7 +319,7 @@ class Restore {
   async #proposeInTerm(
     command: RestoreCommand,
     effect: CommandEffect = 'grows',
-  ): Promise<Reply | undefined> {
+  ): Promise<ErrorReply | undefined> {
     const { group, limits } = this.#node;
     const encoded = encodeCommand(command);
     // Limit the time spent retrying, because the client receives nothing in the meantime and has its own idle timeout.
@@ -330,7 +356,7 @@ const restoreErrors: Readonly<Record<string, readonly [ProblemCode, string]>> = 
   ],
 };
 
-function errorOf(result: QueueResult): Reply | undefined {
+function errorOf(result: QueueResult): ErrorReply | undefined {
   if (result.ok) return undefined;
   const { code } = result;
   const known = Object.hasOwn(restoreErrors, code) ? restoreErrors[code] : undefined;
