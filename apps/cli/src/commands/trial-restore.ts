@@ -1,6 +1,6 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync } from 'node:fs';
+import { mkdtempSync, statfsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +12,11 @@ import { nodeProgram } from './dev.ts';
 /** The exit code of `rrmq-node` for corrupt data. */
 const CORRUPT = 5;
 
+/** The working directory can be on a server's data volume, which must keep enough room for jobs. */
+const SPARED_BYTES = 384 * 2 ** 20;
+
+const PREFIX = 'rrmq-verify-';
+
 type TrialOutcome =
   | { readonly kind: 'restored' }
   | { readonly kind: 'rejected' | 'not-checked'; readonly reason: string };
@@ -20,6 +25,8 @@ type TrialOutcome =
 export class TrialRestore {
   readonly #outcome: Promise<TrialOutcome>;
   #child: ChildProcessByStdio<Writable, Readable, null> | undefined;
+  #isInWorkingDirectory = false;
+  #isShortOfSpace = false;
 
   constructor() {
     this.#outcome = this.#run().catch((error: unknown) => ({
@@ -29,6 +36,7 @@ export class TrialRestore {
   }
 
   async push(bytes: Uint8Array): Promise<void> {
+    if (this.#isInWorkingDirectory) this.#stopIfShortOfSpace();
     // The process stops reading at the first problem, which `end` reports.
     if (this.#child?.stdin.writable) await write(this.#child.stdin, bytes).catch(() => undefined);
   }
@@ -43,8 +51,29 @@ export class TrialRestore {
     await this.#outcome;
   }
 
+  /** In a read-only container, only the working directory is writable. */
+  #createDirectory(): string {
+    for (const parent of [tmpdir(), '.']) {
+      try {
+        const directory = mkdtempSync(join(parent, PREFIX));
+        this.#isInWorkingDirectory = parent === '.';
+        return directory;
+      } catch {
+        // Try the next directory.
+      }
+    }
+    throw new Error(`${tmpdir()} is not writable. Set TMPDIR to a writable directory.`);
+  }
+
+  #stopIfShortOfSpace(): void {
+    const { bavail, bsize } = statfsSync('.');
+    if (bavail * bsize >= SPARED_BYTES) return;
+    this.#isShortOfSpace = true;
+    this.#child?.kill();
+  }
+
   async #run(): Promise<TrialOutcome> {
-    const directory = mkdtempSync(join(tmpdir(), 'rrmq-verify-'));
+    const directory = this.#createDirectory();
     try {
       const child = spawn(process.execPath, [...nodeProgram(), 'trial-restore', directory], {
         stdio: ['pipe', 'pipe', 'ignore'],
@@ -54,6 +83,8 @@ export class TrialRestore {
       child.stdin.on('error', () => undefined);
       const [output] = await Promise.all([text(child.stdout), once(child, 'close')]);
       if (child.exitCode === 0) return { kind: 'restored' };
+      if (this.#isShortOfSpace)
+        throw new Error(`${process.cwd()} has too little free space. Set TMPDIR to another disk.`);
       const reason =
         output || `rrmq-node exited with ${child.signalCode ?? `code ${child.exitCode}`}`;
       return { kind: child.exitCode === CORRUPT ? 'rejected' : 'not-checked', reason };
