@@ -9,6 +9,7 @@ export default defineConfig({
   removeNodeProtocol: false, // `lateFiles` matches on the `node:` prefix.
   esbuildPlugins: [
     computedFiles,
+    leanGot,
     lateFiles({ plugins: [leanGot, licenseNotices] }),
     licenseNotices,
   ],

@@ -85,7 +85,7 @@ function partialOf(path: string): string {
   return `${path}.${process.pid}.partial`;
 }
 
-function alreadyExists(path: string): Failure {
+export function alreadyExists(path: string): Failure {
   const hint = 'Choose another file name, or pass --force to overwrite the existing file.';
   return new Failure(`File "${path}" already exists.`, hint);
 }

@@ -1,16 +1,13 @@
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { type BackupSummary, BackupVerifier, type Restored, RrmqError } from '@rrmq/client';
-import { AtomicFile } from '../atomic-file.ts';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes, usageFailure } from '../failure.ts';
 import { type Io, reasonOf, toBytes, write } from '../io.ts';
 import type { Context } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { Progress, countingBytes } from '../terminal/progress.ts';
-import { warn } from '../terminal/text.ts';
+import { onOneLine, warn } from '../terminal/text.ts';
 import { formatBytes, formatQuantity } from '../units.ts';
+import { type ListedBackup, listBackups, openBackup, storeBackup } from './backup-locations.ts';
 import { inputName } from './publish/input.ts';
 import { TrialRestore } from './trial-restore.ts';
 import { describeError } from '../hints.ts';
@@ -19,34 +16,41 @@ import { describeError } from '../hints.ts';
 const STREAM = '-';
 
 export function addBackupCommands(program: RrmqCommand): void {
-  const backup = program.command('backup').description('Save, verify and restore cluster backups');
+  const backup = program
+    .command('backup')
+    .description('Save, list, verify and restore cluster backups');
 
   backup
     .command('save')
     .description('Save all topics and jobs of a running cluster to a file')
-    .argument('<file>', 'Backup file, or - for standard output')
+    .argument('<file>', 'Backup file, s3://bucket/key, or - for standard output')
     .option('--force', 'Overwrite the file if it exists')
     .details(`
 The cluster keeps serving requests. The backup contains everything that was
 committed when the backup started. The file appears only after it is complete,
 verified and synced to disk. A backup written to standard output is complete
-only if the command exits with code 0. In Windows PowerShell, pass a file name,
-because redirecting with > corrupts binary output.
+only if the command exits with code 0, so never redirect it over an earlier
+backup. In Windows PowerShell, pass a file name, because redirecting with >
+corrupts binary output.
 
 Examples:
   $ rrmq backup save orders.backup
-  $ rrmq backup save - --token-file token | zstd > orders.backup.zst`)
+  $ rrmq backup save s3://acme-backups/rrmq/before-upgrade.backup
+  $ rrmq backup save - --token-file token | zstd > "$(date +%s).backup.zst"`)
     .run(save);
+
+  addList(backup);
 
   backup
     .command('verify')
     .description('Verify a backup without connecting to a cluster')
-    .argument('<file>', 'Backup file, or - for standard input')
+    .argument('<file>', 'Backup file, s3://bucket/key, or - for standard input')
     .details(`
 Verifies every checksum and the SHA-256 digest, and checks the records by
 restoring them into a temporary directory. Exits with code 1 if the backup is
 corrupt or incomplete, or if a restore would reject it. Prints a warning if the
 records cannot be checked, for example because that directory's disk is full.
+If TMPDIR is not writable, the command uses the working directory.
 
 Examples:
   $ rrmq backup verify orders.backup
@@ -63,7 +67,7 @@ Examples:
       else
         warn(
           io,
-          `The checksums are valid, but the records were not checked, because the trial restore in ${tmpdir()} could not run: ${outcome.reason}`,
+          `The checksums are valid, but the records were not checked, because the trial restore could not run: ${outcome.reason}`,
         );
     });
 
@@ -71,11 +75,36 @@ Examples:
   addResume(backup);
 }
 
+function addList(backup: RrmqCommand): void {
+  backup
+    .command('list')
+    .alias('ls')
+    .description('List the backups in a location without connecting to a cluster')
+    .argument('<location>', 'Directory or s3://bucket/prefix')
+    .details(`
+Lists the files that end in .backup, oldest first. An automatic backup has a
+history, which changes when a server starts empty or is recovered. After a lost
+disk, the newest backup can therefore be that of an empty replacement.
+
+S3 uses AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, for other
+stores than Amazon's, AWS_ENDPOINT_URL.
+
+Examples:
+  $ rrmq backup list /mnt/backups
+  $ rrmq backup list s3://acme-backups/rrmq`)
+    .run(async ({ io, output }, location: string) => {
+      const backups = await listBackups(io, location);
+      if (output.isInteractive) await output.text(backups.map(formatForTerminal).join(''));
+      else await output.records(backups, listColumns);
+      if (backups.length === 0) await output.note('The location has no backups.');
+    });
+}
+
 function addRestore(backup: RrmqCommand): void {
   backup
     .command('restore')
     .description('Restore a backup into an empty cluster')
-    .argument('<file>', 'Backup file, or - for standard input')
+    .argument('<file>', 'Backup file, s3://bucket/key, or - for standard input')
     .option('--paused', 'Keep schedules and deliveries paused until `rrmq backup resume`')
     .details(`
 A file is verified before it is uploaded. Standard input is verified by the
@@ -161,23 +190,21 @@ async function save(context: Context, path: string, { force = false }): Promise<
     );
   }
   const source = context.connect().client.backup.save({ signal: io.stop });
-  const copy = async (writeBytes: (bytes: Uint8Array) => Promise<void>): Promise<void> => {
+  const verifier = new BackupVerifier();
+  async function* read(): AsyncGenerator<Uint8Array> {
     using progress = new Progress(io, countingBytes('saved', undefined));
     for await (const bytes of source) {
-      await writeBytes(bytes);
+      if (path !== STREAM) verifier.push(bytes);
+      yield bytes;
       progress.step(bytes.length);
     }
-  };
-  if (path === STREAM) return copy((bytes) => writeChunk(io, bytes));
-  await using file = await AtomicFile.create(path, force);
-  const verifier = new BackupVerifier();
-  await copy(async (bytes) => {
-    verifier.push(bytes);
-    await file.write(bytes);
-  });
-  const summary = verifier.end();
-  await file.finish();
-  await output.record({ file: path, ...summary }, columns);
+  }
+  if (path === STREAM) {
+    for await (const bytes of read()) await writeChunk(io, bytes);
+    return;
+  }
+  await storeBackup(io, path, read(), force);
+  await output.record({ file: path, ...verifier.end() }, columns);
 }
 
 /**
@@ -213,13 +240,13 @@ function invalidBackup(file: string, why: string): Failure {
   return new Failure(what, 'Use another backup, or create a new one with `rrmq backup save`.');
 }
 
-/** Reads a backup from a file or standard input while showing progress. Throws if the program is asked to stop. */
+/** Reads a backup from a file, S3 or standard input while showing progress. Throws if the program is asked to stop. */
 async function* readBackup(io: Io, file: string, what: string): AsyncGenerator<Uint8Array> {
   const isStream = file === STREAM;
   try {
-    const total = isStream ? undefined : (await stat(file)).size;
-    using progress = new Progress(io, countingBytes(what, total));
-    for await (const chunk of isStream ? io.stdin : createReadStream(file)) {
+    const opened = isStream ? undefined : await openBackup(io, file);
+    using progress = new Progress(io, countingBytes(what, opened?.bytes));
+    for await (const chunk of opened?.chunks ?? io.stdin) {
       const bytes = toBytes(chunk);
       yield bytes;
       progress.step(bytes.length);
@@ -227,6 +254,7 @@ async function* readBackup(io: Io, file: string, what: string): AsyncGenerator<U
     }
   } catch (error) {
     if (io.stop.aborted) throw interrupted();
+    if (error instanceof Failure) throw error;
     const hint = 'Check that the path points to a readable file created by `rrmq backup save`.';
     throw new Failure(
       `Cannot read ${inputName(isStream ? undefined : file)}: ${reasonOf(error)}.`,
@@ -248,3 +276,16 @@ const columns: readonly Column<BackupSummary>[] = [
   field('createdAt', 'created'),
   { title: 'state', text: ({ bytes }) => formatBytes(bytes) },
 ];
+
+const listColumns: readonly Column<ListedBackup>[] = [
+  field('createdAt', 'created'),
+  { title: 'size', text: ({ bytes }) => formatBytes(bytes) },
+  { title: 'history', text: ({ history }) => history ?? '-' },
+  field('file'),
+];
+
+/** Gives the file its own line, because a table would cut off the name that a restore needs. */
+function formatForTerminal({ createdAt, bytes, history, file }: ListedBackup): string {
+  const origin = history === null ? 'saved by hand' : `history ${history}`;
+  return `${createdAt}  ${formatBytes(bytes)}  ${origin}\n  ${onOneLine(file)}\n`;
+}
