@@ -29,7 +29,7 @@ const SMOKE = [
 const CORE = [
   'apps/node/test/chaos/kill-storm',
   'apps/node/test/e2e/{backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
-  'apps/node/test/e2e/{power-cut,python-sdk,restore,snapshot,tokens,upgrade}',
+  'apps/node/test/e2e/{power-cut,python-sdk,restore,restore-from,snapshot,tokens,upgrade}',
   'apps/simulator/test/seed-sample',
   'packages/client/test/e2e/{consume,handler-rules,publishing,steps}',
 ];

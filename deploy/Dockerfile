@@ -21,7 +21,7 @@ COPY --from=build /opt/rrmq /opt/rrmq
 RUN ln -s /opt/rrmq/bin/rrmq.js /usr/local/bin/rrmq \
   && ln -s /opt/rrmq/node_modules/rrmq-node/bin/rrmq-node.js /usr/local/bin/rrmq-node \
   && useradd --uid 10001 --user-group --home-dir /data --no-create-home rrmq \
-  && install -d -o 10001 -g 0 -m 0770 /data
+  && install -d -o 10001 -g 0 -m 0770 /data /backups
 
 # Use a subdirectory, because the volume's root may contain lost+found.
 # The address :: covers IPv6 and IPv4, and also works on a host without IPv6.

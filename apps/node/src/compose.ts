@@ -35,6 +35,8 @@ import type { Logger } from 'pino';
 import { createDataDirectory } from './storage/data-directory.ts';
 import { updateEmbeddedAddress } from './storage/directory-marker.ts';
 import { createAlertWebhook } from './background/alert-webhook.ts';
+import { NodeBackups } from './backups/node-backups.ts';
+import type { RestorePlan } from './backups/pending-restore.ts';
 import { logEvent } from './background/event-log.ts';
 import { listenAddresses } from './network/endpoints.ts';
 import { startLeaderTasks } from './background/leader-tasks.ts';
@@ -54,7 +56,8 @@ import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
 
 /** Everything needed to start a node. */
-export interface NodePlan extends Pick<ListenPlan, 'origin' | 'held'> {
+export interface NodePlan
+  extends Pick<ListenPlan, 'origin' | 'held'>, Pick<RestorePlan, 'whileRestoring'> {
   /** The address advertised to peers and clients. */
   readonly address: NodeAddress;
   /** The identity and membership used to initialize an empty data directory. */
@@ -131,7 +134,11 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const where = { addresses, origin, held, peers: settings.peers } as const;
   await requireFreePorts(where);
   beforeData();
-  if (plan.overrides?.ports?.disk === undefined) createDataDirectory(plan.directory);
+  const backups = new NodeBackups(plan);
+  if (plan.overrides?.ports?.disk === undefined) {
+    createDataDirectory(plan.directory);
+    await backups.prepare();
+  }
   await updateEmbeddedAddress(plan);
   plan.replacement?.recordStart();
 
@@ -179,6 +186,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       refusal: () => refusals.latest ?? findMismatch(),
       certificates: () => certificates,
       data: () => damage.report(),
+      backups: () => backups.report(),
+      isRestoring: () => backups.isRestoring,
       repair: (step, query) => damage.respond(step, query),
       doOthersServe: () => doOthersServe(node.status(), tls),
       askReadiness: (peer) => askReadiness(peer, tls),
@@ -208,12 +217,13 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     await node.stop();
     throw error;
   }
+  await backups.start({ node, queue: machine, http });
   const warm = warmUp(http, leader);
   damage.start();
   logMismatch();
   const stop = async (): Promise<void> => {
     checker.stop();
-    await node.handOver();
+    await Promise.all([backups.stop(), node.handOver()]);
     await http.stop();
     for (const task of tasks) task.stop();
     await node.stop();

@@ -301,7 +301,7 @@ function listSecretFiles({ clusterSecret, adminToken, tls }: Settings): string[]
   return secrets.flatMap((secret) => (secret && 'path' in secret ? [secret.path] : []));
 }
 
-interface StartOptions extends Setup, Pick<NodePlan, 'version' | 'replacement'> {
+interface StartOptions extends Setup, Pick<NodePlan, 'version' | 'replacement' | 'whileRestoring'> {
   /** Passes every fatal error through `translate`, including uncaught ones. */
   readonly translateFailures: (translate: (error: unknown) => unknown) => void;
   readonly onFailure: (error: unknown) => void;
@@ -330,8 +330,15 @@ async function run(
   const lifetime = new Lifetime({ logger, crash });
   const systemd = new Systemd(logger);
   const onWaiting = (status: string): void => systemd.waiting(status);
+  const whileRestoring = (restore: () => Promise<void>): Promise<void> =>
+    lifetime.whileWaiting(async () => {
+      using _ = systemd.extendStartup('Restoring a backup');
+      await remember();
+      await restore();
+    });
   try {
-    const options = { ...setup, version, onFailure: crash, onWaiting, translateFailures };
+    const hooks = { onFailure: crash, onWaiting, whileRestoring, translateFailures };
+    const options = { ...setup, version, ...hooks };
     const running = await start(options, lifetime);
     await remember();
     const { address } = running;

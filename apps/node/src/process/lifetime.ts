@@ -91,7 +91,7 @@ export class Lifetime {
     if (this.#stopping) return;
     this.#stopping = true;
     logger.info({ event: 'stopping', reason }, `Shutting down (${reason})`);
-    if (this.#isWaiting) this.#exit(ExitCode.done, 'Stopped before joining a cluster');
+    if (this.#isWaiting) this.#exit(ExitCode.done, 'Stopped before serving clients');
     setTimeout(
       () =>
         this.#exit(

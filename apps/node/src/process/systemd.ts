@@ -9,10 +9,13 @@ import type { Logger } from 'pino';
  */
 const NOTIFY_SCRIPT = `trap '' TERM INT HUP; while read -r state; do systemd-notify "$state"; [ $? -lt 126 ] || exit; done`;
 
+/** How much more time each notification requests for a long startup. */
+const EXTENSION_MS = 60_000;
+
 /** Reports the node's status to systemd. Does nothing when not running under systemd. */
 export class Systemd {
   readonly #logger: Logger;
-  #notify: (state: string) => void = () => undefined;
+  #send: ((state: string) => void) | undefined;
   #isStarted = false;
   #hasWaited = false;
 
@@ -30,6 +33,16 @@ export class Systemd {
     this.#notify(`STATUS=${status.replaceAll(/\s+/g, ' ')}`);
   }
 
+  /** Keeps the startup from timing out until the result is disposed of. */
+  extendStartup(status: string): Disposable {
+    const extend = (): void => this.#notify(`EXTEND_TIMEOUT_USEC=${EXTENSION_MS * 1000}`);
+    this.#hasWaited = true;
+    this.#notify(`STATUS=${status}`);
+    extend();
+    const timer = setInterval(extend, EXTENSION_MS / 6).unref();
+    return { [Symbol.dispose]: () => clearInterval(timer) };
+  }
+
   /** Reports that the node is listening. */
   ready(): void {
     this.#start();
@@ -44,9 +57,23 @@ export class Systemd {
    * Reports that startup is complete and starts the watchdog pings. The pings are sent from the event loop, so they
    * stop if the node hangs.
    */
-  #start({ NOTIFY_SOCKET, WATCHDOG_USEC, WATCHDOG_PID } = process.env): void {
-    if (this.#isStarted || NOTIFY_SOCKET === undefined || NOTIFY_SOCKET === '') return;
+  #start({ WATCHDOG_USEC, WATCHDOG_PID } = process.env): void {
+    if (this.#isStarted) return;
     this.#isStarted = true;
+    this.#notify('READY=1');
+    const limitMs = Number(WATCHDOG_USEC) / 1_000;
+    const isForThisProcess = WATCHDOG_PID === undefined || Number(WATCHDOG_PID) === process.pid;
+    if (limitMs > 0 && isForThisProcess)
+      setInterval(() => this.#notify('WATCHDOG=1'), limitMs / 3).unref();
+  }
+
+  #notify(state: string, { NOTIFY_SOCKET = '' } = process.env): void {
+    if (NOTIFY_SOCKET === '') return;
+    this.#send ??= this.#startNotifier();
+    this.#send(state);
+  }
+
+  #startNotifier(): (state: string) => void {
     const notifier = spawn('sh', ['-c', NOTIFY_SCRIPT], { stdio: ['pipe', 'ignore', 'inherit'] });
     const failed = (): void => {
       const text =
@@ -55,11 +82,6 @@ export class Systemd {
     };
     notifier.once('error', failed).once('exit', failed).unref();
     notifier.stdin.on('error', () => undefined);
-    this.#notify = (state) => void notifier.stdin.write(`${state}\n`);
-    this.#notify('READY=1');
-    const limitMs = Number(WATCHDOG_USEC) / 1_000;
-    const isForThisProcess = WATCHDOG_PID === undefined || Number(WATCHDOG_PID) === process.pid;
-    if (limitMs > 0 && isForThisProcess)
-      setInterval(() => this.#notify('WATCHDOG=1'), limitMs / 3).unref();
+    return (state) => void notifier.stdin.write(`${state}\n`);
   }
 }

@@ -13,6 +13,8 @@ const RECORDS = [
   'embedded',
   'founded',
   'joined',
+  'last-backup',
+  'pending-restore',
   'refused',
   'rejoin',
   'repairs',

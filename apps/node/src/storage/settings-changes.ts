@@ -77,6 +77,7 @@ const PLAIN = [
   'reserveBytes',
   'reclaimAfterMs',
   'checkIntervalMs',
+  'backupTo',
 ] as const;
 
 function describeSettings(start: Start): Record<string, string> {

@@ -28,7 +28,7 @@ describe('a node that is waiting to join', () => {
       expect(performance.now() - askedAtMs).toBeLessThan(2_000);
       expect(program.log.at(-1)).toMatchObject({
         event: 'stopped',
-        msg: 'Stopped before joining a cluster',
+        msg: 'Stopped before serving clients',
       });
       expect(program.stderr).toBe('');
     }

@@ -1,0 +1,131 @@
+// Decides when to save and delete the backups of one history. The location's listing is the only
+// schedule, so restarts and leader changes neither skip backups nor multiply them.
+import {
+  type AutomaticBackup,
+  type BackupLocation,
+  formatBackupName,
+  parseBackupName,
+} from '@rrmq/backups';
+import type { BackupReport } from '@rrmq/http-server';
+import type { Logger } from 'pino';
+
+/** A backup that is dated further ahead than this came from a wrong clock, and postpones nothing. */
+const CLOCK_TOLERANCE_MS = 60_000;
+
+/** Retries slow down, because a backup that fails at its end has already cost its CPU time. */
+const RETRY_MS = { first: 5000, max: 600_000 };
+
+/** After this long, the upload of another history was left by a server that no longer exists. */
+const ABANDONED_MS = 7 * 86_400_000;
+
+export type KnownBackups = Pick<BackupReport, 'savedAtMs' | 'expectedSinceMs'>;
+
+interface ScheduleOptions {
+  readonly history: string;
+  readonly intervalMs: number;
+  readonly keep: number;
+  /** What an earlier run knew, in case the location cannot be listed. */
+  readonly known: KnownBackups | undefined;
+  readonly now: () => number;
+  readonly logger: Logger;
+}
+
+type NamedBackup = AutomaticBackup & { readonly name: string };
+
+export class BackupSchedule {
+  readonly #options: ScheduleOptions;
+  #known: KnownBackups;
+  #failure: string | undefined;
+  #failures = 0;
+  /** Why the old backups were not deleted after the latest success. */
+  #deletionFailure: string | undefined;
+  #isWritable = false;
+
+  constructor(options: ScheduleOptions) {
+    this.#options = options;
+    this.#known = options.known ?? { expectedSinceMs: options.now() };
+  }
+
+  report(): BackupReport {
+    const failure = this.#failure ?? this.#deletionFailure;
+    return { ...this.#known, intervalMs: this.#options.intervalMs, failure };
+  }
+
+  /** Saves `content` if a backup is due. Resolves to the time until the next one. */
+  async saveIfDue(location: BackupLocation, content: AsyncIterable<Uint8Array>): Promise<number> {
+    const { history, intervalMs, now, logger } = this.#options;
+    const earlier = await this.#list(location);
+    const dated = earlier.find(({ atMs }) => atMs <= now() + CLOCK_TOLERANCE_MS);
+    this.#noteNewest(dated?.atMs);
+    await this.#removeUnfinished(location);
+    const atMs = now();
+    const name = formatBackupName({ atMs, history, number: (earlier[0]?.number ?? 0) + 1 });
+    const dueAtMs = dated === undefined ? atMs : dated.atMs + intervalMs;
+    if (atMs < dueAtMs) {
+      if (!this.#isWritable) await location.checkWritable(name);
+      this.#noteSuccess();
+      return dueAtMs - now();
+    }
+    await location.write(name, content);
+    this.#noteNewest(atMs);
+    this.#noteSuccess();
+    logger.info({ event: 'backup-saved', file: name, tookMs: now() - atMs }, 'Saved a backup');
+    await this.#removeOld(location, earlier);
+    return atMs + intervalMs - now();
+  }
+
+  /** Records a failed attempt, and returns the time until the next one. */
+  noteFailure(error: unknown): number {
+    const { intervalMs, logger } = this.#options;
+    this.#failure = (error as Error).message;
+    this.#isWritable = false;
+    const retryMs = Math.min(RETRY_MS.first * 2 ** this.#failures, RETRY_MS.max, intervalMs);
+    this.#failures += 1;
+    logger.error({ event: 'backup-failed', retryMs }, `The backup failed. ${this.#failure}`);
+    return retryMs;
+  }
+
+  #noteSuccess(): void {
+    this.#failure = undefined;
+    this.#failures = 0;
+    this.#isWritable = true;
+  }
+
+  #noteNewest(savedAtMs: number | undefined): void {
+    this.#known = { savedAtMs, expectedSinceMs: savedAtMs ?? this.#known.expectedSinceMs };
+  }
+
+  /** Returns the backups of this history, newest first. */
+  async #list(location: BackupLocation): Promise<NamedBackup[]> {
+    return (await location.list('rrmq-'))
+      .flatMap(({ name }) => {
+        const backup = parseBackupName(name);
+        return backup?.history === this.#options.history ? [{ ...backup, name }] : [];
+      })
+      .toSorted((a, b) => b.number - a.number || b.atMs - a.atMs);
+  }
+
+  async #removeOld(location: BackupLocation, earlier: readonly NamedBackup[]): Promise<void> {
+    const { keep, logger } = this.#options;
+    try {
+      for (const { name } of earlier.slice(keep - 1).toReversed()) await location.remove(name);
+      this.#deletionFailure = undefined;
+    } catch (error) {
+      this.#deletionFailure = `The latest backup was saved, but older ones were not deleted. ${(error as Error).message}`;
+      logger.warn({ event: 'backup-cleanup-failed' }, this.#deletionFailure);
+    }
+  }
+
+  /** A failure is only logged, because a key without this permission still saves good backups. */
+  async #removeUnfinished(location: BackupLocation): Promise<void> {
+    const { history, now, logger } = this.#options;
+    const isAbandoned = (name: string): boolean => {
+      const backup = parseBackupName(name);
+      if (backup === undefined) return false;
+      return backup.history === history || now() - backup.atMs > ABANDONED_MS;
+    };
+    await location.removeUnfinished(isAbandoned).catch((error: unknown) => {
+      logger.warn({ event: 'backup-cleanup-failed' }, (error as Error).message);
+    });
+  }
+}

@@ -1,0 +1,54 @@
+import type { BackupReport, HttpServer } from '@rrmq/http-server';
+import type { QueueResult, QueueView } from '@rrmq/queue';
+import type { RaftNode } from '@rrmq/raft';
+import { AutomaticBackups } from './automatic-backups.ts';
+import { requireValidLocations } from './locations.ts';
+import { type RestorePlan, finishRestore, planRestore } from './pending-restore.ts';
+
+interface StartedNode {
+  readonly node: RaftNode<QueueResult>;
+  readonly queue: QueueView;
+  readonly http: HttpServer;
+}
+
+/** Orders a node's work with backups: any pending restore comes before the automatic backups. */
+export class NodeBackups {
+  readonly #plan: RestorePlan;
+  #pending: string | undefined;
+  #automatic: AutomaticBackups | undefined;
+
+  constructor(plan: RestorePlan) {
+    this.#plan = plan;
+  }
+
+  get isRestoring(): boolean {
+    return this.#pending !== undefined;
+  }
+
+  /** Checks the settings, and records a pending restore. It must finish before the log is created. */
+  async prepare(): Promise<void> {
+    await requireValidLocations(this.#plan);
+    this.#pending = await planRestore(this.#plan);
+  }
+
+  /** Resolves once the node may serve clients. */
+  async start(started: StartedNode): Promise<void> {
+    const options = { ...this.#plan, ...started };
+    const backup = this.#pending;
+    if (backup !== undefined) {
+      const restore = (): Promise<void> => finishRestore({ ...options, backup });
+      await (options.whileRestoring?.(restore) ?? restore());
+      this.#pending = undefined;
+    }
+    const target = options.settings.backupTo;
+    if (target !== undefined) this.#automatic = new AutomaticBackups({ ...options, target });
+  }
+
+  report(): BackupReport | undefined {
+    return this.#automatic?.report();
+  }
+
+  async stop(): Promise<void> {
+    await this.#automatic?.stop();
+  }
+}

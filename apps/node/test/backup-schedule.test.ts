@@ -1,0 +1,158 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { describe, expect, it } from '@jest/globals';
+import { formatBackupName, parseBackupName } from '@rrmq/backups';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { pino } from 'pino';
+import { BackupDirectory } from '../src/backups/backup-directory.ts';
+import { BackupSchedule } from '../src/backups/backup-schedule.ts';
+import { FileProcess } from '../src/backups/file-process.ts';
+
+const HOUR_MS = 3_600_000;
+
+/** A real directory, to which a newly started server saves at any hour of a made-up clock. */
+class Site {
+  readonly folder = new TempFolder();
+  readonly path = this.folder.file('backups');
+  readonly files = new FileProcess();
+  readonly data = { directory: this.folder.file('data'), reserveBytes: 0 };
+  readonly location = new BackupDirectory(this.path, this.files, this.data);
+
+  constructor() {
+    mkdirSync(this.data.directory);
+  }
+
+  get names(): string[] {
+    return readdirSync(this.path).toSorted();
+  }
+
+  hours(history = 'a-1'): number[] {
+    return this.names
+      .map(parseBackupName)
+      .flatMap((backup) => (backup?.history === history ? [backup.atMs / HOUR_MS] : []));
+  }
+
+  async startAt(hour: number, history = 'a-1', content = Readable.from([Buffer.from('jobs')])) {
+    const settings = { intervalMs: HOUR_MS, keep: 3, logger: pino({ level: 'silent' }) };
+    const now = () => hour * HOUR_MS;
+    const schedule = new BackupSchedule({ ...settings, history, now, known: undefined });
+    const waitMs = await schedule
+      .saveIfDue(this.location, content)
+      .catch((error: unknown) => schedule.noteFailure(error));
+    return { waitMs, ...schedule.report() };
+  }
+
+  [Symbol.dispose](): void {
+    this.files[Symbol.dispose]();
+    this.folder[Symbol.dispose]();
+  }
+}
+
+function* failMidway() {
+  yield Buffer.from('half');
+  throw new Error('The store is damaged.');
+}
+
+describe('the backup schedule', () => {
+  it.each([
+    ['frequent restarts', [0, 0.25, 0.5, 1, 1.25, 1.75, 2], [0, 1, 2]],
+    ['more backups than it keeps', [0, 1, 2, 3, 4], [2, 3, 4]],
+    ['a long outage', [0, 100, 100.5], [0, 100]],
+    ['a clock that was ahead', [5, 6, 7, 1, 1.5, 2, 3], [1, 2, 3]],
+    ['a clock that was behind', [10, 11, 12, 0, 0.5, 13], [0, 12, 13]],
+  ])('handles %s', async (_, starts, hours) => {
+    using site = new Site();
+    for (const hour of starts) await site.startAt(hour);
+    expect(site.hours()).toEqual(hours);
+    expect(site.names).toHaveLength(hours.length);
+  });
+
+  it('waits for the rest of the interval after a restart', async () => {
+    using site = new Site();
+    await site.startAt(1);
+    expect(await site.startAt(1.75)).toMatchObject({ waitMs: HOUR_MS / 4, savedAtMs: HOUR_MS });
+    expect(statSync(join(site.path, ...site.names)).mode & 0o777).toBe(0o600);
+  });
+
+  it('deletes only the automatic backups of its own history', async () => {
+    using site = new Site();
+    await site.startAt(0);
+    writeFileSync(join(site.path, 'rrmq-1.backup'), '');
+    for (const history of ['b-1', 'a-2']) {
+      for (const hour of [0.5, 1.5, 2.5, 3.5]) await site.startAt(hour, history);
+      expect(site.hours(history)).toEqual([1.5, 2.5, 3.5]);
+    }
+    expect(site.hours()).toEqual([0]);
+    expect(site.names).toContain('rrmq-1.backup');
+  });
+
+  it('changes no file if a backup fails or would crowd out jobs', async () => {
+    using site = new Site();
+    for (const hour of [0, 1, 2]) await site.startAt(hour);
+    const { names } = site;
+    expect(await site.startAt(3, 'a-1', Readable.from(failMidway()))).toMatchObject({
+      failure: 'The store is damaged.',
+      savedAtMs: 2 * HOUR_MS,
+    });
+    function* fillDisk() {
+      site.data.reserveBytes = 2 ** 60;
+      yield Buffer.alloc(2 ** 22);
+    }
+    const { failure } = await site.startAt(3, 'a-1', Readable.from(fillDisk()));
+    expect(failure).toContain('which the node keeps for jobs');
+    expect(site.names).toEqual(names);
+  });
+
+  it("removes interrupted backups, but not another server's current one", async () => {
+    using site = new Site();
+    await site.startAt(200);
+    const partials = (
+      [
+        [200, 'b-1'],
+        [200, 'a-1'],
+        [0, 'b-1'],
+      ] as const
+    ).map(
+      ([hour, history]) =>
+        `${formatBackupName({ atMs: hour * HOUR_MS, history, number: 2 })}.partial`,
+    );
+    for (const name of partials) writeFileSync(join(site.path, name), '');
+    await site.startAt(200.5);
+    expect(site.names.filter((name) => name.endsWith('.partial'))).toEqual([partials[0]]);
+  });
+
+  it('reports an old backup that it cannot delete, and counts the new one', async () => {
+    using site = new Site();
+    const name = formatBackupName({ atMs: 0, history: 'a-1', number: 1 });
+    mkdirSync(join(site.path, name), { recursive: true });
+    for (const hour of [1, 2]) await site.startAt(hour);
+    expect(await site.startAt(3)).toMatchObject({
+      savedAtMs: 3 * HOUR_MS,
+      failure: expect.stringContaining('older ones were not deleted'),
+    });
+  });
+});
+
+describe('a backup directory', () => {
+  it.each([
+    ['data', true],
+    ['data/..new/deep', true],
+    ['link/new', true],
+    ['data-backups', false],
+    ['.', false],
+  ])('at %s is inside the data directory: %s', async (path, isInside) => {
+    using site = new Site();
+    symlinkSync('data', site.folder.file('link'));
+    const directory = new BackupDirectory(site.folder.file(path), site.files, site.data);
+    expect(await directory.isInsideDataDirectory()).toBe(isInside);
+  });
+
+  it('is given up if a call to it blocks', async () => {
+    using folder = new TempFolder();
+    using files = new FileProcess(500);
+    execFileSync('mkfifo', [folder.file('pipe')]);
+    await expect(files.call('open', folder.file('pipe'), 'w')).rejects.toThrow('did not respond');
+  });
+});
