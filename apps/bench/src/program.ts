@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
+import { BACKUP_FLAGS, runBackup } from './backup.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
@@ -58,6 +59,12 @@ export function createProgram(): Command {
     'Measure real jobs while every node checks its data',
     DATA_CHECK_FLAGS,
     runDataCheck,
+  );
+  add(
+    'backup',
+    'Measure memory and publish latency during automatic backups',
+    BACKUP_FLAGS,
+    runBackup,
   );
   add(
     'torture',

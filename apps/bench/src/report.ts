@@ -25,6 +25,7 @@ const SECTIONS = {
   idle: IDLE,
   'idle-one-node': `${IDLE} --nodes 1`,
   memory: 'memory',
+  backup: 'backup',
   import: 'import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',

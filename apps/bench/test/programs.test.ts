@@ -167,6 +167,13 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(code).toBe(0);
   });
 
+  it('backup measures light traffic with and without a backup', async () => {
+    const sizes = ['--jobs=300', '--rounds=1', '--seconds=0.2', '--warm-up-seconds=0.1'];
+    const { code, output } = await run(['backup', ...sizes, `--directory=${data}`]);
+    expect(output).toMatch(/^directory +\d[^]*^none +\d/m);
+    expect(code).toBe(0);
+  });
+
   it('report stops its section and cleans up after Ctrl-C', async () => {
     const args = ['report', '--sections=real-one-node', `--directory=${data}`];
     const { code, output } = await run(args, 'its single server has synced');

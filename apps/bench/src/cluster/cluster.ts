@@ -15,6 +15,7 @@ interface ClusterOptions {
   /** Routes traffic between the nodes through proxies, so that the network can be partitioned. */
   readonly links?: Links | undefined;
   readonly adminToken?: string;
+  readonly env?: Readonly<Record<string, string>> | undefined;
   /** Path to a CommonJS script that every node runs first. */
   readonly preload?: string;
   /** Returns further flags whenever a node starts. */
@@ -245,7 +246,7 @@ export class Cluster {
       const dataArgs = ['--data-dir', this.dataDirectory({ name })];
       return [...runtime, program, ...args, ...dataArgs, ...(flags?.() ?? [])];
     };
-    const env = { ...NODE_ENV, RRMQ_ADMIN_TOKEN: adminToken };
+    const env = { ...NODE_ENV, ...this.#options.env, RRMQ_ADMIN_TOKEN: adminToken };
     const settings = { name, command, directory: this.#directory, env, port };
     const node = new ServerProcess(this.#run, settings);
     await this.setMembers([...this.#nodes, node]);

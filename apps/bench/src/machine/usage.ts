@@ -85,7 +85,7 @@ export function readUsage(pid: number): Usage {
 const FAMILY_READS_MAX = 10;
 
 /** Returns the usage of a process and its present and past children. Redis rewrites its log in a child. */
-function readFamilyUsage(pid: number): Usage {
+export function readFamilyUsage(pid: number): Usage {
   const listChildren = () => readProc(`${pid}/task/${pid}/children`);
   for (let reads = 1; ; reads++) {
     const children = listChildren();
