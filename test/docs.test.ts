@@ -80,6 +80,8 @@ describe('file names in backticks', () => {
     'superseded.json',
     'rejoin.json',
     'repairs.json',
+    'last-backup.json',
+    'pending-restore.json',
     'told.json',
     'secret-files.json',
     'apps/bench/rrmq-data',
