@@ -90,7 +90,10 @@ const withNewerSettings = {
       maxCrashes: 2,
       keys: { holdWhileWaiting: true },
     },
-    b: { keys: { byPriority: true }, alerts: { maxDeadShare: 0.25, maxWaitMs: null } },
+    b: {
+      keys: { byPriority: true },
+      alerts: { maxDeadShare: 0.25, maxWaitMs: null, maxUnattendedMs: 7_200_000 },
+    },
     c: { copyDeadTo: { topic: 'a' }, alerts: { maxFailedShare: null, maxSkippedMs: 60_000 } },
   },
   subscriptions: [],

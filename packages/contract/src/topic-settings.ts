@@ -453,6 +453,18 @@ export const TOPIC_SETTINGS = {
     description:
       'How long a schedule that publishes to this topic may skip every run before `schedule-failing` is listed. `null` turns the rule off.',
   },
+  'alerts.maxUnattendedMs': {
+    kind: 'duration',
+    bounds: [1, DELAY_MS_MAX],
+    isNullable: true,
+    default: 30_000,
+    feature: 'unattendedAlerts',
+    label: 'Max time paused or without a worker',
+    flag: '--alert-unattended',
+    help: 'List a problem when a pause or a missing worker has held jobs up for this long, or "none"',
+    description:
+      'How long a missing worker or a pause may hold jobs up before `no-worker` or `topic-paused` is listed. `null` turns both rules off.',
+  },
   tags: {
     kind: 'tags',
     default: {},

@@ -54,6 +54,7 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
         alert_max_failed_share="unlimited",
         alert_max_wait=timedelta(hours=2),
         alert_max_skipped="unlimited",
+        alert_max_unattended=timedelta(hours=1),
         tags={"a": "b"},
     )
     assert settings.keys() == rrmq.TopicSettings.__annotations__.keys()
@@ -94,6 +95,7 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
             "maxFailedShare": None,
             "maxWaitMs": 7_200_000,
             "maxSkippedMs": None,
+            "maxUnattendedMs": 3_600_000,
         },
         "tags": {"a": "b"},
     }

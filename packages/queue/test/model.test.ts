@@ -15,7 +15,7 @@ import {
   withResumes,
 } from './support/some-durable-jobs.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
-import { someFilteredFollowUps } from './support/some-filtered-follow-ups.ts';
+import { someFilteredFollowUps, someUnattendedTopics } from './support/some-filtered-follow-ups.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
@@ -154,6 +154,10 @@ describe('the machine', () => {
     [
       'any history with unique follow-ups for a filtered subscriber',
       someFilteredFollowUps.map((steps) => [RAISE, ...steps]),
+    ],
+    [
+      'any history with topics that may be unattended',
+      someUnattendedTopics.map((steps) => [RAISE, ...steps]),
     ],
     [
       'any history with jobs that close their waits',

@@ -26,6 +26,7 @@ import {
   goldenVersion21Commands,
   goldenVersion22Commands,
   goldenVersion23Commands,
+  goldenVersion24Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -93,6 +94,7 @@ describe('the cluster version', () => {
     [21, goldenVersion21Commands],
     [22, goldenVersion22Commands],
     [23, goldenVersion23Commands],
+    [24, goldenVersion24Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

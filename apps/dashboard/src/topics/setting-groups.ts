@@ -24,6 +24,7 @@ export const ALERTS: SettingGroup = {
     'alerts.maxFailedShare',
     'alerts.maxWaitMs',
     'alerts.maxSkippedMs',
+    'alerts.maxUnattendedMs',
   ),
 };
 

@@ -136,7 +136,13 @@ export const topicSettingsSchema = object({
   ],
   copyDeadTo: [object({ topic: anyString }).exactOptional(), COPY_DEAD_TO],
   alerts: [
-    object(alertFields).exactOptional(),
+    object({
+      ...alertFields,
+      maxUnattendedMs: [
+        alertFields.maxUnattendedMs[0].exactOptional(),
+        `${alertFields.maxUnattendedMs[1]} Omitted while it has its default.`,
+      ],
+    }).exactOptional(),
     `${ALERTS} Omitted while all of them have their defaults.`,
   ],
   ...optionalFields,

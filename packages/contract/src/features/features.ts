@@ -204,6 +204,9 @@ export const FEATURES = {
   readScope: 23,
   /** A unique follow-up message reaches a subscriber that has no copy of the job with its ID. */
   filteredFollowUps: 23,
+
+  /** A topic can say how long it may be paused or have no worker. */
+  unattendedAlerts: 24,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -96,6 +96,8 @@ interface Alerts {
   readonly maxFailedShare: number | null;
   readonly maxWaitMs: number | null;
   readonly maxSkippedMs: number | null;
+  /** Absent if the topic has the default. */
+  readonly maxUnattendedMs?: number | null;
 }
 
 const orNull = (layout: Layout<number>): Layout<number | null> => ({
@@ -103,12 +105,14 @@ const orNull = (layout: Layout<number>): Layout<number | null> => ({
   read: (from) => maybe(layout).read(from) ?? null,
 });
 
+const ALERT_DURATION = orNull(u64Within(1, DELAY_MS_MAX));
+
 /** A share has the same range and precision as jitter. */
-const ALERTS = struct<Alerts>({
+const ALERTS = struct<Omit<Alerts, 'maxUnattendedMs'>>({
   maxDeadShare: orNull(JITTER),
   maxFailedShare: orNull(JITTER),
-  maxWaitMs: orNull(u64Within(1, DELAY_MS_MAX)),
-  maxSkippedMs: orNull(u64Within(1, DELAY_MS_MAX)),
+  maxWaitMs: ALERT_DURATION,
+  maxSkippedMs: ALERT_DURATION,
 });
 
 /** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
@@ -243,6 +247,11 @@ const OPTIONAL_SETTINGS = {
   holdsKeys: { bit: 20, feature: 'heldKeys', get: (s) => s.keys?.holdWhileWaiting },
   keysByPriority: { bit: 21, feature: 'keyPriorities', get: (s) => s.keys?.byPriority },
   alerts: { bit: 22, feature: 'alerts', get: (s) => s.alerts },
+  maxUnattendedMs: {
+    bit: 23,
+    feature: 'unattendedAlerts',
+    get: (s) => s.alerts?.maxUnattendedMs !== undefined,
+  },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -317,7 +326,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
  *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
  *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] | [`DEAD_RETENTION`] |
- *     | [field topic for copies of dead letters] | [`ALERTS`] |
+ *     | [field topic for copies of dead letters] | [`ALERTS`] | [`ALERT_DURATION` max unattended] |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -346,6 +355,8 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   if (settings.deadRetention !== undefined) DEAD_RETENTION.write(to, settings.deadRetention);
   if (settings.copyDeadTo !== undefined) TOPIC_NAME.write(to, settings.copyDeadTo.topic);
   if (settings.alerts !== undefined) ALERTS.write(to, settings.alerts);
+  const maxUnattendedMs = settings.alerts?.maxUnattendedMs;
+  if (maxUnattendedMs !== undefined) ALERT_DURATION.write(to, maxUnattendedMs);
 }
 
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
@@ -398,7 +409,12 @@ function readSettings(reader: ByteReader): TopicSettings {
     ...(isSet('maxCrashes') && { maxCrashes: reader.u32Within(1, FAILURES_MAX) }),
     ...(isSet('deadRetention') && { deadRetention: DEAD_RETENTION.read(reader) }),
     ...(isSet('copyDeadTo') && { copyDeadTo: { topic: TOPIC_NAME.read(reader) } }),
-    ...(isSet('alerts') && { alerts: ALERTS.read(reader) }),
+    ...(isSet('alerts') && {
+      alerts: {
+        ...ALERTS.read(reader),
+        ...(isSet('maxUnattendedMs') && { maxUnattendedMs: ALERT_DURATION.read(reader) }),
+      },
+    }),
   };
   if (flagsOf(settings) !== flags || findPriorityConflict(settings) !== undefined) reader.fail();
   return settings;

@@ -17,6 +17,17 @@ describeRules('topics', (start) => {
     expect(t.update({})).toMatchObject({ version: 3 });
   });
 
+  it('tell a default, a limited and an unlimited unattended time apart', async () => {
+    const t = await start();
+    const alerts = { maxDeadShare: 0, maxFailedShare: 1, maxWaitMs: 1, maxSkippedMs: 1 };
+    const update = (maxUnattendedMs: number | null) =>
+      t.update({ alerts: { ...alerts, maxUnattendedMs } });
+    expect(t.update({ alerts })).toMatchObject({ version: 2 });
+    expect(update(null)).toMatchObject({ version: 3 });
+    expect(update(1000)).toMatchObject({ version: 4 });
+    expect(update(1000)).toMatchObject({ version: 4 });
+  });
+
   it('are updated and deleted only at the expected version', async () => {
     const t = await start();
     const settings = settingsWith({ leaseMs: 5000 });

@@ -23,6 +23,7 @@ import {
   goldenVersion21Commands,
   goldenVersion22Commands,
   goldenVersion23Commands,
+  goldenVersion24Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -566,6 +567,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion21Commands,
   ...goldenVersion22Commands,
   ...goldenVersion23Commands,
+  ...goldenVersion24Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -572,3 +572,19 @@ export const goldenVersion23Commands: Row[] = [
     },
   ),
 ];
+
+const NO_ALERTS = { maxDeadShare: null, maxFailedShare: null, maxWaitMs: null, maxSkippedMs: null };
+
+/** The settings of cluster version 24. Add rows but never change one. */
+export const goldenVersion24Commands: Row[] = [
+  createWith(
+    'a limit on the unattended time',
+    `0000c000 30750000 0a000000 ${DEFAULTS} 00 00 00 00 01 e803000000000000`,
+    { alerts: { ...NO_ALERTS, maxUnattendedMs: 1000 } },
+  ),
+  createWith(
+    'no limit on the unattended time',
+    `0000c000 30750000 0a000000 ${DEFAULTS} 00 00 00 00 00`,
+    { alerts: { ...NO_ALERTS, maxUnattendedMs: null } },
+  ),
+];

@@ -20,7 +20,7 @@ import { someConditionalSteps } from './some-conditions.ts';
 import { someConversations, someHeldKeys } from './some-conversations.ts';
 import { someDurableSteps, someResumedSteps, withResumes } from './some-durable-jobs.ts';
 import { someClosedWaits } from './some-closed-waits.ts';
-import { someFilteredFollowUps } from './some-filtered-follow-ups.ts';
+import { someFilteredFollowUps, someUnattendedTopics } from './some-filtered-follow-ups.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovedJobs } from './some-moved-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
@@ -400,6 +400,9 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...(version < FEATURES.filteredFollowUps
             ? []
             : [{ arbitrary: someFilteredFollowUps, weight: 20 }]),
+          ...(version < FEATURES.unattendedAlerts
+            ? []
+            : [{ arbitrary: someUnattendedTopics, weight: 10 }]),
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });

@@ -1,5 +1,5 @@
-// Histories that use the features of cluster version 23.
-import { type NewMessage, defaultTopicSettings } from '@rrmq/queue';
+// Histories that use the features of cluster versions 23 and 24.
+import { type NewMessage, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import type { Act, Step } from './history.ts';
 import { publishOf } from './script.ts';
@@ -39,9 +39,16 @@ const someActs: fc.Arbitrary<Act[]> = fc.oneof(
   fc.constant<Act[]>([run({ kind: 'pop', topic: 'v' })]),
 );
 
-export const someFilteredFollowUps: fc.Arbitrary<Step[]> = fc
-  .array(fc.tuple(someWait, someActs), { maxLength: 20, size: 'max' })
-  .map((groups) => [
-    ...['t', 'u', 'v'].map((name) => createStep(name, { ...defaultTopicSettings, alerts })),
-    ...stepsOf(groups),
-  ]);
+const someHistories = (settings: Partial<TopicSettings>): fc.Arbitrary<Step[]> =>
+  fc
+    .array(fc.tuple(someWait, someActs), { maxLength: 20, size: 'max' })
+    .map((groups) => [
+      ...['t', 'u', 'v'].map((name) => createStep(name, { ...defaultTopicSettings, ...settings })),
+      ...stepsOf(groups),
+    ]);
+
+export const someFilteredFollowUps = someHistories({ alerts });
+
+export const someUnattendedTopics = fc
+  .constantFrom(null, 1, 7_200_000)
+  .chain((maxUnattendedMs) => someHistories({ alerts: { ...alerts, maxUnattendedMs } }));

@@ -2,24 +2,30 @@ import { isDeepStrictEqual } from 'node:util';
 import { type PutTopicBody, TOPIC_SETTINGS } from '@rrmq/contract';
 import type { TopicSettings } from '@rrmq/queue';
 
-type Alerts = NonNullable<TopicSettings['alerts']>;
+type Alerts = Required<NonNullable<TopicSettings['alerts']>>;
 
 const DEFAULT_ALERTS: Alerts = {
   maxDeadShare: TOPIC_SETTINGS['alerts.maxDeadShare'].default,
   maxFailedShare: TOPIC_SETTINGS['alerts.maxFailedShare'].default,
   maxWaitMs: TOPIC_SETTINGS['alerts.maxWaitMs'].default,
   maxSkippedMs: TOPIC_SETTINGS['alerts.maxSkippedMs'].default,
+  maxUnattendedMs: TOPIC_SETTINGS['alerts.maxUnattendedMs'].default,
 };
 
 /** Returns the thresholds that apply to a topic. */
-export const getAlerts = (settings: TopicSettings | undefined): Alerts =>
-  settings?.alerts ?? DEFAULT_ALERTS;
+export const getAlerts = (settings: TopicSettings | undefined): Alerts => ({
+  ...DEFAULT_ALERTS,
+  ...settings?.alerts,
+});
 
 /**
  * Returns the thresholds of a request, unless they are the defaults. Those are neither stored nor
  * shown, because the `rrmq apply` of an earlier release refuses a topic with an unknown setting.
+ * `maxUnattendedMs` is newer than the other thresholds, so its default is always left out.
  */
 export function parseAlerts(body: PutTopicBody): Pick<TopicSettings, 'alerts'> {
   const alerts = { ...DEFAULT_ALERTS, ...body.alerts };
-  return isDeepStrictEqual(alerts, DEFAULT_ALERTS) ? {} : { alerts };
+  if (isDeepStrictEqual(alerts, DEFAULT_ALERTS)) return {};
+  const { maxUnattendedMs, ...others } = alerts;
+  return { alerts: maxUnattendedMs === DEFAULT_ALERTS.maxUnattendedMs ? others : alerts };
 }

@@ -86,6 +86,7 @@ class TopicSettings(TypedDict, total=False):
     alert_max_failed_share: float | Literal["unlimited"] | None
     alert_max_wait: Duration | Literal["unlimited"] | None
     alert_max_skipped: Duration | Literal["unlimited"] | None
+    alert_max_unattended: Duration | Literal["unlimited"] | None
     tags: Mapping[str, str] | None
 
 
@@ -171,6 +172,7 @@ _FIELDS: Fields = {
     "alert_max_failed_share": ("alerts.maxFailedShare", _to_limit),
     "alert_max_wait": ("alerts.maxWaitMs", _to_time_limit),
     "alert_max_skipped": ("alerts.maxSkippedMs", _to_time_limit),
+    "alert_max_unattended": ("alerts.maxUnattendedMs", _to_time_limit),
     "tags": ("tags", dict),
 }
 
