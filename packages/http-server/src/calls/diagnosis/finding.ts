@@ -17,6 +17,10 @@ export interface Finding {
   /** The log time of the latest evidence. The default is the present. */
   readonly lastAt?: number;
   readonly graceMs: number;
+  /** The topic setting from which `graceMs` comes, if the user can change it. */
+  readonly graceSetting?: string;
+  /** A log time at which all was well, even if no check ran then. */
+  readonly healthyAt?: number;
 }
 
 /** A topic at one moment. Times are log times. */
@@ -27,6 +31,8 @@ export interface Examined {
   readonly now: number;
   /** When this node first checked for problems as the leader. It has heard no worker from before that. */
   readonly leadsSince: number;
+  /** The latest time at which a worker is known to have been there, or 0. */
+  readonly attendedAt: number;
 }
 
 /** Outlasts a burst of failures, a failover and the restart of a node. */

@@ -56,6 +56,9 @@ interface Watched {
   /** Log times of the check that saw the latest change or lease, and of the latest check that read the topic. */
   changedAt: number;
   readAt: number;
+  /** The topic's count of deliveries at that check. */
+  delivered?: number;
+  attendedAt: number;
 }
 
 const UNSEEN = {
@@ -63,6 +66,7 @@ const UNSEEN = {
   findings: [],
   changedAt: 0,
   readAt: 0,
+  attendedAt: 0,
 };
 
 /**
@@ -195,7 +199,15 @@ export class Problems {
       for (const each of [this.#topics, this.#due]) each.delete(number);
       return [];
     }
-    const examined = { node, topic, stats, now, leadsSince: this.#leadsSince };
+    // The list of workers soon forgets one that runs hourly, and omits those of the root API.
+    const hasDelivered = stats.delivered > (watched.delivered ?? Infinity);
+    const attendedAt = Math.max(
+      watched.attendedAt,
+      hasDelivered ? watched.readAt : 0,
+      node.workers.presence(topic.name)?.at ?? 0,
+    );
+    Object.assign(watched, { delivered: stats.delivered, attendedAt });
+    const examined = { node, topic, stats, now, leadsSince: this.#leadsSince, attendedAt };
     if (watched.hasChanged || stats.leased > 0) watched.changedAt = now;
     const failing = [...findFailingJobs(examined), ...findDyingJobs(examined)];
     const stalls = findStalls(examined);
@@ -214,20 +226,31 @@ export class Problems {
       const isSymptom =
         SYMPTOMS.has(finding.fields.kind) && (finding.lastAt ?? now) <= this.#impairedUntil;
       if (isSymptom && !listed.has(known?.id)) continue;
-      const since = Math.min(known?.since ?? now, finding.since ?? now);
+      const earliest = Math.min(known?.since ?? now, finding.since ?? now);
+      const since = Math.max(earliest, finding.healthyAt ?? 0);
       // A pause or a full topic that a new leader inherits may be days old, so it gets no second grace period.
       const isInherited =
         isNewTerm && finding.since === undefined && finding.fields.topic !== undefined;
-      const ownGraceMs = isInherited || known?.graceMs === 0 ? 0 : finding.graceMs;
+      // A longer period is the user's statement that the state is normal, so it always applies.
+      const skipsGrace = (isInherited || known?.graceMs === 0) && finding.graceMs <= DEPLOY_MS;
+      const ownGraceMs = skipsGrace ? 0 : finding.graceMs;
       const sharedGraceMs = (graceEnds.get(toTopicKey(finding)) ?? Infinity) - since;
       const graceMs = Math.min(ownGraceMs, Math.max(sharedGraceMs, 0));
-      found.set(key, { ...finding, id: known?.id ?? randomUUID(), since, graceMs });
+      const fields = withThreshold(finding, now - since);
+      found.set(key, { ...finding, fields, id: known?.id ?? randomUUID(), since, graceMs });
     }
     this.#found = found;
     this.#listed = [...found.values()]
       .filter(({ since, graceMs }) => now - since >= graceMs)
       .toSorted((a, b) => rankOf(a) - rankOf(b) || a.since - b.since);
   }
+}
+
+/** Adds the threshold of a finding that has outlasted a period which the user can change. */
+function withThreshold(finding: Finding, value: number): Finding['fields'] {
+  const { fields, graceSetting: setting, graceMs: limit } = finding;
+  if (setting === undefined || value < limit) return fields;
+  return { ...fields, threshold: { setting, limit, value } };
 }
 
 const toTopicKey = ({ fields }: Finding): string => JSON.stringify([fields.kind, fields.topic]);

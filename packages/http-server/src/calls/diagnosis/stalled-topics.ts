@@ -1,9 +1,11 @@
 // Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
+import { durationText } from '@rrmq/contract';
 import { messageId } from '@rrmq/queue';
 import { quote } from '../../replies/error-text.ts';
 import { nameOf } from '../../observations/workers.ts';
 import { parkedFrom } from '../selecting/parked-jobs.ts';
 import { findCause } from '../../reasons/reason-groups.ts';
+import { getAlerts } from '../topics/topic-alerts.ts';
 import { explainPause, runNowCommand } from './backlog.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { findLongWait } from './long-waits.ts';
@@ -39,6 +41,18 @@ const readyJobs = ({ topic }: Examined, state: 'ready' | 'all' = 'ready') => ({
 const oldestReadyAt = ({ node, topic, now }: Examined): number | undefined =>
   node.queue.activity(topic.name, now, true)?.oldestReadyAt;
 
+/**
+ * Holds a finding back for as long as its topic may be unattended. Even if that is forever, the
+ * finding still explains why keys are blocked.
+ */
+function allowUnattended(examined: Examined, finding: Omit<Finding, 'graceMs'>): Finding {
+  const graceSetting = 'alerts.maxUnattendedMs';
+  const limit = getAlerts(examined.topic.settings).maxUnattendedMs;
+  if (limit === null) return { ...finding, graceSetting, graceMs: Infinity };
+  const advice = `${finding.fields.advice} If this may last longer than ${durationText(limit)}, raise ${graceSetting}.`;
+  return { ...finding, fields: { ...finding.fields, advice }, graceSetting, graceMs: limit };
+}
+
 /** Finds a topic that would reject a message of its average size. Other overflow settings make room by design. */
 function findFullTopic(examined: Examined): Finding | undefined {
   const { topic, stats } = examined;
@@ -70,7 +84,7 @@ function findPause(examined: Examined, what: 'receiving' | 'publishing'): Findin
     what === 'receiving'
       ? `Receiving is paused in topic ${quote(topic.name)}, which holds back ${formatCount(stats.ready, 'ready job')}.`
       : `Publishing is paused in topic ${quote(topic.name)}, so it rejects new jobs.`;
-  return {
+  return allowUnattended(examined, {
     fields: {
       kind: 'topic-paused',
       severity: 'warning',
@@ -85,8 +99,7 @@ function findPause(examined: Examined, what: 'receiving' | 'publishing'): Findin
     },
     ...(what === 'receiving' && { details: readyJobs(examined) }),
     variant: what,
-    graceMs: DEPLOY_MS,
-  };
+  });
 }
 
 /** Leases prove nothing, because those of a dead worker last until they expire. */
@@ -105,7 +118,7 @@ function findMissingWorker(examined: Examined): Finding | undefined {
   if (stats.delivered === 0 && queue.subscriberCount(topic.name) > 0) return undefined;
   const [first] = queue.peek(topic.name, { ...SAMPLE, state: 'ready', limit: 1 })?.messages ?? [];
   if (first !== undefined && parkedFrom(first, topic.number) !== undefined) return undefined;
-  return {
+  return allowUnattended(examined, {
     fields: {
       kind: 'no-worker',
       // A worker that holds leases may only have blocked its event loop.
@@ -119,9 +132,9 @@ function findMissingWorker(examined: Examined): Finding | undefined {
       topic: topic.name,
     },
     details: readyJobs(examined),
-    since: Math.max(oldestReadyAt(examined) ?? now, seenAt ?? 0),
-    graceMs: DEPLOY_MS,
-  };
+    since: oldestReadyAt(examined) ?? now,
+    healthyAt: examined.attendedAt,
+  });
 }
 
 /** Finds a key whose jobs wait behind one that has failed. Waiting behind a healthy job is what keys are for. */
