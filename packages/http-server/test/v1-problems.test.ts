@@ -780,7 +780,10 @@ describe('jobs-dying', () => {
   const PARKS = { deadLetterTo: { topic: 'failed' } };
 
   it.each([
-    [2, 2, 0.1, undefined],
+    [1, 1, 0.1, 'warning'],
+    [2, 2, 0.1, 'warning'],
+    [3, 3, 0.1, 'critical'],
+    [1, 200, 0, 'warning'],
     [10, 100, 0.1, undefined],
     [11, 100, 0.1, 'warning'],
     [50, 100, 0.1, 'critical'],

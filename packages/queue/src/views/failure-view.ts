@@ -63,5 +63,5 @@ export interface TopicFailures {
   readonly dismissedAt: number;
 }
 
-/** Fewer failed or dead jobs than this are not a problem of their topic. */
+/** Fewer failed jobs than this are not a problem of their topic. */
 export const FAILED_JOBS_MIN = 3;

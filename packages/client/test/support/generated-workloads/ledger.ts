@@ -132,7 +132,7 @@ export class Ledger {
     const verdicts = [5 * MINUTE_MS - 5000, 5 * MINUTE_MS].map((periodMs) => {
       const recent = within(DAY_MS).slice(-Math.max(within(periodMs).length, 100));
       const died = recent.filter(({ isBad, atMs }) => isBad && this.nowMs - atMs <= dayMs).length;
-      return died >= 3 && died / recent.length > this.#workload.alerts.maxDeadShare;
+      return died / recent.length > this.#workload.alerts.maxDeadShare;
     });
     return reading === 'worst' ? verdicts.includes(true) : !verdicts.includes(false);
   }

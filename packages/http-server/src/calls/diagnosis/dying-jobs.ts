@@ -7,6 +7,9 @@ import { formatNumber, formatShare, shellWord } from './wording.ts';
 
 const CRITICAL_SHARE = 0.5;
 
+/** One or two bad jobs in a quiet topic must not page anyone. */
+const CRITICAL_DEATHS = 3;
+
 export function findDyingJobs(examined: Examined): Finding[] {
   const { node, topic, stats, now } = examined;
   const limit = getAlerts(topic.settings).maxDeadShare;
@@ -22,11 +25,15 @@ export function findDyingJobs(examined: Examined): Finding[] {
   const fix = haveExpired
     ? 'Add workers or raise the time to live'
     : 'Fix the cause of the failures';
+  const subject =
+    jobs === 1
+      ? 'The only recent job'
+      : `${formatNumber(died)} of the last ${formatNumber(jobs)} jobs`;
   const finding: Finding = {
     fields: {
       kind: 'jobs-dying',
-      severity: share >= CRITICAL_SHARE ? 'critical' : 'warning',
-      summary: `${formatNumber(died)} of the last ${formatNumber(jobs)} jobs died${haveExpired ? ' or expired' : ''} in topic ${quote(topic.name)}; the limit is ${formatShare(limit)}.`,
+      severity: share >= CRITICAL_SHARE && died >= CRITICAL_DEATHS ? 'critical' : 'warning',
+      summary: `${subject} died${haveExpired ? ' or expired' : ''} in topic ${quote(topic.name)}; the limit is ${formatShare(limit)}.`,
       advice: canRedrive
         ? `${fix}, and then redrive the dead letters.`
         : `${fix}. The topic has no dead letters left to redrive.`,

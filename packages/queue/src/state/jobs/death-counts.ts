@@ -1,5 +1,5 @@
 // Counts how many of a topic's recent jobs have died. Like `AttemptCounts`, this is only in memory.
-import { type Death, FAILED_JOBS_MIN, type RecentDeaths } from '../../views/failure-view.ts';
+import type { Death, RecentDeaths } from '../../views/failure-view.ts';
 
 /**
  * The recent jobs are those of the `PERIOD_MS` before the latest outcome, or the last `JOBS_MIN` if
@@ -84,7 +84,7 @@ export class DeathCounts {
     const fatal = recent.filter(({ at, died }) => died > 0 && now - at <= DAY_MS);
     const [first] = fatal;
     const died = sum(fatal, 'died');
-    if (first === undefined || died < FAILED_JOBS_MIN) return undefined;
+    if (first === undefined) return undefined;
     const examples = [...this.#examples];
     return { jobs: sum(recent, 'jobs'), died, firstAt: first.at, examples };
   }
