@@ -74,7 +74,7 @@ async function showCauses(
   });
   const matching = isEmpty(filter) ? '' : 'matching ';
   if (state === undefined || state === 'dead') {
-    await printCauses(session, dead, 'dead');
+    await printCauses(session, dead, 'dead', filter);
     if (dead.causes.length === 0)
       await output.note(
         dead.consequences === 0
@@ -88,7 +88,7 @@ async function showCauses(
   ] as const) {
     if (each !== (state ?? each)) continue;
     if (state === undefined && groups.causes.length > 0) await output.text('\n');
-    await printCauses(session, groups, each);
+    await printCauses(session, groups, each, filter);
     if (state === each && groups.causes.length === 0)
       await output.note(`There are no ${matching}${each} jobs.`);
   }
@@ -108,6 +108,7 @@ async function printCauses(
   { io, output }: Session,
   { causes, scanned, complete }: Groups,
   state: CauseState,
+  filter: ReturnType<typeof resolveFilter>,
 ): Promise<void> {
   if (!complete) warn(io, `These counts cover only the first ${formatMessages(scanned, state)}.`);
   const time = (title: string, name: 'firstAt' | 'lastAt'): Column<Cause> => ({
@@ -136,7 +137,12 @@ async function printCauses(
     ),
   ]);
   await output.text(`${[heading, ...lines].join('\n')}\n`);
+  // Without the filters, the command would also retry jobs that the table does not count.
+  const flags = Object.entries({ ...filter, cause: 'REASON' }).map(([name, value]) => {
+    const text = value instanceof Date ? value.toISOString() : quoteForShell(String(value));
+    return `--${name === 'waitsFor' ? 'waits-for' : name} ${text}`;
+  });
   return output.note(
-    `To retry one group, run \`rrmq ${RETRY_COMMANDS[state]} --cause ${quoteForShell('REASON')}\`.`,
+    `To retry one group, run \`rrmq ${RETRY_COMMANDS[state]} ${flags.join(' ')}\`.`,
   );
 }

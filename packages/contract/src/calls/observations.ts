@@ -142,8 +142,9 @@ const clusterProblemSchema = object({
       attribute: anyString.exactOptional(),
       key: anyString.exactOptional(),
       waitsFor: anyString.exactOptional(),
+      since: timeSchema.exactOptional(),
     }).exactOptional(),
-    'Filter that selects the affected jobs.',
+    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages.',
   ],
   threshold: [
     object({

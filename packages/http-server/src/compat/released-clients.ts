@@ -20,7 +20,7 @@ const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 /**
  * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
  * and add `problem-kinds=2` if they know `certificate-expiring`, `data-damaged` and `jobs-dying`.
- * Those that know `backup-failing` add `problem-kinds=3` as well.
+ * Those that know `THIRD_KINDS` and `jobs.since` add `problem-kinds=3` as well.
  */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
@@ -65,21 +65,26 @@ export function readableMessage(
   return peeked?.state === 'completed' && isEarlierSdk(request) ? undefined : peeked;
 }
 
+const THIRD_KINDS = new Set<ClusterProblem['kind']>(['backup-failing']);
+
 /** Returns a problem with only the kinds and the filters that the client can read. */
 export function readableProblem(
   { headers }: IncomingMessage,
-  problem: ClusterProblem,
+  full: ClusterProblem,
+  needsSince: boolean,
 ): ClusterProblem {
-  if (headers['user-agent'] !== FOURTH_AGENT) return problem;
+  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problem-kinds=3'))
+    return full;
+  const { jobs, action: _action, ...rest } = full;
+  // These clients drop `jobs.since`, so they would also redrive the dead letters of earlier outages.
+  const problem = needsSince ? rest : full;
   const knowsNewKinds = headers['prefer']?.includes('problem-kinds=2');
   if (problem.kind === 'jobs-dying' && !knowsNewKinds) return { ...problem, kind: 'jobs-failing' };
   // `disk-low` is the only advance warning about a node that these clients can parse.
   const isAboutNode = problem.kind === 'certificate-expiring' || problem.kind === 'data-damaged';
   if (isAboutNode && !knowsNewKinds) return { ...problem, kind: 'disk-low' };
-  if (problem.kind === 'backup-failing' && !headers['prefer']?.includes('problem-kinds=3'))
-    return { ...problem, kind: 'disk-low' };
+  if (THIRD_KINDS.has(problem.kind)) return { ...problem, kind: 'disk-low' };
   if (headers['prefer']?.includes('problems=all')) return problem;
-  const { jobs, action: _action, ...rest } = problem;
   if (jobs?.state === 'step-retrying') return { ...rest, jobs: { ...jobs, state: 'all' } };
   return problem.kind === 'disk-slow' ? { ...problem, kind: 'disk-low' } : problem;
 }

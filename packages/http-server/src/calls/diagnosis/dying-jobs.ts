@@ -1,7 +1,7 @@
 // Applies the rule for jobs that die or expire. See `docs/operate/monitoring.md`.
 import { quote } from '../../replies/error-text.ts';
 import { getAlerts } from '../topics/topic-alerts.ts';
-import { findError, findStored, listTopics } from './failed-examples.ts';
+import { findError, findStored, limitRedrive, listTopics } from './failed-examples.ts';
 import { type Examined, type Finding, dateFailures } from './finding.ts';
 import { formatNumber, formatShare, shellWord } from './wording.ts';
 
@@ -51,5 +51,6 @@ export function findDyingJobs(examined: Examined): Finding[] {
     },
     ...dateFailures(examined, firstAt, last.at),
   };
-  return [finding];
+  const scope = { topicNumber: topic.number, counts: 'deaths' } as const;
+  return [limitRedrive(examined, finding, examined.outages.date(scope, firstAt, now))];
 }

@@ -1,10 +1,11 @@
 // Looks up the jobs behind counted failures, to name their error and an action that helps.
 import { type FoundJob, isParked, messageId } from '@rrmq/queue';
 import type { FailedAttempt } from '@rrmq/queue/internal';
+import { timeText } from '../../json/message-text.ts';
 import { findCause, summarizeCause } from '../../reasons/reason-groups.ts';
-import { withStepFailures } from '../selecting/filters.ts';
-import { asParked } from '../selecting/parked-jobs.ts';
-import type { Examined } from './finding.ts';
+import { filterTime, withStepFailures } from '../selecting/filters.ts';
+import { asParked, findDeadLetterTopics } from '../selecting/parked-jobs.ts';
+import type { Examined, Finding } from './finding.ts';
 import { shellWord } from './wording.ts';
 
 /** A failed job that has not completed. The state is the filter that selects the job. */
@@ -80,4 +81,30 @@ export function findRemedy({ topic }: Examined, stored: readonly Stored[]): Reme
       : 'The topic has no failed jobs left to retry or redrive.';
   const advice = `Fix the cause of the failures. ${outlook}`;
   return { state: 'all', advice, command: `rrmq topic show ${word}` };
+}
+
+/** Restricts the redrive that a finding offers to the jobs that have died since `startedAt`. */
+export function limitRedrive(examined: Examined, finding: Finding, startedAt: number): Finding {
+  const { details } = finding;
+  if (details?.fields.action !== 'redrive' || details.fields.jobs === undefined) return finding;
+  const since = timeText(startedAt, examined.node.queue);
+  const needsSince = mayHaveDiedBefore(examined, startedAt);
+  const warning = needsSince ? ` Select only those since ${since}, when this outage began.` : '';
+  const advice = finding.fields.advice + warning;
+  const fields = {
+    ...details.fields,
+    advice,
+    command: `${details.fields.command} --since ${since}`,
+    jobs: { ...details.fields.jobs, since },
+  };
+  return { ...finding, details: { ...details, fields }, needsSince };
+}
+
+/** Reads one small page per topic, so the result is also true if that page does not rule it out. */
+function mayHaveDiedBefore({ node: { queue }, topic }: Examined, until: number): boolean {
+  const range = { after: 0, until, limit: 50, bytesMax: 262_144 };
+  return [topic, ...findDeadLetterTopics(queue, topic)].some((holder) => {
+    const page = queue.peek(holder.name, { ...range, state: holder === topic ? 'dead' : 'ready' });
+    return page?.next !== undefined || page?.messages.some((each) => filterTime(each) < until);
+  });
 }

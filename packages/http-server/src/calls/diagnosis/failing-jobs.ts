@@ -3,12 +3,22 @@ import { SEARCH_BYTES_MAX } from '@rrmq/contract';
 import type { FailedAttempt, RecentAttempts, TopicFailures } from '@rrmq/queue/internal';
 import { quote } from '../../replies/error-text.ts';
 import { getAlerts } from '../topics/topic-alerts.ts';
-import { type Stored, findError, findRemedy, findStored, listTopics } from './failed-examples.ts';
+import {
+  type Stored,
+  findError,
+  findRemedy,
+  findStored,
+  limitRedrive,
+  listTopics,
+} from './failed-examples.ts';
 import { BRIEF_MS, type Examined, type Finding, dateFailures } from './finding.ts';
 import { formatShare, shellWord } from './wording.ts';
 
 /** Older failures are listed only while one of their jobs waits for a retry. */
 const RECENT_MS = 15 * 60_000;
+
+/** The last attempts can be years apart. Those of a nightly job still belong to one outage. */
+const FAILURE_GAP_MS_MAX = 36 * 3_600_000;
 
 /** Maximum number of findings per topic, and of scopes whose jobs are looked up for them. */
 const FINDINGS_MAX = 10;
@@ -43,7 +53,8 @@ function findFailures(examined: Examined, { attempts, dismissedAt }: TopicFailur
     const isDismissed = stored.length === 0 && dismissedAt >= last.at;
     const isRecent = examined.now - last.at < RECENT_MS;
     if (isDismissed || !(isRecent || hasUnfinished(stored))) continue;
-    findings.set(variant, { ...describeFailures(examined, excess, stored), variant });
+    const finding = { ...describeFailures(examined, excess, stored), variant };
+    findings.set(variant, limitRedrive(examined, finding, dateOutage(examined, excess)));
     if (scope === 'step') steps.add(last.step);
     if (scope === 'topic') break;
   }
@@ -61,6 +72,18 @@ function listExcesses({ topic }: Examined, attempts: readonly RecentAttempts[]):
     .toSorted((a, b) => b.last.at - a.last.at)
     .slice(0, CANDIDATES_MAX)
     .toSorted((a, b) => SCOPES.indexOf(a.scope) - SCOPES.indexOf(b.scope));
+}
+
+/** Returns the log time at which the failures began. */
+function dateOutage({ node, topic, now, outages }: Examined, { failures, last }: Excess): number {
+  const first = failures.findLast(
+    ({ at }, index) => at - (failures[index - 1]?.at ?? -Infinity) > FAILURE_GAP_MS_MAX,
+  );
+  // Far more jobs can die between two checks than the last attempts show.
+  const diedAt = node.queue.obstacles.deaths(topic.name, now)?.firstAt ?? Infinity;
+  const { name } = selectName(failures);
+  const scope = { topicNumber: topic.number, counts: 'attempts', name } as const;
+  return outages.date(scope, Math.min((first ?? last).at, diedAt), now);
 }
 
 const hasUnfinished = (stored: readonly Stored[]): boolean =>

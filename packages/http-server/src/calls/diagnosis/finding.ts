@@ -1,6 +1,7 @@
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import type { TopicStats, TopicView } from '@rrmq/queue';
 import type { ServingNode } from '../../node/serving-node.ts';
+import type { OutageStarts } from './outage-starts.ts';
 
 type Fields = Omit<ClusterProblem, 'id' | 'since'>;
 
@@ -10,6 +11,8 @@ export interface Finding {
   readonly fields: Fields;
   /** Replaces or adds fields for a token that may receive from all of `topics`. */
   readonly details?: { readonly topics: readonly string[]; readonly fields: Partial<Fields> };
+  /** Whether `jobs` may select the dead letters of earlier outages if its `since` is ignored. */
+  readonly needsSince?: boolean;
   /** Distinguishes the findings of one kind in one topic. */
   readonly variant?: string | number | undefined;
   /** The log time at which it began. The default is the time at which the leader first found it. */
@@ -33,6 +36,7 @@ export interface Examined {
   readonly leadsSince: number;
   /** The latest time at which a worker is known to have been there, or 0. */
   readonly attendedAt: number;
+  readonly outages: OutageStarts;
 }
 
 /** Outlasts a burst of failures, a failover and the restart of a node. */

@@ -57,12 +57,16 @@ export async function listProblems(
 
 function toResponse(
   { request, grant, node }: Call,
-  { id, since, fields, details }: Problem,
+  { id, since, fields, details, needsSince = false }: Problem,
 ): ClusterProblem {
-  return readableProblem(request, {
-    id,
-    ...fields,
-    since: timeText(since, node.queue),
-    ...(details?.topics.every((topic) => grant.may('read', topic)) && details.fields),
-  });
+  return readableProblem(
+    request,
+    {
+      id,
+      ...fields,
+      since: timeText(since, node.queue),
+      ...(details?.topics.every((topic) => grant.may('read', topic)) && details.fields),
+    },
+    needsSince,
+  );
 }

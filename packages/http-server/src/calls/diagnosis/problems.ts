@@ -9,6 +9,7 @@ import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
 import { findDyingJobs } from './dying-jobs.ts';
 import { findFailingJobs } from './failing-jobs.ts';
 import { DEPLOY_MS, type Finding } from './finding.ts';
+import { OutageStarts } from './outage-starts.ts';
 import { findStalls } from './stalled-topics.ts';
 
 /** Interval between checks while no client asks. The checks date the problems that the state has no time for. */
@@ -78,6 +79,7 @@ export class Problems {
   readonly #onCheck: CheckListener | undefined;
   readonly #timer: NodeJS.Timeout;
   readonly #topics = new Map<number, Watched>();
+  readonly #outages = new OutageStarts();
   /** The numbers of the topics that the next check must read. */
   readonly #due = new Set<number>();
   /** The findings of the latest check, including those that are within their grace period. */
@@ -141,6 +143,7 @@ export class Problems {
       endsMs = performance.now() + SLICE_MS;
     }
     this.#record(findings, now, isNewTerm);
+    this.#outages.forgetEnded(now);
     const costMs =
       this.#due.size * REUSE_MS_PER_TOPIC +
       this.#node.queue.schedules.size * REUSE_MS_PER_SCHEDULE +
@@ -207,7 +210,15 @@ export class Problems {
       node.workers.presence(topic.name)?.at ?? 0,
     );
     Object.assign(watched, { delivered: stats.delivered, attendedAt });
-    const examined = { node, topic, stats, now, leadsSince: this.#leadsSince, attendedAt };
+    const examined = {
+      node,
+      topic,
+      stats,
+      now,
+      leadsSince: this.#leadsSince,
+      attendedAt,
+      outages: this.#outages,
+    };
     if (watched.hasChanged || stats.leased > 0) watched.changedAt = now;
     const failing = [...findFailingJobs(examined), ...findDyingJobs(examined)];
     const stalls = findStalls(examined);

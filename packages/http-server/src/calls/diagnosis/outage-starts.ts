@@ -1,0 +1,39 @@
+/** Failures that are less than this far apart belong to one outage. */
+export const QUIET_MS = 30 * 60_000;
+
+/**
+ * Remembers when the failures behind each problem began. The counts cover only recent jobs, but a
+ * redrive must reach back to the start of the outage. Times are log times.
+ */
+export class OutageStarts {
+  readonly #outages = new Map<string, { readonly startedAt: number; readonly seenAt: number }>();
+
+  /**
+   * Returns the start of an outage whose counted failures begin at `firstAt`. The outage of one
+   * job name continues that of its whole topic.
+   */
+  date(scope: OutageScope, firstAt: number, now: number): number {
+    let startedAt = firstAt;
+    for (const name of [scope.name, undefined]) {
+      const known = this.#outages.get(toKey({ ...scope, name }));
+      if (known !== undefined && firstAt - known.seenAt < QUIET_MS)
+        startedAt = Math.min(startedAt, known.startedAt);
+    }
+    this.#outages.set(toKey(scope), { startedAt, seenAt: now });
+    return startedAt;
+  }
+
+  forgetEnded(now: number): void {
+    for (const [key, { seenAt }] of this.#outages)
+      if (now - seenAt >= QUIET_MS) this.#outages.delete(key);
+  }
+}
+
+interface OutageScope {
+  readonly topicNumber: number;
+  readonly counts: 'attempts' | 'deaths';
+  readonly name?: string | undefined;
+}
+
+const toKey = ({ topicNumber, counts, name }: OutageScope): string =>
+  JSON.stringify([topicNumber, counts, name]);
