@@ -110,7 +110,8 @@ async function printCauses(
   state: CauseState,
   filter: ReturnType<typeof resolveFilter>,
 ): Promise<void> {
-  if (!complete) warn(io, `These counts cover only the first ${formatMessages(scanned, state)}.`);
+  const end = state === 'dead' ? 'newest' : 'first';
+  if (!complete) warn(io, `These counts cover only the ${end} ${formatMessages(scanned, state)}.`);
   const time = (title: string, name: 'firstAt' | 'lastAt'): Column<Cause> => ({
     title,
     text: (row) => (output.isTable ? `${formatSince(row[name])} ago` : row[name]),

@@ -167,7 +167,7 @@ export const incidentEndpoints = {
     summary:
       'Groups the dead letters that failed by themselves by topic and reason, and counts the jobs that they block.',
     notes:
-      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can read. The scan alternates between topics, and stops after 200,000 dead letters or two seconds. The errors of retrying messages are listed separately in `retrying` and `stepRetrying`, each from a scan of up to 10,000 messages.',
+      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can read. The scan starts with the newest jobs, alternates between topics, and stops after 200,000 dead letters or two seconds. The errors of retrying messages are listed separately in `retrying` and `stepRetrying`, each from a scan of up to 10,000 messages.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: [...FILTER_PARAMETERS, 'ofTopic', 'consistency', 'minIndex', 'timeoutMs'],

@@ -276,7 +276,7 @@ export const observationEndpoints = {
     title: 'Group dead letters by reason',
     summary: 'Counts the dead letters of a topic by the root cause of their last failure.',
     notes:
-      'Causes that differ only in IDs, numbers or other values form one group, but each status or error code has its own. Jobs in a dead-letter topic are included if your token can read it. A failure without a reason is counted under its kind, such as `lease-expired`. Expired and evicted messages are counted under `expired` and `overflow`. The scan starts with the lowest ID and stops after 10,000 dead letters or 32 MiB.',
+      'Causes that differ only in IDs, numbers or other values form one group, but each status or error code has its own. Jobs in a dead-letter topic are included if your token can read it. A failure without a reason is counted under its kind, such as `lease-expired`. Expired and evicted messages are counted under `expired` and `overflow`. The scan starts with the newest job and stops after 10,000 dead letters or 32 MiB.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],

@@ -71,6 +71,7 @@ export class ReasonGroup {
   /** The line that all of the dead letters share, or else their pattern. */
   #reason: string | undefined;
   #lastId = '';
+  #lastSequence = 0;
   /** The number of parked jobs in each dead-letter topic. */
   readonly #parked = new Map<string, number>();
   readonly #names = new Map<string, number>();
@@ -86,7 +87,11 @@ export class ReasonGroup {
     // The topic that a parked job failed in knows the job by its original ID.
     const original = isParked ? message.job?.links?.original : undefined;
     const { topicNumber = holder.number, sequence = message.sequence } = original ?? {};
-    if (at >= this.lastAt) [this.lastAt, this.#lastId] = [at, messageId(topicNumber, sequence)];
+    if (at > this.lastAt || (at === this.lastAt && sequence > this.#lastSequence)) {
+      this.lastAt = at;
+      this.#lastSequence = sequence;
+      this.#lastId = messageId(topicNumber, sequence);
+    }
     if (isParked) this.#parked.set(holder.name, (this.#parked.get(holder.name) ?? 0) + 1);
     this.#countName(message.attributes.find(([attribute]) => attribute === 'name')?.[1]);
   }

@@ -68,8 +68,7 @@ class ReasonScan {
   }
 
   *run(holders: readonly TopicView[]): Scan<DeadReasons> {
-    let isScanned = yield* this.#read(this.#topic, 'dead');
-    for (const holder of holders) isScanned &&= yield* this.#read(holder, 'ready');
+    const isScanned = yield* this.#read([this.#topic, ...holders]);
     const reasons = [...this.#groups.values()]
       .toSorted((a, b) => b.count - a.count || b.lastAt - a.lastAt)
       .slice(0, REASONS_MAX)
@@ -78,20 +77,29 @@ class ReasonScan {
     return { reasons, scanned: this.#scanned, complete };
   }
 
-  /** Scans the messages in one state, and returns whether it has reached their end. */
-  *#read(holder: TopicView, state: 'dead' | 'ready'): Scan<boolean> {
-    const before = this.#scanned;
-    for (let after = 0; stillExists(this.#queue, holder); yield) {
+  /**
+   * Reads the topics in turn and newest first, so that old dead letters cannot hide today's.
+   * Returns whether it has read all of them.
+   */
+  *#read(holders: readonly TopicView[]): Scan<boolean> {
+    const batches = holders.map((holder) => ({ holder, after: 0, readCount: 0 }));
+    for (const { holder, after, readCount } of batches) {
+      if (!stillExists(this.#queue, holder)) continue;
+      const state = holder === this.#topic ? 'dead' : 'ready';
       const limit = Math.min(SCAN_BATCH.limit, SCAN_MESSAGES_MAX - this.#scanned);
-      if (limit === 0 || this.#bytes >= SCAN_BYTES_MAX)
-        return this.#scanned - before === this.#queue.stats(holder.name)?.[state];
-      const page = this.#queue.peek(holder.name, { state, after, limit });
-      for (const peeked of page?.messages ?? []) {
+      if (limit === 0 || this.#bytes >= SCAN_BYTES_MAX) {
+        if (readCount === this.#queue.stats(holder.name)?.[state]) continue;
+        return false;
+      }
+      const range = { state, order: 'newest', after, limit } as const;
+      const { messages = [], next } = this.#queue.peek(holder.name, range) ?? {};
+      for (const peeked of messages) {
         this.#count(holder, state === 'dead' ? peeked : asParked(peeked));
         yield;
       }
-      if (page?.next === undefined) break;
-      after = page.next;
+      if (next !== undefined)
+        batches.push({ holder, after: next, readCount: readCount + messages.length });
+      yield;
     }
     return true;
   }

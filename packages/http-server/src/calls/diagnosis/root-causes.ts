@@ -91,7 +91,7 @@ function* findFailedTopics(
     const { dead = 0, delayed = 0, waiting = 0, deadLettered } = queue.stats(name) ?? {};
     if (dead > 0) hash.update(`${number} ${createdAt} ${deadLettered} ${dead},`);
     if (name === (query.ofTopic ?? name) && grant.may('read', name)) {
-      if (dead > 0) places.push({ topic, state: 'dead', filter });
+      if (dead > 0) places.push({ topic, state: 'dead', filter, order: 'newest' });
       if (delayed > 0 && queue.countRetrying(name) !== 0)
         retries.push({ topic, state: 'retrying', filter });
       if (waiting > 0) steps.push({ topic, state: 'step-retrying', filter: stepFilter });
@@ -109,6 +109,7 @@ function* findFailedTopics(
     places.push({
       topic,
       state: 'ready',
+      order: 'newest',
       filter: parkedFilter(filter, (name) => sources.has(name)),
     });
   return { places: { dead: places, retries, steps }, fingerprint: hash.digest('base64') };

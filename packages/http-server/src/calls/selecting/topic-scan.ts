@@ -9,6 +9,7 @@ export interface Place {
   readonly topic: TopicView;
   readonly state: PeekRange['state'];
   readonly filter: Filter;
+  readonly order?: PeekRange['order'];
 }
 
 export interface ScanLimits {
@@ -29,8 +30,8 @@ export function* scanPlaces(
   for (const [index, { place, after }] of batches.entries()) {
     if (scanned >= messagesMax || (index > 0 && performance.now() >= endsMs))
       return { scanned, complete: false };
-    const { topic, state, filter } = place;
-    const range = { state, after, ...SCAN_BATCH, ...filter.bounds };
+    const { topic, state, filter, order } = place;
+    const range = { state, order, after, ...SCAN_BATCH, ...filter.bounds };
     const page = stillExists(queue, topic) ? queue.peek(topic.name, range) : undefined;
     for (const peeked of page?.messages ?? []) {
       if (passes(filter, peeked, topic.number)) visit(peeked, place);
