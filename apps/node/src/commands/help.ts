@@ -145,6 +145,12 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       '64 MiB',
     ],
     [
+      'diskLowBytes',
+      'bytes',
+      'Usable disk space below which the problem disk-low is listed, in bytes',
+      'a quarter of the volume, up to 1 GB',
+    ],
+    [
       'reclaimAfterMs',
       'ms',
       'Shrink the state file once at least half of it has been unused for this many milliseconds',

@@ -75,6 +75,8 @@ export interface Settings {
   readonly keepLogBytes: number;
   /** Free disk space that the node needs in order to accept new messages. */
   readonly reserveBytes: number;
+  /** The limit for `disk-low`. If `undefined`, it depends on the size of the volume. */
+  readonly diskLowBytes: number | undefined;
   /** How long the state file must stay mostly unused before the node compacts it. */
   readonly reclaimAfterMs: number;
   /** Time between the background checks of the log and the store. */
@@ -211,6 +213,7 @@ const schemas = {
   memoryBytes: integerSchema(MEMORY_BYTES.min, MEMORY_BYTES.max, MEMORY_EXPECTED),
   keepLogBytes: integerSchema(KEEP_LOG_BYTES.min, KEEP_LOG_BYTES.max),
   reserveBytes: integerSchema(RESERVE_BYTES.min, RESERVE_BYTES.max),
+  diskLowBytes: integerSchema(0, RESERVE_BYTES.max),
   reclaimAfterMs: integerSchema(RECLAIM_AFTER_MS.min, RECLAIM_AFTER_MS.max),
   checkIntervalMs: integerSchema(CHECK_INTERVAL_MS.min, CHECK_INTERVAL_MS.max),
   backupTo: pathSchema,
@@ -274,6 +277,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     memoryBytes: findSetting('memoryBytes', sources) ?? detectMemoryBytes(),
     keepLogBytes: findSetting('keepLogBytes', sources) ?? KEEP_LOG_BYTES.default,
     reserveBytes: findSetting('reserveBytes', sources) ?? RESERVE_BYTES.default,
+    diskLowBytes: findSetting('diskLowBytes', sources),
     reclaimAfterMs: findSetting('reclaimAfterMs', sources) ?? RECLAIM_AFTER_MS.default,
     checkIntervalMs: findSetting('checkIntervalMs', sources) ?? CHECK_INTERVAL_MS.default,
     backupTo: findSetting('backupTo', sources),

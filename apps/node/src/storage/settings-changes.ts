@@ -75,6 +75,7 @@ const PLAIN = [
   'electionTimeoutMs',
   'keepLogBytes',
   'reserveBytes',
+  'diskLowBytes',
   'reclaimAfterMs',
   'checkIntervalMs',
   'backupTo',

@@ -60,6 +60,8 @@ export interface NodeInfo {
   readonly doOthersServe?: () => Promise<boolean>;
   /** Resolves to the JSON of another member's `/readyz?verbose`, or to `undefined` if there is none. Never rejects. */
   readonly askReadiness?: (address: NodeAddress) => Promise<unknown>;
+  /** Returns the free space below which this node's disk is low. The default is 1 GB. */
+  readonly lowDiskBytes?: () => number;
   /** Returns when this node last deleted completed jobs to free disk space, as a log time. */
   readonly historyPurgedAt?: () => number | undefined;
 }

@@ -24,6 +24,7 @@ interface NodeReportsOptions {
     readonly askReadiness?: (address: NodeAddress) => Promise<unknown>;
     readonly certificates?: () => readonly CertificateReport[];
     readonly data?: () => DataReport;
+    readonly lowDiskBytes?: () => number;
   };
   readonly log: Logger;
 }
@@ -46,10 +47,15 @@ export class NodeReports {
     clearInterval(this.#timer);
   }
 
-  ofSelf(): NodeReport {
+  ofOwnDisk(): DiskReport {
     const { admin, info } = this.#node;
+    return toDiskReport({ ...admin.gauges(), lowBytes: info.lowDiskBytes?.() });
+  }
+
+  ofSelf(): NodeReport {
+    const { info } = this.#node;
     return {
-      ...toDiskReport(admin.gauges()),
+      ...this.ofOwnDisk(),
       certificates: info.certificates?.() ?? [],
       data: info.data?.() ?? {},
     };

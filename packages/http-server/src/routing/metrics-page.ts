@@ -86,7 +86,7 @@ export class Metrics {
       problemMetric(problems),
       ...raftMetrics(status, gauges, this.#leaderChanges),
       ...peerMetrics(status, gauges),
-      ...diskMetrics(gauges, queue.reusableBytes),
+      ...diskMetrics(gauges, queue.reusableBytes, this.#node.reports.ofOwnDisk().lowBytes),
       ...dataMetrics(info.data?.() ?? {}),
       backupMetric(info.backups?.()),
       ...certificateMetrics(info.certificates?.() ?? []),
@@ -314,7 +314,7 @@ function flowMetric({ counts }: FlowsView): string {
   return gauge('rrmq_flows', 'Number of flows, by state.', samples);
 }
 
-function diskMetrics(gauges: GroupGauges, reusableBytes: number): string[] {
+function diskMetrics(gauges: GroupGauges, reusableBytes: number, lowBytes: number): string[] {
   return [
     gauge('rrmq_log_bytes', 'Total size of the log files.', gauges.logBytes),
     gauge(
@@ -343,6 +343,7 @@ function diskMetrics(gauges: GroupGauges, reusableBytes: number): string[] {
       'Free space on the disk that holds the data directory.',
       gauges.freeBytes,
     ),
+    gauge('rrmq_disk_low_bytes', 'Free space below which the disk counts as low.', lowBytes),
     gauge(
       'rrmq_disk_has_room',
       '1 if this node has enough disk space to accept more data, otherwise 0.',

@@ -94,8 +94,17 @@ export class NodeDisk implements Disk {
 
   async freeBytes(directory: string): Promise<number> {
     // `bavail` excludes the blocks that the file system reserves for privileged users.
+    return this.#measure(directory, 'bavail');
+  }
+
+  /** Returns the size of the volume that holds a directory. */
+  async totalBytes(directory: string): Promise<number> {
+    return this.#measure(directory, 'blocks');
+  }
+
+  async #measure(directory: string, blocks: 'bavail' | 'blocks'): Promise<number> {
     const stats: fs.StatsFs & { readonly frsize?: number } = await fs.promises.statfs(directory);
-    return stats.bavail * (stats.frsize ?? (await this.#blockBytesOf(directory, stats.bsize)));
+    return stats[blocks] * (stats.frsize ?? (await this.#blockBytesOf(directory, stats.bsize)));
   }
 
   /**

@@ -5,7 +5,7 @@ import { toLogTime } from '@rrmq/queue/internal';
 import { isQuorum } from '@rrmq/raft';
 import { RENEWAL_ADVICE, findExpiry } from '../../observations/certificates.ts';
 import { describeDamage } from '../../observations/data-reports.ts';
-import { DISK_HUNG_MS, DISK_LOW_BYTES, DISK_SLOW_MS } from '../../observations/disks.ts';
+import { DISK_HUNG_MS, DISK_SLOW_MS } from '../../observations/disks.ts';
 import { quote } from '../../replies/error-text.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
 import type { Scan } from '../selecting/scanning.ts';
@@ -42,7 +42,7 @@ export function* findNodeFaults(
   const findings: Finding[] = [];
   let usage: Advice | undefined;
   for (const { id, live, room, ...report } of nodes) {
-    const { freeBytes, syncMsMax, unfinishedSyncMs, slowSyncMs, certificates } = report;
+    const { freeBytes, lowBytes, syncMsMax, unfinishedSyncMs, slowSyncMs, certificates } = report;
     const isLearner = configuration.learners.includes(id);
     const severity = isLearner ? 'warning' : 'critical';
     const add = (fields: Finding['fields'], rest?: Partial<Finding>): void =>
@@ -77,13 +77,15 @@ export function* findNodeFaults(
         advice: SLOW_DISK_ADVICE,
       });
     }
-    if (room && freeBytes >= DISK_LOW_BYTES && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
+    const isLow = freeBytes < lowBytes;
+    if (room && !isLow && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
     const { advice, details } = (usage ??= yield* adviseOnDiskSpace(
       node.queue,
       purgedAgoMs < PURGE_MS,
     ));
+    const limit = isLow ? `; the limit is ${formatBytes(lowBytes)}` : '';
     const summary = room
-      ? `${disk} has only ${formatBytes(freeBytes)} left.`
+      ? `${disk} has only ${formatBytes(freeBytes)} left${limit}.`
       : `${disk} is too full to accept more jobs.`;
     add(
       {
