@@ -101,6 +101,7 @@ export const PROBLEM_KINDS = [
   'node-down',
   'data-damaged',
   'certificate-expiring',
+  'token-expiring',
   'backup-failing',
   'topic-full',
   'workers-crashing',
@@ -191,7 +192,7 @@ export const observationEndpoints = {
     path: '/v1/problems',
     summary: 'Lists what is wrong now, worst first.',
     notes:
-      'A problem appears within about a minute, and disappears when its cause is fixed. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of nodes and of its own topics. Errors, job names, keys and job IDs need the `read` scope. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/notifications.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
+      'A problem appears within about a minute, and disappears when its cause is fixed. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of the cluster and of its own topics. Errors, job names, keys and job IDs need the `read` scope, and the names of tokens need `admin`. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/notifications.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
     access: 'any-token',
     answeredBy: 'leader',
     parameters: ['ofTopic', 'check', 'ended', 'timeoutMs'],

@@ -6,6 +6,7 @@ import type { Group } from '@rrmq/raft';
 import { quote } from '../replies/error-text.ts';
 import { ErrorReply } from '../replies/reply.ts';
 import { LocalClients } from './local-client.ts';
+import { TokenUses } from './token-uses.ts';
 import {
   ANONYMOUS,
   type AccessKey,
@@ -126,6 +127,7 @@ export interface AccessRequest {
  * time.
  */
 export class AccessGuard {
+  readonly uses: TokenUses;
   readonly #options: AccessGuardOptions;
   #adminDigest: Buffer | undefined;
   /** Cached permissions, keyed by the raw `Authorization` header. Most clients send the same header with every request. */
@@ -139,6 +141,7 @@ export class AccessGuard {
 
   constructor(options: AccessGuardOptions) {
     this.#options = options;
+    this.uses = new TokenUses(options.queue);
     this.renew(options);
   }
 
@@ -273,6 +276,7 @@ export class AccessGuard {
 
   #unlessExpired(grant: Grant): Verdict {
     const { time, aheadMs } = this.#options.queue;
+    if (grant.tokenId !== undefined && grant.expiresAt < Infinity) this.uses.note(grant.tokenId);
     return grant.expiresAt <= time - aheadMs ? EXPIRED : grant;
   }
 

@@ -53,6 +53,8 @@ export interface Grant {
   readonly hasToken: boolean;
   /** Owns the client's idempotency keys. Tokens with the same scopes share it, so a retry survives a token rotation. */
   readonly identity: string;
+  /** The ID of the client token, if the grant comes from one. */
+  readonly tokenId?: string;
   /** When the grant expires, in ms since the Unix epoch, or `Infinity` if it never does. */
   readonly expiresAt: number;
   /** The same permissions that `may` checks, expressed as token scopes. */
@@ -80,13 +82,14 @@ export const LOCAL_OPERATOR: Grant = { ...ANONYMOUS, scopes: ['admin'], may: () 
 
 export const OPERATOR: Grant = { ...LOCAL_OPERATOR, hasToken: true, identity: 'operator' };
 
-export function grantOf({ scopes, expiresAt = Infinity }: ClientToken): Grant {
+export function grantOf({ id: tokenId, scopes, expiresAt = Infinity }: ClientToken): Grant {
   const identity = JSON.stringify(scopes.toSorted());
   const parsed = scopes.map((text) => parseScope(text)).filter((scope) => scope !== undefined);
-  if (parsed.some(({ kind }) => kind === 'admin')) return { ...OPERATOR, expiresAt };
+  if (parsed.some(({ kind }) => kind === 'admin')) return { ...OPERATOR, tokenId, expiresAt };
   return {
     hasToken: true,
     identity,
+    tokenId,
     expiresAt,
     scopes,
     may: (access, topic) => parsed.some((scope) => allows(scope, access, topic)),

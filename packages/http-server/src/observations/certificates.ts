@@ -1,15 +1,7 @@
 import type { Logger } from 'pino';
+import { isDue } from './renewal.ts';
 
 const DAY_MS = 86_400_000;
-
-/**
- * A certificate is due in the last part of its lifetime, and at most some days before it expires.
- * Automatic renewal comes earlier, however short the lifetime. The alerts use the same thresholds.
- */
-const THRESHOLDS = [
-  { severity: 'critical', share: 0.01, leftMsMax: 3 * DAY_MS },
-  { severity: 'warning', share: 0.1, leftMsMax: 30 * DAY_MS },
-] as const;
 
 export const RENEWAL_ADVICE =
   'Clients and peers cannot connect to a node with an expired certificate. Renew it and overwrite the TLS files, which the node reloads without a restart.';
@@ -41,10 +33,9 @@ export function findExpiry(
   chain: readonly CertificateReport[],
   nowMs: number,
 ): Expiry | undefined {
-  for (const { severity, share, leftMsMax } of THRESHOLDS) {
-    const isDue = ({ validFromMs, validToMs }: CertificateReport): boolean =>
-      validToMs - nowMs < Math.min(share * (validToMs - validFromMs), leftMsMax);
-    const due = chain.toSorted((a, b) => a.validToMs - b.validToMs).find(isDue);
+  const sorted = chain.toSorted((a, b) => a.validToMs - b.validToMs);
+  for (const severity of ['critical', 'warning'] as const) {
+    const due = sorted.find((each) => isDue(severity, each.validFromMs, each.validToMs, nowMs));
     if (due === undefined) continue;
     const subject = due === chain[0] ? 'The TLS certificate' : 'A CA certificate';
     const verb = due.validToMs > nowMs ? 'expires' : 'expired';

@@ -15,6 +15,8 @@ const POLL_MS = 5000;
 interface NodeReport extends DiskReport {
   readonly certificates: readonly CertificateReport[];
   readonly data: DataReport;
+  /** See `TokenUses.report`. */
+  readonly usedTokens?: readonly unknown[];
 }
 
 interface NodeReportsOptions {
@@ -26,6 +28,7 @@ interface NodeReportsOptions {
     readonly data?: () => DataReport;
     readonly lowDiskBytes?: () => number;
   };
+  readonly guard: { readonly uses: { report(): Pick<NodeReport, 'usedTokens'> } };
   readonly log: Logger;
 }
 
@@ -53,11 +56,12 @@ export class NodeReports {
   }
 
   ofSelf(): NodeReport {
-    const { info } = this.#node;
+    const { info, guard } = this.#node;
     return {
       ...this.ofOwnDisk(),
       certificates: info.certificates?.() ?? [],
       data: info.data?.() ?? {},
+      ...guard.uses.report(),
     };
   }
 
@@ -90,4 +94,5 @@ const parseReport = (body: object): NodeReport => ({
   ...toDiskReport(('disk' in body && body.disk) || {}),
   certificates: toCertificateReports('certificates' in body && body.certificates),
   data: toDataReport('data' in body && body.data),
+  usedTokens: 'usedTokens' in body && Array.isArray(body.usedTokens) ? body.usedTokens : [],
 });

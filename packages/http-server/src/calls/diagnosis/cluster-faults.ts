@@ -1,4 +1,4 @@
-// Finds the problems of nodes and schedules.
+// Finds the problems of nodes, tokens and schedules.
 import { durationText } from '@rrmq/contract';
 import { type QueueView, type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
@@ -11,6 +11,7 @@ import type { ServingNode } from '../../node/serving-node.ts';
 import type { Scan } from '../selecting/scanning.ts';
 import { measureDiskUsage } from '../cluster/disk-usage.ts';
 import { getAlerts } from '../topics/topic-alerts.ts';
+import { findTokenExpiry } from './expiring-tokens.ts';
 import { findBackupFault } from './failing-backups.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
 import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
@@ -99,6 +100,13 @@ export function* findNodeFaults(
   }
   const backupFault = findBackupFault(self, node.info.backups?.(), Date.now());
   if (backupFault !== undefined) findings.push(backupFault);
+  const used = new Set(nodes.flatMap(({ usedTokens = [] }) => usedTokens));
+  for (const token of node.queue.tokens.list()) {
+    const expiry = findTokenExpiry(token, used.has(token.order), now - node.queue.aheadMs);
+    if (expiry === undefined) continue;
+    findings.push(expiry);
+    yield;
+  }
   return { findings, isImpaired };
 }
 

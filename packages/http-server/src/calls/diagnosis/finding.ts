@@ -10,7 +10,14 @@ export interface Finding {
   /** What any token with access to `fields.topic` may see. */
   readonly fields: Fields;
   /** Replaces or adds fields for a token that may receive from all of `topics`. */
-  readonly details?: { readonly topics: readonly string[]; readonly fields: Partial<Fields> };
+  readonly details?: {
+    readonly topics: readonly string[];
+    /** Whether the client must also be an administrator. */
+    readonly needsAdmin?: boolean;
+    readonly fields: Partial<Fields>;
+  };
+  /** Names the affected thing in a notice of recovery, if no field does. */
+  readonly subject?: string;
   /** Whether `jobs` may select the dead letters of earlier outages if its `since` is ignored. */
   readonly needsSince?: boolean;
   /** Distinguishes the findings of one kind in one topic. */

@@ -27,6 +27,11 @@ export async function listProblems(
   if (selected instanceof ErrorReply) return selected;
   const all = await source.list();
   const { grant, node } = call;
+  // Identifying a local administrator can be slow, so it is done only if it matters.
+  const needsAdmin = [...all, ...(ended === undefined ? [] : history.ended)].some(
+    ({ details }) => details?.needsAdmin,
+  );
+  const isAdmin = needsAdmin && (await node.guard.isOperator(call.request));
   // The empty list of a former leader would look healthy.
   if (node.group.status().role !== 'leader') return notLeader(call);
   const isVisible = ({ fields: { topic } }: Problem): boolean =>
@@ -38,14 +43,14 @@ export async function listProblems(
   if (worst !== undefined && (check === 'warning' || check === worst.severity))
     return new ErrorReply('check-failed', worst.summary);
   const body: V1ReplyOf<'listProblems'> = {
-    problems: visible.slice(0, LISTED_MAX).map((problem) => toResponse(call, problem)),
+    problems: visible.slice(0, LISTED_MAX).map((problem) => toResponse(call, problem, isAdmin)),
     total: visible.length,
   };
   if (ended !== undefined) {
     const past = history.ended.filter(isVisible);
     body.ended = {
       problems: past.slice(0, ended).map((problem) => ({
-        ...toResponse(call, problem),
+        ...toResponse(call, problem, isAdmin),
         endedAt: timeText(problem.endedAt, node.queue),
       })),
       total: past.length,
@@ -58,14 +63,17 @@ export async function listProblems(
 function toResponse(
   { request, grant, node }: Call,
   { id, since, fields, details, needsSince = false }: Problem,
+  isAdmin: boolean,
 ): ClusterProblem {
+  const mayRead = details?.topics.every((each) => grant.may('read', each));
+  const showsDetails = mayRead && (isAdmin || details?.needsAdmin !== true);
   return readableProblem(
     request,
     {
       id,
       ...fields,
       since: timeText(since, node.queue),
-      ...(details?.topics.every((topic) => grant.may('read', topic)) && details.fields),
+      ...(showsDetails && details?.fields),
     },
     needsSince,
   );

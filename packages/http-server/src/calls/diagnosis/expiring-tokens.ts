@@ -1,0 +1,32 @@
+import type { ClientToken } from '@rrmq/queue';
+import { isTokenDue } from '../../observations/renewal.ts';
+import { quote } from '../../replies/error-text.ts';
+import type { Finding } from './finding.ts';
+
+/** Describes a client token that is due for renewal. `isUsed` covers the last day on any node. */
+export function findTokenExpiry(
+  token: ClientToken,
+  isUsed: boolean,
+  nowMs: number,
+): Finding | undefined {
+  const { id, name, expiresAt } = token;
+  if (expiresAt === undefined || !isTokenDue('warning', token, nowMs)) return undefined;
+  const verb = expiresAt > nowMs ? 'expires' : 'expired';
+  const use = isUsed ? ', and was used within the last day' : '';
+  const predicate = `${verb} at ${new Date(expiresAt).toISOString()}${use}.`;
+  const subject = `Client token ${quote(name)} (ID ${id})`;
+  return {
+    fields: {
+      kind: 'token-expiring',
+      severity: isUsed && isTokenDue('critical', token, nowMs) ? 'critical' : 'warning',
+      summary: `A client token ${predicate}`,
+      advice:
+        'Requests with an expired token are refused. Create a new token and give it to the clients. Then revoke the old one with "rrmq token rm", which ends this problem.',
+      command: 'rrmq token ls',
+    },
+    details: { topics: [], needsAdmin: true, fields: { summary: `${subject} ${predicate}` } },
+    subject,
+    variant: id,
+    graceMs: 0,
+  };
+}
