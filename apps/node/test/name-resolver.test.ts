@@ -50,6 +50,18 @@ import { TestNames, canNameNodes } from './support/test-names.ts';
     expect(await names.addressOf('node-1.test')).toBe('127.0.0.2');
   });
 
+  it('never get a former address from an uncached lookup', async () => {
+    using names = new NameResolver();
+    for (const address of ['127.0.0.2', '127.0.0.3', undefined]) {
+      server.set('hook.test', address);
+      const found = await new Promise((resolve) => {
+        names.lookupUncached('hook.test', {}, (error, each) => resolve(error ? undefined : each));
+      });
+      expect(found).toBe(address);
+    }
+    expect(await names.addressOf('hook.test')).toBe('127.0.0.3');
+  });
+
   it('that do not resolve fail with the same error as dns.lookup', async () => {
     using names = new NameResolver();
     await expect(names.addressOf('nobody.test')).rejects.toMatchObject({

@@ -38,7 +38,7 @@ async function post(url: string, json: object, signal: AbortSignal): Promise<num
     // Notices are rare, so an idle connection would only go stale.
     agent: { http: false, https: false },
     // A lookup in this process could occupy the threads that sync the log.
-    dnsLookup: resolver.lookup,
+    dnsLookup: resolver.lookupUncached,
     https: { checkServerIdentity },
     timeout: { request: TIMEOUT_MS },
     followRedirect: false,

@@ -69,15 +69,13 @@ export class NameResolver {
   }
 
   /** A `lookup` function for `net.connect` and `http.request`. */
-  readonly lookup: LookupFunction = (name, { family, all = false }, callback) => {
-    this.#find(name, (found) => {
-      if (found instanceof Error) return callback(found, '');
-      const matching = found.filter((each) => isOfFamily(each, family));
-      const [first] = matching;
-      if (first === undefined) return callback(failure({ name, code: 'ENOTFOUND' }), '');
-      return all ? callback(null, matching) : callback(null, first.address, first.family);
-    });
-  };
+  readonly lookup = toLookup((name, waiting) => this.#find(name, waiting));
+
+  /**
+   * Works like `lookup`, but never uses the cache. It is for rare requests to other services, whose
+   * last known address may belong to another host by now.
+   */
+  readonly lookupUncached = toLookup((name, waiting) => this.#find(name, waiting, false));
 
   /** Resolves `name` to its first address. Rejects with the same errors as `dns.lookup`. */
   async addressOf(name: string): Promise<string> {
@@ -104,8 +102,8 @@ export class NameResolver {
     this.#process = undefined;
   }
 
-  #find(name: string, waiting: LookupCallback): void {
-    const cached = this.#cache.get(name);
+  #find(name: string, waiting: LookupCallback, usesCache = true): void {
+    const cached = usesCache ? this.#cache.get(name) : undefined;
     if (cached !== undefined) {
       queueMicrotask(() => waiting(cached.addresses));
       if (performance.now() - cached.atMs < this.#freshMs) return;
@@ -178,6 +176,18 @@ export class NameResolver {
     this.#process?.channel?.unref();
     this.#idleTimer = setTimeout(() => this[Symbol.dispose](), IDLE_MS).unref();
   }
+}
+
+function toLookup(find: (name: string, waiting: LookupCallback) => void): LookupFunction {
+  return (name, { family, all = false }, callback) => {
+    find(name, (found) => {
+      if (found instanceof Error) return callback(found, '');
+      const matching = found.filter((each) => isOfFamily(each, family));
+      const [first] = matching;
+      if (first === undefined) return callback(failure({ name, code: 'ENOTFOUND' }), '');
+      return all ? callback(null, matching) : callback(null, first.address, first.family);
+    });
+  };
 }
 
 const isOfFamily = ({ family }: LookupAddress, wanted: number | string | undefined): boolean =>
