@@ -147,6 +147,7 @@ function describeFailures(examined: Examined, excess: Excess, stored: readonly S
         jobs: { topic, state, ...(attribute && { attribute }), ...(waitsFor && { waitsFor }) },
       },
     },
+    subject: name ? `Jobs named ${quote(name)}` : 'Jobs',
     ...dateFailures(examined, (failures[0] ?? last).at, last.at),
     lastAt: last.at,
   };
