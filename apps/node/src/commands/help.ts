@@ -214,6 +214,12 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'Webhook to which the leader posts when a problem starts or ends. Prefer the variable, because other users can see flags',
       'none',
     ],
+    [
+      'alertFormat',
+      'format',
+      'Format of the notices: slack, discord, google-chat or teams',
+      'slack',
+    ],
   ],
   'Logging options:': [
     ['logLevel', 'level', `Minimum log level: ${logLevels.join(', ')}`, 'info'],

@@ -94,6 +94,7 @@ export interface Settings {
   readonly adminToken: SecretSource | undefined;
   /** The webhook that receives notices about problems. The URL is a secret. */
   readonly alertUrl: string | undefined;
+  readonly alertFormat: (typeof ALERT_FORMATS)[number];
   /** Web origins allowed to call this node, or `*` for all. */
   readonly allowOrigin: readonly string[];
   /** If `undefined`, traffic is not encrypted. */
@@ -148,6 +149,8 @@ const RECLAIM_AFTER_MS = { min: 300, default: 30_000, max: 31_536_000_000 } as c
 const BACKUP_INTERVAL_MS = { min: 100, default: 3_600_000, max: 31_536_000_000 } as const;
 /** Range and default for the number of backups. The leader lists all of them before each backup. */
 const BACKUP_KEEP = { min: 1, default: 48, max: 10_000 } as const;
+
+const ALERT_FORMATS = ['slack', 'discord', 'google-chat', 'teams'] as const;
 
 const originSchema = z.string().check((context) => {
   const { value } = context;
@@ -238,6 +241,7 @@ const schemas = {
   hostNames: listSchema(z.string().regex(/^[\w.-]+$/, 'expected a host name without a port')),
   pathPrefix: prefixSchema,
   alertUrl: urlSchema,
+  alertFormat: z.enum(ALERT_FORMATS, `expected one of ${ALERT_FORMATS.join(', ')}`),
   clusterSecretFile: pathSchema,
   adminTokenFile: pathSchema,
   tlsKey: pathSchema,
@@ -287,6 +291,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
     alertUrl: findSetting('alertUrl', sources),
+    alertFormat: findSetting('alertFormat', sources) ?? 'slack',
     allowOrigin: findSetting('allowOrigin', sources) ?? [],
     tls: findTls(sources),
   };

@@ -62,6 +62,8 @@ export interface NodeInfo {
   readonly askReadiness?: (address: NodeAddress) => Promise<unknown>;
   /** Returns the free space below which this node's disk is low. The default is 1 GB. */
   readonly lowDiskBytes?: () => number;
+  /** The service for which notices are formatted. The default is `slack`. */
+  readonly alertFormat?: 'slack' | 'discord' | 'google-chat' | 'teams';
   /** Returns when this node last deleted completed jobs to free disk space, as a log time. */
   readonly historyPurgedAt?: () => number | undefined;
 }

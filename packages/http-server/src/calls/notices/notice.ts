@@ -2,7 +2,9 @@
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import { timeText } from '../../json/message-text.ts';
 import { type ServingNode, baseUrl } from '../../node/serving-node.ts';
+import { FORMATS, type Format } from './formats.ts';
 import type { Change } from './incidents.ts';
+import { describeRecovery } from './recoveries.ts';
 
 /** These limits keep the text readable in a chat, and the JSON at about 100 KB. */
 const DESCRIBED_MAX = 10;
@@ -14,14 +16,18 @@ type NoticeProblem = ClusterProblem & {
   readonly endedAt?: string;
 };
 
-/** Builds one notice for several changes. `listedCount` is the number of problems listed now. */
+/**
+ * Builds one notice for several changes. `listedCount` is the number of problems listed now. A
+ * notice that repeats the open problems starts with the sentence `reminder`.
+ */
 export function buildNotice(
   node: ServingNode,
   changes: readonly Change[],
   listedCount: number,
+  reminder?: string,
 ): object {
-  const problems = changes
-    .toSorted((a, b) => rank(a) - rank(b))
+  const sorted = changes.toSorted((a, b) => rank(a) - rank(b));
+  const problems = sorted
     .slice(0, PROBLEMS_MAX)
     .map(({ id, fields, details, since, endedAt }): NoticeProblem => ({
       status: endedAt === undefined ? 'firing' : 'resolved',
@@ -31,29 +37,33 @@ export function buildNotice(
       since: timeText(since, node.queue),
       ...(endedAt !== undefined && { endedAt: timeText(endedAt, node.queue) }),
     }));
-  const omitted = changes.length - DESCRIBED_MAX;
+  const format = getFormat(node);
   const count = `${listedCount || 'no'} ${listedCount === 1 ? 'problem' : 'problems'}`;
-  const paragraphs = [
-    ...problems.slice(0, DESCRIBED_MAX).map(describeProblem),
-    ...(omitted > 0 ? [`This message omits ${omitted} more. Run "rrmq problems".`] : []),
-    `${describeSender(node)} now lists ${count}.`,
-  ];
-  return { ...toMessage(node, paragraphs.join('\n\n')), problems, total: changes.length };
+  const described = sorted.slice(0, DESCRIBED_MAX).map((each) => describeChange(each, format));
+  const toText = (): string => {
+    const omitted = changes.length - described.length;
+    return [
+      ...(reminder === undefined ? [] : [reminder]),
+      ...described,
+      ...(omitted > 0 ? [`This message omits ${omitted} more. Run "rrmq problems".`] : []),
+      `${describeSender(node)} now lists ${count}.`,
+    ].join('\n\n');
+  };
+  while (described.length > 0 && toText().length > format.lengthMax) described.pop();
+  return format.wrap(toText(), {
+    clusterId: node.info.clusterId,
+    problems,
+    total: changes.length,
+    ...(reminder !== undefined && { reminder: true }),
+  });
 }
 
 export function buildTestNotice(node: ServingNode): object {
   const text = `This is a test. ${describeSender(node)} will report its problems here.`;
-  return { ...toMessage(node, text), problems: [], total: 0 };
+  return getFormat(node).wrap(text, { clusterId: node.info.clusterId, problems: [], total: 0 });
 }
 
-/** Tells Slack not to format the text, and not to fetch the URLs that a job's error contains. */
-const toMessage = ({ info }: ServingNode, text: string) => ({
-  text,
-  mrkdwn: false,
-  unfurl_links: false,
-  unfurl_media: false,
-  clusterId: info.clusterId,
-});
+const getFormat = ({ info }: ServingNode): Format => FORMATS[info.alertFormat ?? 'slack'];
 
 function rank({ endedAt, fields }: Change): number {
   if (endedAt !== undefined) return 2;
@@ -65,26 +75,19 @@ function describeSender({ group, scheme }: ServingNode): string {
   return leader === undefined ? 'RRMQ' : `RRMQ at ${baseUrl(scheme, leader.address)}`;
 }
 
-function describeProblem({ status, severity, summary, error, advice }: NoticeProblem): string {
-  if (status === 'resolved') return `Resolved: ${escapeLine(summary)}`;
+function describeChange(change: Change, format: Format): string {
+  const escape = (text: string): string => format.escape(toShortLine(text));
+  if (change.endedAt !== undefined) return `Resolved: ${escape(describeRecovery(change))}`;
+  const { severity, summary, error, advice } = { ...change.fields, ...change.details?.fields };
   return [
-    `${severity === 'critical' ? 'Critical' : 'Warning'}: ${escapeLine(summary)}`,
-    ...(error === undefined ? [] : [`Cause: ${escapeLine(error)}`]),
-    escapeLine(advice),
+    `${severity === 'critical' ? 'Critical' : 'Warning'}: ${escape(summary)}`,
+    ...(error === undefined ? [] : [`Cause: ${escape(error)}`]),
+    escape(advice),
   ].join('\n');
 }
 
-/**
- * Makes users' text inert. Slack reads mentions and links between angle brackets. Compatible
- * services also read a bare `@channel` and `[text](url)`, which a zero-width space breaks.
- */
-function escapeLine(text: string): string {
+function toShortLine(text: string): string {
   const characters = Array.from(text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, ' '));
   if (characters.length > LINE_LENGTH_MAX) characters.splice(LINE_LENGTH_MAX, Infinity, '…');
-  return characters
-    .join('')
-    .replaceAll('&', '&amp;')
-    .replaceAll('<', '&lt;')
-    .replaceAll('>', '&gt;')
-    .replaceAll(/@|\](?=\()/g, '$&\u200B');
+  return characters.join('');
 }
