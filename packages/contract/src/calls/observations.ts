@@ -103,6 +103,7 @@ export const PROBLEM_KINDS = [
   'certificate-expiring',
   'token-expiring',
   'backup-failing',
+  'webhook-failing',
   'topic-full',
   'workers-crashing',
   'jobs-failing',

@@ -65,7 +65,11 @@ export function readableMessage(
   return peeked?.state === 'completed' && isEarlierSdk(request) ? undefined : peeked;
 }
 
-const THIRD_KINDS = new Set<ClusterProblem['kind']>(['backup-failing', 'token-expiring']);
+const THIRD_KINDS = new Set<ClusterProblem['kind']>([
+  'backup-failing',
+  'token-expiring',
+  'webhook-failing',
+]);
 
 /** Returns a problem with only the kinds and the filters that the client can read. */
 export function readableProblem(

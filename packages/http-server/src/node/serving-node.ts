@@ -24,6 +24,7 @@ import { History } from '../observations/history.ts';
 import { RunTimes } from '../observations/run-times.ts';
 import { ScheduledJobs } from '../observations/scheduled-jobs.ts';
 import { Timings } from '../observations/timings.ts';
+import { WebhookStatus } from '../observations/webhook-status.ts';
 import { Workers } from '../observations/workers.ts';
 import { OutcomeWaits } from './outcome-waits.ts';
 import { ProducerOrder } from './producer-order.ts';
@@ -113,6 +114,7 @@ export function newServingNode(parts: NodeParts) {
     runTimes,
     workers: new Workers({ group, queue, history, timings, runTimes }),
     reports: new NodeReports(parts),
+    webhook: new WebhookStatus(),
     scheduledJobs: new ScheduledJobs(queue),
     receives,
     responses,

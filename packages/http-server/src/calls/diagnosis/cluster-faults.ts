@@ -19,6 +19,9 @@ import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.t
 /** How long the advice for a low disk mentions that history was deleted. */
 const PURGE_MS = 86_400_000;
 
+/** Outlasts a short outage of a chat service. */
+const WEBHOOK_GRACE_MS = 15 * 60_000;
+
 const SLOW_DISK_ADVICE =
   'Check whether the volume is detached, throttled or shared with a busy program. Do not restart nodes while most of them are slow.';
 
@@ -100,6 +103,7 @@ export function* findNodeFaults(
   }
   const backupFault = findBackupFault(self, node.info.backups?.(), Date.now());
   if (backupFault !== undefined) findings.push(backupFault);
+  findings.push(...findWebhookFault(node, self));
   const used = new Set(nodes.flatMap(({ usedTokens = [] }) => usedTokens));
   for (const token of node.queue.tokens.list()) {
     const expiry = findTokenExpiry(token, used.has(token.order), now - node.queue.aheadMs);
@@ -108,6 +112,21 @@ export function* findNodeFaults(
     yield;
   }
   return { findings, isImpaired };
+}
+
+function findWebhookFault({ webhook: { failure } }: ServingNode, node: number): Finding[] {
+  if (failure === undefined) return [];
+  const fields = {
+    kind: 'webhook-failing',
+    severity: 'critical',
+    summary: `Node ${node} cannot deliver notices to the alert webhook.`,
+    error: failure.error,
+    advice:
+      'Check that the webhook still exists, and that --alert-url and --alert-format match it. The leader keeps trying, and any delivery ends this problem.',
+    command: 'rrmq cluster test-notice',
+    node,
+  } as const;
+  return [{ fields, since: failure.since, graceMs: WEBHOOK_GRACE_MS }];
 }
 
 type Advice = Pick<Finding['fields'], 'advice'> & Pick<Finding, 'details'>;

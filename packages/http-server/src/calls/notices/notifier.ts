@@ -14,6 +14,9 @@ const RETRY_MS_MAX = 300_000;
 /** How long a change is retried, which also bounds the memory of the unsent changes. */
 const GIVE_UP_MS = 3_600_000;
 
+const DAILY_REMINDER = 'This is the daily reminder of open problems.';
+const CATCH_UP = 'Earlier notices could not be delivered. This one covers the open problems.';
+
 /**
  * Posts a notice as JSON, once and within a few seconds. Resolves to a sentence that explains a
  * failure, or to `undefined` on success. Never rejects.
@@ -35,6 +38,8 @@ export class Notifier {
   #sendAt = 0;
   #retryMs = RETRY_MS_MIN;
   #isSending = false;
+  /** Whether the webhook has missed a notice that is no longer retried. */
+  #hasMissed = false;
 
   constructor(node: ServingNode, post: PostNotice | undefined) {
     this.#node = node;
@@ -52,35 +57,64 @@ export class Notifier {
       // A problem that is missing after a change of leader may not be over.
       this.#incidents = new Incidents();
       this.#unsent.clear();
+      this.#hasMissed = false;
       this.#term = term;
     }
-    this.#dropExpired(now);
-    if (this.#unsent.size === 0) {
-      this.#sendAt = now + GROUP_MS;
-      this.#retryMs = RETRY_MS_MIN;
+    if (term === 0) {
+      // Only a leader retries, so a follower would never learn of a repair.
+      this.#node.webhook.failure = undefined;
+      return;
     }
-    for (const change of this.#incidents.observe(check))
-      this.#unsent.set(change.id, { change, dueAt: now });
-    if (now >= this.#sendAt && !this.#isSending) void this.#send(this.#post, check);
+    this.#dropExpired(now);
+    // A notice about the webhook could arrive only when it is no longer true.
+    const problems = check.problems.filter(({ fields }) => fields.kind !== 'webhook-failing');
+    const changes = this.#incidents.observe({ term, now, problems });
+    if (this.#unsent.size === 0 && changes.length > 0) this.#sendAt = now + GROUP_MS;
+    for (const change of changes) this.#unsent.set(change.id, { change, dueAt: now });
+    if (now < this.#sendAt || this.#isSending) return;
+    const reminder = this.#findReminder(now);
+    if (this.#unsent.size > 0 || reminder !== undefined)
+      void this.#send(this.#post, { term, now, problems }, reminder);
   }
 
   async sendTest(): Promise<V1ReplyOf<'sendTestNotice'>> {
-    const node = this.#node.group.status().id;
-    const error =
-      this.#post === undefined
-        ? 'The node was started without --alert-url or RRMQ_ALERT_URL.'
-        : await this.#post(buildTestNotice(this.#node), this.#stopped.signal);
+    const { group, queue, webhook } = this.#node;
+    const node = group.status().id;
+    if (this.#post === undefined) {
+      const error = 'The node was started without --alert-url or RRMQ_ALERT_URL.';
+      return { node, delivered: false, error };
+    }
+    const error = await this.#post(buildTestNotice(this.#node), this.#stopped.signal);
+    const now = group.logTime() ?? queue.time;
+    webhook.record(error, now);
+    // The user has seen this failure, so the next attempt is not urgent.
+    if (error !== undefined && this.#unsent.size === 0) this.#sendAt = now + RETRY_MS_MAX;
     return error === undefined ? { node, delivered: true } : { node, delivered: false, error };
   }
 
-  async #send(post: PostNotice, { now, problems }: Check): Promise<void> {
-    const { log } = this.#node;
+  /** Returns the first sentence of a notice that repeats the open problems, if one is due. */
+  #findReminder(now: number): string | undefined {
+    if (this.#hasMissed) return CATCH_UP;
+    if (this.#incidents.needsReminder(now)) return DAILY_REMINDER;
+    // Only a delivery shows that a webhook works again.
+    const needsProof = this.#node.webhook.failure !== undefined && this.#unsent.size === 0;
+    return needsProof ? CATCH_UP : undefined;
+  }
+
+  async #send(post: PostNotice, check: Check, reminder: string | undefined): Promise<void> {
+    const { term, now, problems } = check;
+    const { log, webhook } = this.#node;
     const { signal } = this.#stopped;
-    const changes = [...this.#unsent.values()].map(({ change }) => change);
+    const open = reminder === undefined ? [] : this.#incidents.listOpen();
+    const changes = [
+      ...Array.from(this.#unsent.values(), ({ change }) => change),
+      ...open.filter(({ id }) => !this.#unsent.has(id)),
+    ];
     this.#isSending = true;
-    const error = await post(buildNotice(this.#node, changes, problems.length), signal);
+    const error = await post(buildNotice(this.#node, changes, problems.length, reminder), signal);
     this.#isSending = false;
-    if (signal.aborted) return;
+    if (signal.aborted || term !== this.#term) return;
+    webhook.record(error, now);
     if (error !== undefined) {
       log.warn({ event: 'notice-failed' }, `Could not send a notice to the alert URL. ${error}`);
       this.#sendAt = now + this.#retryMs;
@@ -88,6 +122,11 @@ export class Notifier {
       return;
     }
     log.info({ event: 'notice-sent', problems: changes.length }, 'Sent a notice to the alert URL');
+    this.#retryMs = RETRY_MS_MIN;
+    if (reminder !== undefined) {
+      this.#hasMissed = false;
+      this.#incidents.noteReminder(now);
+    }
     for (const change of changes) {
       // The problem may have changed again during the request.
       if (this.#unsent.get(change.id)?.change === change) this.#unsent.delete(change.id);
@@ -98,6 +137,7 @@ export class Notifier {
     const expired = [...this.#unsent].filter(([, { dueAt }]) => now - dueAt >= GIVE_UP_MS);
     if (expired.length === 0) return;
     for (const [id] of expired) this.#unsent.delete(id);
+    this.#hasMissed = true;
     this.#node.log.error(
       { event: 'notice-dropped', problems: expired.length },
       'Gave up on a notice after an hour. Check the alert URL with "rrmq cluster test-notice"',

@@ -17,6 +17,7 @@ export function describeRecovery({ fields, variant, subject }: Problem): string 
     'certificate-expiring': `The certificates of ${node} no longer need renewal.`,
     'token-expiring': `${subject} is no longer watched, because it was revoked or has been expired for a week.`,
     'backup-failing': 'Automatic backups work again.',
+    'webhook-failing': 'The alert webhook works again.',
     'topic-full': `The size limit of ${topic} no longer blocks new jobs.`,
     'workers-crashing': `The workers of ${topic} no longer crash repeatedly.`,
     'jobs-failing': `${subject} in ${topic} no longer exceed the limit for failed attempts.`,
