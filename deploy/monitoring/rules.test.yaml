@@ -70,6 +70,10 @@ tests:
   - name: a reminder for tomorrow is not a backlog
     interval: 1m
     input_series:
+      # With this series, only the other conditions of RRMQNoConsumers decide a test.
+      - &no-worker
+        series: rrmq_problems{job="q",instance="a",topic="t",kind="no-worker",severity="critical"}
+        values: 1x30
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
@@ -87,6 +91,7 @@ tests:
   - name: a topic whose consumers keep up is silent
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
@@ -102,6 +107,7 @@ tests:
   - name: a paused topic, or one that waits for a limit or a key, is silent
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
@@ -117,6 +123,7 @@ tests:
   - name: a backlog that drains at its rate limit is silent unless the leader lists it
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
@@ -134,6 +141,7 @@ tests:
   - name: a topic that only fans out is silent
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
@@ -151,6 +159,7 @@ tests:
   - name: a dead-letter topic is silent
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
@@ -168,6 +177,7 @@ tests:
   - name: a node that is cut off or far behind does not report a backlog
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_raft_ready{job="q",instance="b"}
@@ -193,6 +203,7 @@ tests:
   - name: a topic without consumers fires, even if another cluster consumes a topic of the same name
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_raft_ready{job="other",instance="a"}
@@ -226,11 +237,30 @@ tests:
           - exp_labels: { job: q, topic: t, severity: warning }
             exp_annotations:
               summary: No consumer is receiving from topic t, where a message has been ready for 20m 0s.
-              description: Run `rrmq workers` and start the topic's workers. If the wait is intended, silence this alert.
+              description: Run `rrmq workers` and start the topic's workers. If the wait is intended, raise `alerts.maxUnattendedMs`.
+
+  - name: a topic that may be unattended is silent
+    interval: 1m
+    input_series:
+      - series: rrmq_raft_ready{job="q",instance="a"}
+        values: 1x30
+      - series: rrmq_topic_oldest_ready_age_seconds{job="q",instance="a",topic="t"}
+        values: 0+60x30
+      - series: rrmq_topic_available_messages{job="q",instance="a",topic="t"}
+        values: 9x30
+      - series: rrmq_topic_messages{job="q",instance="a",topic="t",state="leased"}
+        values: 0x30
+      - series: rrmq_topic_delivered_total{job="q",instance="a",topic="t"}
+        values: 5x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
 
   - name: a rate-limited source topic whose consumers have stopped fires, even if a node is cut off
     interval: 1m
     input_series:
+      - *no-worker
       - series: rrmq_raft_ready{job="q",instance="a"}
         values: 1x30
       - series: rrmq_raft_ready{job="q",instance="b"}
@@ -510,6 +540,28 @@ tests:
           - labels: '{alertname="RRMQDiskSlow",job="q",instance="c"}'
             value: 1
 
+  - name: each disk is compared with its own limit
+    interval: 1m
+    input_series:
+      - series: rrmq_disk_has_room{job="q",instance="small"}
+        values: 1x30
+      - series: rrmq_disk_free_bytes{job="q",instance="small"}
+        values: 9e8x30
+      - series: rrmq_disk_low_bytes{job="q",instance="small"}
+        values: 25e7x30
+      - series: rrmq_disk_has_room{job="q",instance="large"}
+        values: 1x30
+      - series: rrmq_disk_free_bytes{job="q",instance="large"}
+        values: 4e9x30
+      - series: rrmq_disk_low_bytes{job="q",instance="large"}
+        values: 5e9x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - labels: '{alertname="RRMQDiskSpaceLow",job="q",instance="large"}'
+            value: 1
+
   - name: the data of one node is damaged
     interval: 1m
     input_series:
@@ -631,6 +683,28 @@ tests:
           - labels: '{alertname="RRMQBackupFailing",job="r"}'
             value: 1
           - labels: '{alertname="RRMQBackupOverdue",job="r"}'
+            value: 1
+
+  - name: an expiring token pages only if it is used, and a failing webhook always does
+    interval: 1m
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="token-expiring",severity="warning"}
+        values: 1x5
+      - series: rrmq_problems{job="r",instance="a",kind="token-expiring",severity="critical"}
+        values: 1x5
+      - series: rrmq_problems{job="s",instance="a",kind="webhook-failing",severity="critical"}
+        values: 1x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="RRMQTokenExpiring",job="q"}'
+            value: 1
+          - labels: '{alertname="RRMQTokenExpiring",job="r"}'
+            value: 1
+          - labels: '{alertname="RRMQUsedTokenExpiring",job="r"}'
+            value: 1
+          - labels: '{alertname="RRMQWebhookFailing",job="s"}'
             value: 1
 
   - name: certificates alert near the end of their lifetime

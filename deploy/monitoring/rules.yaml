@@ -96,8 +96,11 @@ groups:
           summary: The disk of {{ $labels.instance }} is full.
           description: Enlarge the disk, or run `rrmq problems` to see what uses the space. Never delete files from the data directory.
 
+      # A node of an earlier release reports no limit.
       - alert: RRMQDiskSpaceLow
-        expr: rrmq_disk_free_bytes < 1e9 and rrmq_disk_has_room == 1
+        expr: |
+          (rrmq_disk_free_bytes < rrmq_disk_low_bytes or (rrmq_disk_free_bytes < 1e9 unless rrmq_disk_low_bytes))
+          and rrmq_disk_has_room == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -156,6 +159,30 @@ groups:
           summary: Cluster {{ $labels.job }} has not saved a backup for two intervals.
           description: Run `rrmq problems` to see the cause. Until it is fixed, use `rrmq backup save` with another location.
 
+      - alert: RRMQTokenExpiring
+        expr: max by (job) (max_over_time(rrmq_problems{kind="token-expiring"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A client token of cluster {{ $labels.job }} expires soon or has expired.
+          description: Run `rrmq problems` as an administrator to see its name. Give its clients a new token, then revoke the old one.
+
+      - alert: RRMQUsedTokenExpiring
+        expr: max by (job) (max_over_time(rrmq_problems{kind="token-expiring",severity="critical"}[1m]))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Clients of cluster {{ $labels.job }} still use a token that is about to expire or has expired.
+          description: Run `rrmq problems` as an administrator to see its name, and give its clients a new token now.
+
+      - alert: RRMQWebhookFailing
+        expr: max by (job) (max_over_time(rrmq_problems{kind="webhook-failing"}[1m]))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} cannot deliver notices to its alert webhook.
+          description: Run `rrmq cluster test-notice` to see the cause.
+
       - alert: RRMQAuthFailures
         expr: sum by (job) (rate(rrmq_http_requests_total{status=~"401|403"}[5m])) > 1
         for: 5m
@@ -185,13 +212,16 @@ groups:
             and on (job, instance) rrmq_raft_ready == 1
           )
 
+      # The leader lists `no-worker` only after the topic's `alerts.maxUnattendedMs`.
       - alert: RRMQNoConsumers
-        expr: job_topic:rrmq_topic_backlog_age_seconds:min > 300 and job_topic:rrmq_topic_consumer_activity:max == 0
+        expr: |
+          job_topic:rrmq_topic_backlog_age_seconds:min > 300 and job_topic:rrmq_topic_consumer_activity:max == 0
+          and on (job, topic) max_over_time(rrmq_problems{kind="no-worker"}[1m])
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: No consumer is receiving from topic {{ $labels.topic }}, where a message has been ready for {{ $value | humanizeDuration }}.
-          description: Run `rrmq workers` and start the topic's workers. If the wait is intended, silence this alert.
+          description: Run `rrmq workers` and start the topic's workers. If the wait is intended, raise `alerts.maxUnattendedMs`.
 
       # This counter is replicated, so it dips while a restarted node catches up. `increase` would take that for a reset.
       - alert: RRMQDeadCopiesLost
@@ -214,7 +244,7 @@ groups:
           description: Find the schedule with `rrmq schedule ls`. Create, resume or drain its topic if necessary, then repeat the run with `rrmq schedule run`.
 
   # The leader decides what is a problem, so these alerts agree with `rrmq problems` and the dashboard. The rules above
-  # cover nodes, disks and missing consumers, even without a leader. To change a threshold, set the topic's `alerts`.
+  # cover nodes and disks even without a leader. To change a threshold, set the topic's `alerts`.
   - name: rrmq-problems
     rules:
       # The range keeps an alert active while a new leader takes over.
@@ -242,7 +272,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: At least half of the recent jobs of topic {{ $labels.topic }} have died or expired.
+          summary: At least three jobs of topic {{ $labels.topic }}, and half of its recent ones, have died or expired.
           description: Run `rrmq problems` to see the error. Fix its cause, then redrive the dead letters.
 
       - alert: RRMQBacklogOld
@@ -324,4 +354,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A pause has held up topic {{ $labels.topic }} for 30 minutes.
-          description: Run `rrmq topic resume` if the pause is no longer needed. Otherwise, silence this alert.
+          description: Run `rrmq topic resume` if the pause is no longer needed. Otherwise, raise `alerts.maxUnattendedMs`.
