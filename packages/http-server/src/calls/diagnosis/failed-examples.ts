@@ -89,7 +89,7 @@ export function limitRedrive(examined: Examined, finding: Finding, startedAt: nu
   if (details?.fields.action !== 'redrive' || details.fields.jobs === undefined) return finding;
   const since = timeText(startedAt, examined.node.queue);
   const needsSince = mayHaveDiedBefore(examined, startedAt);
-  const warning = needsSince ? ` Select only those since ${since}, when this outage began.` : '';
+  const warning = needsSince ? ` To leave out earlier outages, select those since ${since}.` : '';
   const advice = finding.fields.advice + warning;
   const fields = {
     ...details.fields,

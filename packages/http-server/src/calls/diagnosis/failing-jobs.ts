@@ -49,7 +49,7 @@ function findFailures(examined: Examined, { attempts, dismissedAt }: TopicFailur
     const variant = (scope !== 'topic' && findShared(failures, 'name')) || undefined;
     const isKnown = findings.has(variant) || steps.has(last.step);
     if (isKnown || findings.size === FINDINGS_MAX) continue;
-    const stored = findStored(examined, failures);
+    const stored = findStored(examined, dropEarlierOutages(failures));
     const isDismissed = stored.length === 0 && dismissedAt >= last.at;
     const isRecent = examined.now - last.at < RECENT_MS;
     if (isDismissed || !(isRecent || hasUnfinished(stored))) continue;
@@ -74,16 +74,21 @@ function listExcesses({ topic }: Examined, attempts: readonly RecentAttempts[]):
     .toSorted((a, b) => SCOPES.indexOf(a.scope) - SCOPES.indexOf(b.scope));
 }
 
-/** Returns the log time at which the failures began. */
-function dateOutage({ node, topic, now, outages }: Examined, { failures, last }: Excess): number {
-  const first = failures.findLast(
+function dropEarlierOutages(failures: readonly FailedAttempt[]): FailedAttempt[] {
+  const start = failures.findLastIndex(
     ({ at }, index) => at - (failures[index - 1]?.at ?? -Infinity) > FAILURE_GAP_MS_MAX,
   );
+  return failures.slice(start);
+}
+
+/** Returns the log time at which the failures began. */
+function dateOutage({ node, topic, now, outages }: Examined, { failures, last }: Excess): number {
+  const [first = last] = dropEarlierOutages(failures);
   // Far more jobs can die between two checks than the last attempts show.
   const diedAt = node.queue.obstacles.deaths(topic.name, now)?.firstAt ?? Infinity;
   const { name } = selectName(failures);
   const scope = { topicNumber: topic.number, counts: 'attempts', name } as const;
-  return outages.date(scope, Math.min((first ?? last).at, diedAt), now);
+  return outages.date(scope, Math.min(first.at, diedAt), now);
 }
 
 const hasUnfinished = (stored: readonly Stored[]): boolean =>

@@ -85,7 +85,7 @@ export class DeathCounts {
     const [first] = fatal;
     const died = sum(fatal, 'died');
     if (first === undefined) return undefined;
-    const examples = [...this.#examples];
+    const examples = this.#examples.filter(({ at }) => at >= first.at);
     return { jobs: sum(recent, 'jobs'), died, firstAt: first.at, examples };
   }
 
