@@ -134,6 +134,8 @@ export class Notifier {
   }
 
   #dropExpired(now: number): void {
+    // After a suspension of the machine, a change can be old without ever having been sent.
+    if (this.#node.webhook.failure === undefined) return;
     const expired = [...this.#unsent].filter(([, { dueAt }]) => now - dueAt >= GIVE_UP_MS);
     if (expired.length === 0) return;
     for (const [id] of expired) this.#unsent.delete(id);
