@@ -40,7 +40,8 @@ export function watchLowDiskLimit(
   let isMeasuring = false;
   const measure = async (): Promise<void> => {
     isMeasuring = true;
-    volumeBytes = await disk.totalBytes(directory).catch(() => volumeBytes);
+    const measured = await disk.totalBytes(directory).catch(() => 0);
+    if (measured > 0) volumeBytes = measured;
     isMeasuring = false;
   };
   void measure();

@@ -81,15 +81,13 @@ export function* findNodeFaults(
         advice: SLOW_DISK_ADVICE,
       });
     }
-    const isLow = freeBytes < lowBytes;
-    if (room && !isLow && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
+    if (room && freeBytes >= lowBytes && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
     const { advice, details } = (usage ??= yield* adviseOnDiskSpace(
       node.queue,
       purgedAgoMs < PURGE_MS,
     ));
-    const limit = isLow ? `; the limit is ${formatBytes(lowBytes)}` : '';
     const summary = room
-      ? `${disk} has only ${formatBytes(freeBytes)} left${limit}.`
+      ? `${disk} has only ${formatBytes(freeBytes)} left.`
       : `${disk} is too full to accept more jobs.`;
     add(
       {
