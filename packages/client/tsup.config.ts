@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
-import { minify } from '@swc/core';
+import { type TerserCompressOptions, minify } from '@swc/core';
 import { defineConfig, type Options } from 'tsup';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 import {
@@ -45,19 +45,21 @@ const realTimers: Plugin = {
   },
 };
 
-/** Saves another kilobyte of the web build, because SWC inlines constants that esbuild keeps. */
-const compression: NonNullable<Options['plugins']>[number] = {
+/** Shrinks the web build, because SWC inlines constants that esbuild keeps and drops the code that they disable. */
+const compression = (
+  compress: TerserCompressOptions = {},
+): NonNullable<Options['plugins']>[number] => ({
   name: 'compression',
   renderChunk: (code) =>
     minify(code, {
       module: true,
       ecma: 2022,
-      compress: { passes: 3 },
+      compress: { passes: 3, ...compress },
       // publint overlooks a minified `export` and would mistake the file for CommonJS.
       format: { preamble: 'export {};' },
       sourceMap: true,
     }),
-};
+});
 
 /** Writes the types for `require`. They refer to the ES module's types, and redeclare each exported value. */
 async function writeCommonJsTypes(entry: string): Promise<void> {
@@ -112,7 +114,8 @@ export default defineConfig([
     target: 'es2022',
     noExternal: [/./],
     minify: true,
-    plugins: [compression],
+    // Functions compress better next to each other, so the second pass moves them to the top.
+    plugins: [compression(), compression({ hoist_funs: true })],
     sourcemap: true,
     esbuildPlugins: [webFiles, computedFiles, licenseNotices],
   },

@@ -11,9 +11,9 @@ import {
   fieldAt,
 } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
-import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
+import { FEATURES, UNRECORDED_VERSION_MAX, has, settingFeatures } from '../common/features.ts';
 import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
-import { settingFeatures, topicNameProblem } from '../common/api-schemas.ts';
+import { topicNameProblem } from '../common/api-schemas.ts';
 import {
   type Requirement,
   explainOutdated,
@@ -451,7 +451,7 @@ function settingsRequirement(
     const given = fieldAt(normalized, path);
     // Older features cannot be checked, because a cluster that reports no version may have them.
     const version = newest === undefined ? UNRECORDED_VERSION_MAX : FEATURES[newest[0]];
-    if (given === undefined || given !== (value ?? given) || has({ version }, feature)) continue;
+    if (given === undefined || given !== (value ?? given) || has(version, feature)) continue;
     const usage = value === undefined ? `the setting ${path}` : `${path}: "${value}"`;
     newest = [feature, path === 'maxFailures' ? 'unlimited retries' : usage];
   }

@@ -20,7 +20,7 @@ import {
 import { parseShape } from './shape.ts';
 
 export { isProblemCode } from '@rrmq/contract';
-export { rootRoutes, routes, settingFeatures } from './api-summary.computed.ts';
+export { rootRoutes, routes } from './api-summary.computed.ts';
 
 /** Parses the JSON of a successful response. Returns `undefined` if the JSON is invalid. */
 export type ReplyParser = (json: unknown) => unknown;

@@ -16,7 +16,6 @@ import { utf8Length } from '../platform/bytes.ts';
 import type { ReplyParser } from './api-schemas.ts';
 import { problemCodes, problemFields, webRootRoutes, webRoutes } from './api-summary.computed.ts';
 
-export { settingFeatures } from './api-summary.computed.ts';
 export { webRootRoutes as rootRoutes, webRoutes as routes };
 
 function withFields(json: unknown, fields: readonly string[]): unknown {

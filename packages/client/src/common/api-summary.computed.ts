@@ -2,11 +2,9 @@
 import {
   type Endpoint,
   type EndpointName,
-  type FieldFeature,
   type V1Endpoint,
   type V1EndpointName,
   endpoints,
-  listSettingFeatures,
   problemCodes as problems,
   problemSchema,
   v1Endpoints,
@@ -107,7 +105,6 @@ function listNames<Context extends OptionContext>(context: Context) {
 export const publishOptions = listNames('publish');
 export const childOptions = listNames('child');
 export const stepOptions = listNames('step');
-export const settingFeatures: readonly FieldFeature[] = listSettingFeatures();
 export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toShape);
 export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);
 export const problemShape: Shape = toShape(problemSchema);

@@ -1,6 +1,6 @@
 /** The option names that each method accepts, and those it rejects. See `checkOptions`. */
-import { settingFeatures } from './api-schemas.ts';
 import { childOptions, publishOptions, stepOptions } from './api-summary.computed.ts';
+import { settingFeatures } from './features.ts';
 import { ALIASES, NO_DRY_RUN_ADVICE, type OptionRules, type Unsupported } from './option-check.ts';
 
 /** Adds the aliases of each option to a list of names. */

@@ -9,6 +9,7 @@ import {
   type SettledBody,
   tokenOfPart,
 } from '@rrmq/contract';
+import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { roundDelay } from '../common/options.ts';
 import type { Requirement } from '../transport/feature-support.ts';
 import { type ReplyBody, parseJson } from '../transport/reply.ts';
@@ -335,7 +336,7 @@ export function decodeReceived(response: ReplyBody, count: number): ReceivedText
   }
   const { maxFailures, maxCrashes, leaseMs, limited } = reply;
   const { bodies } = response;
-  if (bodies !== undefined && !takeBodies(messages, bodies)) return undefined;
+  if (HAS_SOCKETS && bodies !== undefined && !takeBodies(messages, bodies)) return undefined;
   return {
     settled,
     messages,

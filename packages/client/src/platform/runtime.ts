@@ -53,6 +53,12 @@ export function watchPromises(onSettled: (promise: Promise<unknown>) => void): (
   }) as () => void;
 }
 
+/**
+ * Whether requests use sockets instead of `fetch`, which the binary format and held receives need.
+ * The web build omits the code that this constant guards.
+ */
+export const HAS_SOCKETS: boolean = true;
+
 /** Maximum number of concurrent requests that wait for a job. This leaves half of the connections for other calls. */
 export const LONG_POLLS_MAX: number = 128;
 

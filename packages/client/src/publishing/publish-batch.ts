@@ -6,7 +6,7 @@ import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { encodeDetached, encodeInline } from '../messages/detached-bodies.ts';
 import { type PublishReceipt, decodePublished, encodePublish } from '../messages/message-codec.ts';
-import { randomUUID } from '../platform/runtime.ts';
+import { HAS_SOCKETS, randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import {
   type Part,
@@ -255,7 +255,7 @@ export class PublishBatch {
         earlierError: earlier instanceof RrmqError ? earlier : undefined,
         encode: (acceptsBytes) => {
           const messages = { text, detached };
-          const isDetached = acceptsBytes && detached.length > 0;
+          const isDetached = HAS_SOCKETS && acceptsBytes && detached.length > 0;
           return {
             text: isDetached ? encodeDetached(messages) : encodeInline(messages),
             waitMs: 0,

@@ -1,5 +1,5 @@
 import { JOB_RESULTS_BYTES_MAX } from '@rrmq/contract';
-import { FEATURES, has } from '@rrmq/contract/features';
+import { FEATURES, has } from '../common/features.ts';
 import { RrmqError } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { describeOutdated, fetchVersion } from '../transport/feature-support.ts';

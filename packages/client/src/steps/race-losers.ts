@@ -1,4 +1,4 @@
-import { FEATURES, has } from '@rrmq/contract/features';
+import { FEATURES, has } from '../common/features.ts';
 import type { ExecutionHost } from './execution-host.ts';
 import { type StepCall, findRace } from './step-call.ts';
 import type { StepJournal } from './step-journal.ts';

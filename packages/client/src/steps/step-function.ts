@@ -1,5 +1,5 @@
 /** Runs one attempt of a step function, with its timeout and its span. */
-import { has } from '@rrmq/contract/features';
+import { has } from '../common/features.ts';
 import { reasonOf } from '../common/error.ts';
 import { MessagingSpan, isTracing } from '../common/tracing.ts';
 import { Reject, isSnooze } from '../handlers/handler-errors.ts';

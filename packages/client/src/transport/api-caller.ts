@@ -13,6 +13,7 @@ import { invalidTopicName, type RrmqError } from '../common/error.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
+import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import type { Hold } from './connection.ts';
@@ -208,7 +209,8 @@ export class ApiCaller {
     const attempt = async (url: string): Promise<AttemptResult<Value>> => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
       let dueMs = performance.now() + waitMs;
-      const onInterim = performance.now() < this.#holdsResumeMs ? undefined : request.onInterim;
+      const mayHold = HAS_SOCKETS && performance.now() >= this.#holdsResumeMs;
+      const onInterim = mayHold ? request.onInterim : undefined;
       const hold: Hold | undefined = onInterim && {
         extraMs: Math.max(HOLD.intervalMs - waitMs, 0),
         onInterim: (fields) => {
@@ -234,7 +236,7 @@ export class ApiCaller {
       this.#silenceMs = 0;
       if (lateMs >= 0) this.#responseTimeout.record(lateMs);
       const reply = asked.value;
-      if (reply.status === 415 && typeof text !== 'string') {
+      if (HAS_SOCKETS && reply.status === 415 && typeof text !== 'string') {
         // A proxy or another node forwarded the request to an older node that lacks the binary format. Resend the
         // request as JSON.
         this.#bytesNodes.delete(url);
@@ -244,7 +246,8 @@ export class ApiCaller {
         request.onErrorReply?.(reply);
         return v1Failure(reply);
       }
-      if (listsBytesCoding(reply.headers['accept-encoding'])) this.#bytesNodes.add(url);
+      if (HAS_SOCKETS && listsBytesCoding(reply.headers['accept-encoding']))
+        this.#bytesNodes.add(url);
       lane?.confirm();
       const value = request.decode(reply);
       return value === undefined
@@ -387,7 +390,7 @@ export class ApiCaller {
     if (name !== 'publishMessages') this.withWorker(fields);
     fields[headers.timeoutMs] = String(waitMs + Math.ceil(answerTimeoutMs * NODE_SHARE));
     fields['content-type'] = 'application/json';
-    if (typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
+    if (HAS_SOCKETS && typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
     Object.assign(fields, request.headers);
     if (lane !== undefined) fields[headers.prefer] = lane.next(fields[headers.prefer]);
     return {

@@ -3,6 +3,7 @@ import { HOLD } from '@rrmq/contract/internal';
 import { amended, asSentence, RrmqError, plainCause } from '../common/error.ts';
 import { exchangeRawJson } from './raw-json.ts';
 import { type Retry, type Settings, TIMER_MS_MAX } from '../common/options.ts';
+import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { delay } from '../platform/delay.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { untraced } from '../common/tracing.ts';
@@ -207,7 +208,7 @@ export class RetryingCaller {
         stopChecking();
         request.onHeaders?.();
       };
-      const { hold: given } = request;
+      const given = HAS_SOCKETS ? request.hold : undefined;
       const hold: Hold | undefined = given && {
         extraMs: given.extraMs,
         onInterim: (fields) => {

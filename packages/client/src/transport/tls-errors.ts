@@ -6,6 +6,7 @@ import {
   plainCause,
   reasonOf,
 } from '../common/error.ts';
+import { HAS_SOCKETS } from '../platform/runtime.ts';
 
 /** Node.js error codes for a server certificate that fails verification. */
 const CERTIFICATE_CODES: ReadonlySet<string> = new Set([
@@ -69,6 +70,7 @@ export function isHandshakeFailure(reason: unknown): reason is RrmqError {
  * unchanged.
  */
 export function explainHangUp(error: RrmqError): RrmqError {
+  if (!HAS_SOCKETS) return error;
   const { code, url = '', cause } = error;
   const isHangUp = cause instanceof Error && cause.message === 'socket hang up';
   if (code !== 'connection-lost' || !isHangUp || !url.startsWith('http:')) return error;

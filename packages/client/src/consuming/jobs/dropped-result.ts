@@ -1,5 +1,5 @@
 import { REASON_BYTES_MAX } from '@rrmq/contract';
-import { has } from '@rrmq/contract/features';
+import { has } from '../../common/features.ts';
 import type { SettlementOf } from '../../handlers/settlements.ts';
 import type { StoredMessage } from '../../messages/stored-message.ts';
 import type { ApiCaller } from '../../transport/api-caller.ts';

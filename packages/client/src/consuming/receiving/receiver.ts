@@ -11,6 +11,7 @@ import {
   decodeSettled,
   encodeReceive,
 } from '../../messages/message-codec.ts';
+import { HAS_SOCKETS } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import { asOutage } from '../../handlers/settle-errors.ts';
 import type { Lifecycle } from '../lifecycle.ts';
@@ -194,7 +195,7 @@ export class Receiver {
         respondedMs = performance.now();
       },
       onInterim:
-        receive.mayHold && (waitMs > 0 || this.#getsInterims)
+        HAS_SOCKETS && receive.mayHold && (waitMs > 0 || this.#getsInterims)
           ? (fields) => onInterim(scope, fields)
           : undefined,
       decode: (reply) => {
