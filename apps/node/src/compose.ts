@@ -34,6 +34,7 @@ import {
 import type { Logger } from 'pino';
 import { createDataDirectory } from './storage/data-directory.ts';
 import { updateEmbeddedAddress } from './storage/directory-marker.ts';
+import { watchLowDiskLimit } from './storage/low-disk-limit.ts';
 import { createAlertWebhook } from './background/alert-webhook.ts';
 import { NodeBackups } from './backups/node-backups.ts';
 import type { RestorePlan } from './backups/pending-restore.ts';
@@ -192,6 +193,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       doOthersServe: () => doOthersServe(node.status(), tls),
       askReadiness: (peer) => askReadiness(peer, tls),
       historyPurgedAt: () => historyPurgedAt,
+      lowDiskBytes: watchLowDiskLimit(plan.directory, settings, machine),
+      alertFormat: settings.alertFormat,
     },
     adminToken: secrets.adminToken,
     clusterSecret: secrets.clusterSecret,

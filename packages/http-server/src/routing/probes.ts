@@ -3,7 +3,7 @@ import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from '../calls/root.ts';
 import { findExpiry } from '../observations/certificates.ts';
 import { describeDamage } from '../observations/data-reports.ts';
-import { DISK_HUNG_MS, toDiskReport } from '../observations/disks.ts';
+import { DISK_HUNG_MS } from '../observations/disks.ts';
 import { ErrorReply, type Reply, jsonReply } from '../replies/reply.ts';
 import { send } from '../wire/send.ts';
 import type { NodeInfo, ServingNode } from '../node/serving-node.ts';
@@ -109,7 +109,7 @@ const checksOf = ({ group, admin, info }: ServingNode): Check[] =>
   readinessChecks(group.status(), admin.gauges(), info);
 
 function readiness(
-  { admin, info }: ServingNode,
+  { info, reports, guard }: ServingNode,
   checks: readonly Check[],
   query: URLSearchParams,
 ): Reply {
@@ -118,7 +118,8 @@ function readiness(
   const certificates = info.certificates?.() ?? [];
   const details = query.has('verbose') && {
     checks,
-    disk: toDiskReport(admin.gauges()),
+    disk: reports.ofOwnDisk(),
+    ...guard.uses.report(),
     data: info.data?.(),
     ...(certificates.length > 0 && { certificates }),
   };
