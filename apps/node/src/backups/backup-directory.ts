@@ -1,5 +1,6 @@
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { type BackupLocation, LocationError } from '@rrmq/backups';
+import { NodeDisk } from '@rrmq/raft';
 import { systemErrorCode } from '../process/node-failure.ts';
 import { isMissing } from '../storage/data-directory.ts';
 import type { FileProcess } from './file-process.ts';
@@ -30,6 +31,7 @@ export class BackupDirectory implements BackupLocation {
   readonly #path: string;
   readonly #files: FileProcess;
   readonly #data: DataVolume;
+  readonly #disk = new NodeDisk();
 
   constructor(path: string, files: FileProcess, data: DataVolume) {
     this.#path = resolve(path);
@@ -108,12 +110,15 @@ export class BackupDirectory implements BackupLocation {
    */
   async #requireRoom(): Promise<void> {
     const { directory, reserveBytes } = this.#data;
-    const data = await this.#call('statfs', directory);
-    const sparedBytes = Math.min(SPARED.share * data.blocks * data.bsize, SPARED.bytesMax);
+    const totalBytes = await this.#disk.totalBytes(directory);
+    const sparedBytes = Math.min(SPARED.share * totalBytes, SPARED.bytesMax);
     const limitBytes = Math.max(reserveBytes + HEADROOM_BYTES, sparedBytes);
-    if (data.bavail * data.bsize >= limitBytes) return;
+    if ((await this.#disk.freeBytes(directory)) >= limitBytes) return;
+    const data = await this.#call('statfs', directory);
     const own = await this.#call('statfs', this.#path);
-    if (own.bavail * own.bsize >= limitBytes) return;
+    // On some file systems, `bsize` is larger than the unit of the counts. `NodeDisk` corrects that.
+    const blockBytes = own.bsize === data.bsize ? totalBytes / data.blocks : own.bsize;
+    if (own.bavail * blockBytes >= limitBytes) return;
     throw new LocationError(
       `Both ${this.#path} and the data directory have less than ${Math.round(limitBytes / MIB)} MiB of free disk space, which the node keeps for jobs.`,
     );

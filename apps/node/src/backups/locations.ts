@@ -10,7 +10,7 @@ import {
   parseS3Url,
 } from '@rrmq/backups';
 import { checkServerIdentity } from '@rrmq/raft/internal';
-import { NameResolver } from '../network/name-resolver.ts';
+import { resolver } from '../network/name-resolver.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import type { Settings } from '../settings/settings.ts';
 import { BackupDirectory } from './backup-directory.ts';
@@ -63,19 +63,14 @@ export async function withLocation<Result>(
   signal: AbortSignal,
   work: (location: BackupLocation) => Promise<Result>,
 ): Promise<Result> {
-  if (isS3Url(target)) {
-    // The shared resolver would return the addresses that it found an hour ago.
-    using resolver = new NameResolver();
-    return await work(await openS3Folder(target, toS3Options(resolver, signal)));
-  }
+  if (isS3Url(target)) return work(await openS3Folder(target, toS3Options(signal)));
   using files = new FileProcess();
   return await work(new BackupDirectory(target, files, { directory, reserveBytes }));
 }
 
 export async function* readBackup(source: string): AsyncGenerator<Buffer, void, undefined> {
   if (isS3Url(source)) {
-    using resolver = new NameResolver();
-    const options = toS3Options(resolver, new AbortController().signal);
+    const options = toS3Options(new AbortController().signal);
     const { folder, name } = await openS3File(source, options);
     yield* folder.read(name);
     return;
@@ -87,9 +82,9 @@ export async function* readBackup(source: string): AsyncGenerator<Buffer, void, 
   }
 }
 
-const toS3Options = ({ lookup }: NameResolver, signal: AbortSignal): S3Options => ({
+const toS3Options = (signal: AbortSignal): S3Options => ({
   environment: process.env,
   signal,
-  lookup,
+  lookup: resolver.lookupUncached,
   checkServerIdentity,
 });
