@@ -1,6 +1,7 @@
 // Runs the commands in docs/operate against real nodes. Requires a build, Linux, and the ports that the pages use.
 // The machines 10.0.0.N become the loopback addresses 127.0.0.N, each with its own working directory.
-// The Docker, Kubernetes and systemd pages are covered by `pnpm test:long deploy` and `pnpm test:long systemd`.
+// The Docker, Kubernetes, systemd and single-server pages are covered by
+// `pnpm test:long deploy` and `pnpm test:long systemd`.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -145,13 +146,10 @@ async function destroyCluster() {
 const distribute = (files) =>
   execute(`for n in ${OTHER_MACHINES.join(' ')}; do cp -p ${files} ../machine-$n; done`);
 
-async function testSingleServer() {
-  const page = new Page('single-server.md');
-  await execute(page.next('openssl rand'));
-  await start(1, page.next('--peers 127.0.0.1 '));
-  await execute(page.next('backup save'));
-
-  await distribute('cluster.secret admin.token');
+/** Grows a single server to three nodes. @param {Page} page @param {string} startCommand */
+async function testGrowth(page, startCommand) {
+  await start(1, startCommand.replace(/--peers \S+/, '--peers 127.0.0.1'));
+  await execute('rrmq topic create orders && rrmq publish orders hello');
   const clusterCommand = page.next('--join-only');
   await Promise.all([2, 3].map((machine) => start(machine, clusterCommand)));
   assert.equal((await execute(page.next('cluster status'))).match(/\tvoter\b/g)?.length, 3);
@@ -161,7 +159,6 @@ async function testSingleServer() {
   await start(1, clusterCommand);
   assert.match(await execute('rrmq cluster status | cut -f 1 | xargs'), /^1 2 3$/m);
   await destroyCluster();
-  page.finish();
 }
 
 /** Leaves the first cluster running and returns the command that starts its nodes. */
@@ -170,8 +167,10 @@ async function testDeploy() {
   await execute(page.next('openssl rand'));
   await distribute('cluster.secret admin.token');
   const startCommand = page.next('--peers');
+  const publish = page.next('rrmq publish');
+  await testGrowth(page, startCommand);
   await startCluster(startCommand);
-  await execute(page.next('rrmq publish'));
+  await execute(publish);
   page.finish();
   return startCommand;
 }
@@ -179,6 +178,7 @@ async function testDeploy() {
 async function testMonitoring() {
   const page = new Page('monitoring.md');
   assert.match(await execute(page.next('/metrics')), /"ready":true[^]*rrmq_raft_leader/);
+  await execute(`rrmq topic create emails\n${page.next('--alert-dead-share')}`);
   const events = shell(`exec ${page.next('/v1/cluster/events')}`);
   await waitForOutput(events, /event: status/);
   events.child.kill('SIGTERM');
@@ -287,7 +287,6 @@ mkdirSync(join(folder, 'bin'));
 symlinkSync(join(root, 'apps/cli/bin/rrmq.js'), join(folder, 'bin/rrmq'));
 symlinkSync(join(root, 'apps/node/bin/rrmq-node.js'), join(folder, 'bin/rrmq-node'));
 
-await testSingleServer();
 const clusterCommand = await testDeploy();
 await testMonitoring();
 await testTroubleshooting();

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { until } from './machines.mjs';
 import { readSecurityBlock } from './page.mjs';
+import { followSingleServerPage, restoreLostDisk } from './single-server.mjs';
 import { property } from './site.mjs';
 
 /** @import { Machine } from './machines.mjs' */
@@ -272,6 +273,8 @@ async function busySystemd(site) {
 
 /** @type {readonly (readonly [string, (site: Site) => Promise<void>])[]} */
 export const checks = [
+  ['the single-server page works', (site) => followSingleServerPage(site.single)],
+  ['that server recovers from a lost disk', (site) => restoreLostDisk(site.single)],
   ['the first commands start a working cluster', startThree],
   ['the journal has readable lines with priorities', readLog],
   ['nodes restart one at a time, and a stopped node passes verification', restartAndVerify],

@@ -1,6 +1,7 @@
 /**
- * Tests docs/operate/systemd.md on machines that boot a real systemd. Run `node scripts/systemd/main.mjs` as root after
- * `pnpm pack:all`. Requires the Debian packages debootstrap, systemd-container and iproute2.
+ * Tests docs/operate/systemd.md and single-server.md on machines that boot a real systemd.
+ * Run `node scripts/systemd/main.mjs` as root after
+ * `pnpm pack:all`. Requires the Debian packages debootstrap, systemd-container and iproute2, and SeaweedFS.
  *
  *   --suite bookworm   Debian release to install
  *   --node 26          Node.js version to install
@@ -18,7 +19,16 @@ import { makeImage } from './image.mjs';
 import { Network, cgroups } from './machines.mjs';
 import { Site } from './site.mjs';
 
-const PROGRAMS = ['debootstrap', 'systemd-nspawn', 'systemctl', 'ip', 'nsenter', 'unshare', 'npm'];
+const PROGRAMS = [
+  'debootstrap',
+  'systemd-nspawn',
+  'systemctl',
+  'ip',
+  'nsenter',
+  'unshare',
+  'npm',
+  'weed',
+];
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const { version } = /** @type {{ version: string }} */ (
@@ -45,8 +55,13 @@ function missingRequirement() {
  * @param {Network} network
  */
 async function runChecks(network) {
-  const site = new Site(network.add(9), [network.add(1), network.add(2), network.add(3)]);
-  copyFileSync(options.tarball, join(site.computer.root, 'root', 'rrmq.tgz'));
+  const site = new Site(
+    network.add(9),
+    [network.add(1), network.add(2), network.add(3)],
+    network.add(8),
+  );
+  for (const machine of [site.computer, site.single])
+    copyFileSync(options.tarball, join(machine.root, 'root', 'rrmq.tgz'));
   await Promise.all(network.machines.map((machine) => machine.boot()));
   console.log(await site.computer.sh('systemctl --version | sed 1q; node --version'));
   for (const [index, [title, check]] of checks.entries()) {
@@ -55,7 +70,7 @@ async function runChecks(network) {
       console.log(`ok: ${title}`);
     } catch (error) {
       console.error(`FAILED: ${title}\n`, error);
-      for (const machine of site.machines) {
+      for (const machine of [site.single, ...site.machines]) {
         const log = machine.sh("journalctl -u 'rrmq*' -n 40").catch(String);
         console.error(`--- ${machine.ip}\n${await log}`);
       }

@@ -14,14 +14,17 @@ const SHELL_BLOCK = /^```sh\n([^]*?)\n```/gm;
 const readPage = (name) =>
   readFileSync(new URL(`../../docs/operate/${name}`, import.meta.url), 'utf8');
 
+/** Returns the shell blocks of a page. @param {string} name @returns {string[]} */
+export const readScripts = (name) =>
+  Array.from(readPage(name).matchAll(SHELL_BLOCK), ([, code = '']) => code);
+
 /**
  * Returns the shell block of the security page that contains `text`.
  * @param {string} text
  * @returns {string}
  */
 export function readSecurityBlock(text) {
-  const blocks = Array.from(readPage('security.md').matchAll(SHELL_BLOCK), ([, code = '']) => code);
-  const block = blocks.find((code) => code.includes(text));
+  const block = readScripts('security.md').find((code) => code.includes(text));
   if (block === undefined) throw new Error(`security.md has no code block with "${text}"`);
   return block;
 }

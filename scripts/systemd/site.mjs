@@ -1,4 +1,4 @@
-/** Three machines and the operator's computer, with the operations that the checks perform on them. */
+/** Three machines, a single server and the operator's computer, with the operations that the checks perform on them. */
 import assert from 'node:assert/strict';
 import { until } from './machines.mjs';
 import { readBlocks } from './page.mjs';
@@ -22,8 +22,10 @@ export class Site {
   /**
    * @param {Machine} computer
    * @param {readonly [Machine, Machine, Machine]} machines
+   * @param {Machine} single the machine for a single server
    */
-  constructor(computer, machines) {
+  constructor(computer, machines, single) {
+    this.single = single;
     this.computer = computer;
     this.machines = machines;
   }

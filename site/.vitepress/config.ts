@@ -76,7 +76,7 @@ export default defineConfig({
     nav: [
       { text: 'Quick start', link: '/getting-started/quick-start.md' },
       { text: 'Guides', link: '/guides/workers.md', activeMatch: '^/guides/' },
-      { text: 'Operate', link: '/operate/deploy.md', activeMatch: '^/operate/' },
+      { text: 'Operate', link: '/operate/single-server.md', activeMatch: '^/operate/' },
       { text: 'HTTP API', link: '/reference/http-api.md', activeMatch: '^/reference/http-api' },
       { text: 'TypeScript API', link: '/api/index.md', activeMatch: '^/api/' },
     ],
