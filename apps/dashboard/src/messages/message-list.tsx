@@ -263,6 +263,14 @@ function SearchForm(props: Props & { readonly onEdit: (isEdited: boolean) => voi
 function NoRetention({ topic }: { topic: TopicBody }) {
   return (
     <Empty title="This topic does not keep completed jobs.">
+      <RetentionOffer topic={topic} />
+    </Empty>
+  );
+}
+
+function RetentionOffer({ topic }: { topic: TopicBody }) {
+  return (
+    <>
       <p>
         Turn on retention to keep acked jobs with their results and timings. You can then search and
         replay them here.
@@ -277,6 +285,24 @@ function NoRetention({ topic }: { topic: TopicBody }) {
       <CommandLine
         line={curlLine('PATCH', topicPath(topic.name), '{"retention":{"completedMs":604800000}}')}
       />
+    </>
+  );
+}
+
+/** Says where the jobs have gone, because an empty list would suggest that none was published. */
+function AllProcessed({ topic }: { topic: TopicBody }) {
+  const { name, stats, settings } = topic;
+  return (
+    <Empty title="No jobs to process.">
+      <p>
+        Workers have completed {plural(stats.acked, 'job')}.{' '}
+        {settings.retention ? (
+          <a href={topicHref(name, { state: 'completed' })}>Show the retained jobs</a>
+        ) : (
+          'This topic does not keep completed jobs.'
+        )}
+      </p>
+      {!settings.retention && <RetentionOffer topic={topic} />}
     </Empty>
   );
 }
@@ -312,6 +338,7 @@ function NoMessages({ topic, query }: Props) {
   }
   if (query.state !== undefined && query.state !== 'ready')
     return <Empty title={`No ${query.state} jobs.`} />;
+  if (stats.acked > 0) return <AllProcessed topic={topic} />;
   return (
     <Empty title="No jobs to process.">
       <p>Publish one from this page or from a terminal:</p>

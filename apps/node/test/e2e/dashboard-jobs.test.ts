@@ -130,6 +130,18 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.sees('Dead letters are not being copied');
   });
 
+  it('says where the jobs of an emptied topic have gone, and offers to keep them', async () => {
+    await v1(url, 'PUT', 'topics/emptied', {});
+    await v1(url, 'POST', 'topics/emptied/messages', { body: 'hello' });
+    await fetch(`${url}/message/emptied`);
+    await using tab = await open('topics/emptied');
+    await tab.sees('Workers have completed 1 job. This topic does not keep completed jobs.');
+    await tab.press('Turn on retention');
+    await tab.confirm('Preview');
+    await tab.confirm('Apply');
+    await tab.sees('Show the retained jobs');
+  });
+
   it('turns on retention, follows a job to its result, and replays it', async () => {
     await v1(url, 'PUT', 'topics/reports', { limits: { maxBytes: 1_048_577 } });
     await using tab = await open('topics/reports?state=completed');
