@@ -37,6 +37,10 @@ describe('a disk error', () => {
   it.each(['ENOSPC', 'EMFILE', 'EACCES'])('does not suggest a salvage after %s', (code) => {
     expect(explainError(code).hint).not.toMatch(/salvage|recovered/);
   });
+
+  it('names the user who needs access to the volume', () => {
+    expect(explainError('EACCES').hint).toContain(`user ID ${process.getuid?.()}`);
+  });
 });
 
 describe('a crash while applying an entry', () => {

@@ -176,6 +176,7 @@ function anotherNode(directory: string): NodeFailure {
 
 function nothingJoined(directory: string): NodeFailure {
   const message = `${directory} does not contain a node that has joined a cluster.`;
-  const hint = 'Pass a config file and a node index, or --join <url>.';
+  const hint =
+    'To start a single server, set RRMQ_PEERS=localhost or pass --peers localhost. For a cluster, list all of its hosts there, or pass --join <url> or a config file and a node index.';
   return new NodeFailure(message, ExitCode.usage, hint);
 }

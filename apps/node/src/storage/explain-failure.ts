@@ -181,8 +181,14 @@ function findDiskRemedy(code: string): string | undefined {
 }
 
 function describeDiskHint(code: string, { directory, whenLocked }: FailureContext): string {
-  if (['EACCES', 'EROFS', 'EPERM'].includes(code))
-    return "Check the directory's permissions. To use a different --data-dir, move any existing data there first.";
+  if (['EACCES', 'EROFS', 'EPERM'].includes(code)) {
+    const uid = process.getuid?.();
+    const user =
+      uid === undefined
+        ? ''
+        : ` The directory or its volume must be writable by user ID ${uid}, as which this process runs.`;
+    return `Check the directory's permissions.${user} To use a different --data-dir, move any existing data there first.`;
+  }
   const isNode = whenLocked === undefined;
   const retry = isNode ? 'then restart the node' : 'then run the command again';
   const remedy = findDiskRemedy(code);

@@ -102,6 +102,11 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
     const page = new Page('docs/operate/docker.md', async ([program, ...args]) =>
       program === 'docker' ? engine.docker(...args) : undefined,
     );
+    const token = (await page.runBlock('docker run')).at(-1)?.trim();
+    const headers = { authorization: `Bearer ${token}` };
+    expect((await fetch('http://127.0.0.1:7001/v1/tokens', { headers })).status).toBe(200);
+    expect((await page.runBlock('docker stop')).at(-1)).toMatch(/^store +OK/m);
+
     expect((await page.runBlock('compose up')).at(-1)).toContain('"ready":1');
     {
       await using traffic = await Traffic.start(PUBLISHED);
@@ -128,8 +133,6 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
       'hello',
     );
     await engine.docker('compose', 'down');
-
-    expect((await page.runBlock('docker run')).at(-1)).toMatch(/^store +OK/m);
     expect(page.remaining).toEqual([]);
   });
 });

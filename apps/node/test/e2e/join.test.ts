@@ -107,6 +107,7 @@ describe('a failed join', () => {
     const program = node.spawn();
     expect((await program.exited).code).toBe(ExitCode.usage);
     expect(program.stderr).toContain('does not contain a node that has joined a cluster');
+    expect(program.stderr).toContain('RRMQ_PEERS=localhost');
   });
 
   it('exits with a clear error when the server is not an RRMQ node', async () => {

@@ -43,7 +43,7 @@ const OPTIONS = {
   name: TEXT,
   volume: TEXT,
   publish: TEXT,
-  env: TEXT,
+  env: { ...TEXT, multiple: true } as const,
   file: TEXT,
   tag: TEXT,
 };
@@ -135,10 +135,10 @@ export class Engine {
     const { values, positionals } = parse(args);
     const [source = '', target = ''] = values.volume?.split(':') ?? [];
     const [address = '', published = '', port] = values.publish?.split(':') ?? [];
-    const [variable = '', value = ''] = values.env?.split('=') ?? [];
+    const variables = values.env?.map((each) => each.split('=') as [string, string]) ?? [];
     const service: Service = {
       command: positionals.slice(1),
-      environment: variable === '' ? {} : { [variable]: value },
+      environment: Object.fromEntries(variables),
       volumes: [{ source, target }],
       ports: port === undefined ? [] : [{ host_ip: address, published, target: Number(port) }],
     };
