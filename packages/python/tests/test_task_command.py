@@ -158,6 +158,18 @@ def test_the_guide_works_with_flask_and_sqlalchemy(project: Project) -> None:
             project.wait_for_line(line)
 
 
+def test_javascript_calls_the_task_of_the_guide(project: Project) -> None:
+    [call] = re.findall(r"```js\n(.*?)```", write_guide(project), re.S)
+    program = f"""
+        import {{ connect }} from '@rrmq/client';
+        const client = connect({project.url!r});
+        {call.replace("'emails'", repr(project.topic.name))}
+        await client.close();"""
+    subprocess.run(["node", "--input-type=module", "--eval", program], cwd=ROOT / "examples", check=True)
+    with project.working("app.tasks"):
+        project.wait_for_line("receipt for order 42")
+
+
 @pytest.mark.parametrize("is_windows", [False, True])
 def test_the_workers_reload_and_outlast_a_syntax_error(project: Project, is_windows: bool) -> None:
     if is_windows:
