@@ -15,6 +15,7 @@ const NAMED_FEATURES = [
   'sameKeyReceives',
   'zeroLeases',
   'etags',
+  'pausedRestores',
   'jobIndex',
   'durableSteps',
   'flowIdentity',
