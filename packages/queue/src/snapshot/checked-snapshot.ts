@@ -84,12 +84,12 @@ async function* checkedChunks(
   const chunks = encodeSnapshot(view, options.payloadBytes, { hasPassed: () => hasPassed });
   for (;;) {
     hasPassed ||= (await Promise.race([check, options.checks.whenChunkIsDue()])) === true;
+    signal.throwIfAborted();
     const next = chunks.next();
     if (next.done === true) return;
     yield next.value;
     // A learner's window holds many chunks. A leader that built them all at once would miss its heartbeats.
     await options.host.turn();
-    signal.throwIfAborted();
   }
 }
 
@@ -104,6 +104,7 @@ async function checkView(
     signal.throwIfAborted();
   };
   await checks.checkFile(pause);
+  signal.throwIfAborted();
   const { index, problem } = await walkStore(view, pause);
   if (problem !== undefined) throw new StoreCorrupt(problem);
   // A damaged header makes LMDB show an earlier transaction, which is consistent but outdated.
