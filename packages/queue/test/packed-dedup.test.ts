@@ -1,5 +1,5 @@
 import { equal } from 'node:assert/strict';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import {
   type Command,
   MemoryStoreHost,
@@ -14,7 +14,8 @@ import { DedupKind, END_KEY, FIRST_KEY, RowKind } from '../src/store/keys.ts';
 import { openRow, sealRow } from '../src/store/sealing.ts';
 import { type StoreEntry, entriesIn } from '../src/store/store-map.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { VERSION_6, VERSION_7 } from '../src/compat/version-numbers.ts';
+import { WalkedDedup } from '../src/verify/walked-dedup.ts';
+import { VERSION_6, VERSION_7, VERSION_8 } from '../src/compat/version-numbers.ts';
 import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, install, machineAfter, pop, run } from './support/commands.ts';
 import { CountingHost } from './support/counting-host.ts';
@@ -288,6 +289,43 @@ const withByte = (at: number, byte: number) => (held: Buffer) => held.fill(byte,
 const missing = (): undefined => undefined;
 
 describe('verifying packed dedup IDs', () => {
+  it('accepts the timer of a freed ID, but not in place of a missing timer', async () => {
+    const host = new MemoryStoreHost();
+    const free: Command = {
+      kind: 'remove',
+      topic: 't',
+      topicNumber: 1,
+      sequences: [1],
+      state: 'all',
+      freeDedupId: true,
+    };
+    const commands = [raise(VERSION_8), create('t', 10), publishIds('t', 1, 2), free];
+    const { store, entries, problem } = await storeOf(await machineAfter(commands, { host }), host);
+    expect(entries.filter(isKind(RowKind.dedup))).toHaveLength(1);
+    expect(await problem()).toBeUndefined();
+    const halves = entries.filter(isKind(DedupKind.dedupTimers)).map(({ key, value }) => {
+      const held = openRow(key, value);
+      return sealRow(key.toString('latin1'), held.subarray(0, held.length / 2));
+    });
+    await store.write(halves).flushed;
+    expect(await problem()).toContain('should have 1 due times but has 0');
+  });
+
+  it('pauses within a read that returns thousands of timers', async () => {
+    const host = new MemoryStoreHost();
+    const publishes = [0, 1000, 2000, 3000].map((first) => publishIds('t', first, 1000));
+    const machine = await machineAfter([raise(VERSION_7), create('t', 10), ...publishes], { host });
+    const { store } = await storeOf(machine, host);
+    using takeTimer = jest.spyOn(WalkedDedup.prototype, 'takeTimer');
+    const slices: number[] = [];
+    await walkStore(store, async () => {
+      slices.push(takeTimer.mock.calls.length);
+      takeTimer.mockClear();
+    });
+    expect(slices.reduce((sum, timers) => sum + timers)).toBe(4000);
+    expect(Math.max(...slices)).toBeLessThan(1100);
+  });
+
   const { dedupMessages, dedupTimers } = DedupKind;
   it.each<[string, number, number, (held: Buffer) => Buffer | undefined, string]>([
     ['a missing ID', RowKind.dedup, 2, missing, 'topic 1 should have'],

@@ -129,9 +129,10 @@ export function maybeParseKey(key: Buffer): ParsedKey | undefined {
   const isRanked = kind === 'keyed' && key.length === RANKED_KEY_BYTES;
   for (const field of isRanked ? RANKED_FIELDS : KEY_FIELDS[kind]) {
     if (field === 'name') {
-      const name = key.subarray(at);
-      parsed.name = name.toString();
-      return name.length > 0 && name.length <= NAME_BYTES_MAX && isUtf8(name) ? parsed : undefined;
+      parsed.name = key.toString('utf8', at);
+      // Decoding replaces invalid bytes with U+FFFD, so other names need no validation.
+      const isText = !parsed.name.includes('\uFFFD') || isUtf8(key.subarray(at));
+      return isText && key.length > at && key.length - at <= NAME_BYTES_MAX ? parsed : undefined;
     }
     const bytes = field === 'priority' || field === 'part' ? 1 : 8;
     if (at + bytes > key.length) return undefined;

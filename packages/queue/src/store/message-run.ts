@@ -359,12 +359,14 @@ const PAGED_VERSION = 3;
 
 /** Decodes a stored message. The body is a view of the entry's value. */
 export function decodeMessage(sequence: number, entry: StoreEntry): Message {
+  // Each access to the value of a `PagedEntry` reads the body again.
+  const { key, value } = entry;
   const reader =
-    entry.value[0] === PAGED_VERSION
-      ? new ByteReader(entry.value, VERSION_BYTES)
-      : openValue(entry, [VERSION]).reader;
+    value[0] === PAGED_VERSION
+      ? new ByteReader(value, VERSION_BYTES)
+      : openValue({ key, value }, [VERSION]).reader;
   const message = readStored(reader, sequence);
-  ensureComplete(reader, entry.key);
+  ensureComplete(reader, key);
   return message;
 }
 

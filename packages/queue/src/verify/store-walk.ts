@@ -3,6 +3,7 @@ import { TokenPart } from '../state/client-tokens.ts';
 import { DueKind, dueSuffixOf } from '../state/timers.ts';
 import { type StoreMeta, decodeMeta } from '../state/persistence/meta-record.ts';
 import type { TrackedJob } from '../state/keys/key-holds.ts';
+import { BITMAP_MESSAGES } from '../state/dedup/dedup-messages.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
 import type { RequestOrder, RequestRecord } from '../state/dedup/requests.ts';
@@ -60,6 +61,12 @@ export const EMPTY_REPORT: StoreReport = {
   problem: undefined,
 };
 
+/** Checking this many messages or timer entries takes a few milliseconds. */
+const SLICE_ITEMS = 1000;
+
+/** Limits a read to about as many timer entries as can be looked up in that time. */
+const TIMERS_PORTION = { entries: 250, bytes: 8192 };
+
 /**
  * Verifies an entire store, which must not be written concurrently. Memory use grows with the number of topics and
  * producers, but not with the number of messages.
@@ -88,10 +95,15 @@ export async function walkStore(
     const walk = meta && new StoreWalk(reads.watchStore(reader), decodeMeta(meta), report);
     for (const entries of portionsOf(reader, FIRST_KEY, END_KEY)) {
       ensure(walk !== undefined, 'the meta record is missing');
+      let items = 0;
       for (const entry of entries) {
-        if (reads.endsSlice()) await turn();
+        if (reads.endsSlice() || items >= SLICE_ITEMS) {
+          await turn();
+          items = 0;
+        }
         const record = readRecord(entry);
         walk.take(record);
+        items += countItems(record);
         if (record.kind !== 'key') continue;
         for (const job of record.value.holds?.jobs ?? []) {
           if (reads.endsSlice()) await turn();
@@ -100,12 +112,20 @@ export async function walkStore(
       }
       await turn();
     }
+    await walk?.discountFreedIds(turn);
     walk?.finish();
   } catch (error) {
     if (!(error instanceof StoreCorrupt)) throw error;
     report.problem = error.message;
   }
   return report;
+}
+
+/** Returns the number of items in a record, because a small packed row can hold dozens. */
+function countItems({ kind, value }: StoreRecord): number {
+  if (kind === 'key') return Math.max(value.ends.entries.length, 1);
+  if (kind === 'dedupMessages') return BITMAP_MESSAGES;
+  return Array.isArray(value) ? value.length : 1;
 }
 
 class StoreWalk {
@@ -186,6 +206,24 @@ class StoreWalk {
   /** Checks one of the up to a thousand jobs that the row of a key lists. */
   takeHold({ key }: StoreRecord<'key'>, job: TrackedJob): void {
     if (!this.#isRestoring) this.#topics.get(key.slot)?.takeHold(key.name, job);
+  }
+
+  /**
+   * Discounts the timer entries that freed dedup IDs have left behind. Finding them takes one lookup
+   * per entry, so the topics whose entries already match are skipped.
+   */
+  async discountFreedIds(turn: StoreHost['turn']): Promise<void> {
+    const topics = new Map([...this.#topics].filter(([, topic]) => topic.mayHaveFreedIds));
+    if (topics.size === 0) return;
+    for (const kind of ['due', 'dueByClock', 'dedupTimers'] as const) {
+      const from = Buffer.of(KIND_NUMBERS[kind]);
+      const to = Buffer.of(KIND_NUMBERS[kind] + 1);
+      for (const entries of portionsOf(this.#reader, from, to, TIMERS_PORTION)) {
+        const timers = entries.flatMap((entry) => readRecord(entry, kind).value);
+        for (const timer of timers) topics.get(timer.item.slot)?.discountIfFreed(timer);
+        await turn();
+      }
+    }
   }
 
   finish(): void {

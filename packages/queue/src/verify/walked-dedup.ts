@@ -30,17 +30,17 @@ export class WalkedDedup {
   takeId({ slot, name }: ParsedKey, { sequence, until }: DedupRecord): boolean {
     const bitmap = this.#bitmaps.of(slot, sequence);
     if (!bitmap.has(sequence)) {
-      if (until <= this.#now) this.#expired.addExpected(`${slot} ${sequence}`);
+      if (until <= this.#now) this.#expired.addExpected([slot, sequence]);
       return false;
     }
     ensure(bitmap.untilMin <= until, `the dedup ID "${name}" expires before its bitmap says`);
-    this.#bits.addExpected(`${slot} ${sequence}`);
+    this.#bits.addExpected([slot, sequence]);
     return true;
   }
 
   takeBitmap({ slot, number }: ParsedKey, bitmap: Bitmap): void {
     for (let at = 0; at < BITMAP_MESSAGES; at += 1) {
-      if (bitmap.has(at)) this.#bits.addFound(`${slot} ${number * BITMAP_MESSAGES + at}`);
+      if (bitmap.has(at)) this.#bits.addFound([slot, number * BITMAP_MESSAGES + at]);
     }
   }
 
@@ -50,7 +50,7 @@ export class WalkedDedup {
     const value = this.#reader.get(key);
     const record = value && readRecord({ key, value }, 'dedup').value;
     const isOwn = record?.sequence === sequence && record.until === at;
-    if (isOwn) this.#expired.addFound(`${slot} ${sequence}`);
+    if (isOwn) this.#expired.addFound([slot, sequence]);
   }
 
   finish(): void {

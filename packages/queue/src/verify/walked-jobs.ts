@@ -10,7 +10,7 @@ import type { StoreMeta } from '../state/persistence/meta-record.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
 import { Rows } from '../state/persistence/rows.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
-import { messageKey } from '../store/keys.ts';
+import { RowKind, messageKey } from '../store/keys.ts';
 import { openRow } from '../store/sealing.ts';
 import { type RowReader, type StoreReader, ensure } from '../store/store-map.ts';
 import { type FlowSum, JobChecker } from './job-records.ts';
@@ -105,11 +105,17 @@ export class WalkedJobs {
 
 function rowReaderOf(reader: StoreReader): RowReader {
   const bytesOf = (key: string): Buffer => Buffer.from(key, 'latin1');
+  // Consecutive messages ask for the same block of the index of completed messages.
+  let last: { readonly text: string; readonly row: Buffer | undefined } | undefined;
   return {
     row(text) {
+      const isIndexBlock = text.charCodeAt(0) === RowKind.completedIndex;
+      if (isIndexBlock && text === last?.text) return last.row;
       const key = bytesOf(text);
       const value = reader.get(key);
-      return value && openRow(key, value);
+      const row = value && openRow(key, value);
+      if (isIndexBlock) last = { text, row };
+      return row;
     },
     rows: (from, to, limit) =>
       reader

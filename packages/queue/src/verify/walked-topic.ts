@@ -9,7 +9,7 @@ import { type ContentRecord, readRecord } from '../state/persistence/records.ts'
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { RowKind, endOf, messageKey, slotPrefix, u64Text } from '../store/keys.ts';
 import type { StoreReader } from '../store/store-map.ts';
-import { MatchedSet } from './matched-set.ts';
+import { type Item, MatchedSet } from './matched-set.ts';
 import { MessageStates } from './message-states.ts';
 import {
   COUNTED_AS,
@@ -92,10 +92,10 @@ export class WalkedTopic {
         return this.#takeTurns(key.priority, value);
       case 'dead':
         if (isOrdered(this.record.deadOrdering, key.sequence))
-          this.#of('sorted dead letters').addExpected(`${value.death.at} ${key.sequence}`);
+          this.#of('sorted dead letters').addExpected([value.death.at, key.sequence]);
         return this.#countMessage('bytes of dead letters', value.message);
       case 'deadOrder':
-        return this.#of('sorted dead letters').addFound(`${key.number} ${key.sequence}`);
+        return this.#of('sorted dead letters').addFound([key.number, key.sequence]);
       case 'dedup':
         return this.#takeDedup(key.name, value);
       case 'due':
@@ -115,6 +115,17 @@ export class WalkedTopic {
   takeHold(name: string, job: TrackedJob): void {
     if (!this.#matchesMessage(name, job))
       this.#problem ??= `has a hold on the key "${name}" that contradicts its job`;
+  }
+
+  /** Whether the timer entries seem wrong, and freed dedup IDs could be the reason. */
+  get mayHaveFreedIds(): boolean {
+    return this.record.jobs !== undefined && this.#relations.get('due times')?.isMatched === false;
+  }
+
+  /** Takes back a timer entry that `take` has counted, if its dedup ID was freed. */
+  discountIfFreed({ item: { at, sequence, kind }, note }: DueRow): void {
+    if (kind === DueKind.dedup && at > this.#now && this.#isFreed(note, sequence))
+      this.#of('due times').addFound([at, sequence, kind, note], -1);
   }
 
   /** Returns the first problem, if any. Call this after the last record. */
@@ -164,16 +175,16 @@ export class WalkedTopic {
     if (!blocks && state !== 'delayed') this.#count('ready bytes', body.length);
     if (state === 'fresh') this.#count(`fresh messages of priority ${priority}`);
     if (key === undefined) return;
-    if (blocks) this.#of('blocked keys').addExpected(key);
+    if (blocks) this.#of('blocked keys').addExpected([key]);
     if (state !== 'keyed') return;
-    this.#of('ready messages with keys').addExpected(`${sequence} ${priority} ${body.length}`);
-    this.#of('ready messages by key').addExpected(key);
+    this.#of('ready messages with keys').addExpected([sequence, priority, body.length]);
+    this.#of('ready messages by key').addExpected([key]);
   }
 
   #countMessage(bytes: Counted, message: Message): void {
     const [{ sequence, body }, dedupId] = [message, reservedIdOf(message)];
     this.#count(bytes, body.length);
-    if (dedupId !== undefined) this.#of('dedup IDs').addExpected(`${sequence} ${dedupId}`);
+    if (dedupId !== undefined) this.#of('dedup IDs').addExpected([sequence, dedupId]);
   }
 
   #takeCompleted(page: number, messages: readonly CompletedMessage[]): void {
@@ -187,36 +198,34 @@ export class WalkedTopic {
         'bytes of completed messages',
         message.body.length + (completion.result?.length ?? 0),
       );
-      this.#of('indexed completed messages').addExpected(`${message.sequence} ${page}`);
+      this.#of('indexed completed messages').addExpected([message.sequence, page]);
     }
   }
 
   #takeIndexBlock(block: number, pages: readonly number[]): void {
     for (const [at, page] of pages.entries()) {
       const sequence = block * BLOCK_SEQUENCES + at;
-      if (page > 0) this.#of('indexed completed messages').addFound(`${sequence} ${page}`);
+      if (page > 0) this.#of('indexed completed messages').addFound([sequence, page]);
     }
   }
 
   #takeDedup(id: string, { sequence, until, hasMessage }: DedupRecord): void {
-    if (hasMessage === true) this.#of('dedup IDs').addFound(`${sequence} ${id}`);
+    if (hasMessage === true) this.#of('dedup IDs').addFound([sequence, id]);
     if (until > this.#now) this.#expectDue(until, sequence, DueKind.dedup, id);
   }
 
   #expectDue(at: number, sequence: number, kind: DueKind, note = ''): void {
-    this.#of('due times').addExpected(`${at} ${sequence} ${kind} ${note}`);
+    this.#of('due times').addExpected([at, sequence, kind, note]);
   }
 
   #takeDue({ item: { at, sequence, kind }, note }: DueRow): void {
     // If a dedup ID is reused, the timer entry from its earlier use may remain until the next `advance`.
     if (kind === DueKind.dedup && at <= this.#now) return;
-    if (kind === DueKind.dedup && this.#isFreed(note, sequence)) return;
-    this.#of('due times').addFound(`${at} ${sequence} ${kind} ${note}`);
+    this.#of('due times').addFound([at, sequence, kind, note]);
   }
 
   /** Returns whether a cancellation has freed the dedup ID of a message, which leaves the ID's timer entry behind. */
   #isFreed(id: string, sequence: number): boolean {
-    if (this.record.jobs === undefined) return false;
     const key = Buffer.from(dedupKeyOf(this.record.slot, id), 'latin1');
     const value = this.#reader.get(key);
     return value === undefined || readRecord({ key, value }, 'dedup').value.sequence !== sequence;
@@ -224,10 +233,10 @@ export class WalkedTopic {
 
   #takeKey(name: string, record: KeyRow): void {
     const { count, bytes, holders, blocked, turn, priority } = record;
-    this.#of('ready messages by key').addFound(name, count);
+    this.#of('ready messages by key').addFound([name], count);
     if (count > 0) this.#takeEnds(name, record);
-    if (turn > 0) this.#of('turns of waiting keys').addExpected(`${priority} ${turn} ${name}`);
-    if (holders > 0) this.#of('blocked keys').addFound(name, holders);
+    if (turn > 0) this.#of('turns of waiting keys').addExpected([priority, turn, name]);
+    if (holders > 0) this.#of('blocked keys').addFound([name], holders);
     if (!blocked) return;
     this.#count('messages behind blocked keys', count);
     this.#count('bytes behind blocked keys', bytes);
@@ -271,7 +280,7 @@ export class WalkedTopic {
       this.#problem ??= `has an inconsistent queue for the key "${name}"`;
     if (count === 0 || stored === undefined) return;
     const list = { keyNumber, count, bytes, first: stored.number, priority: stored.priority };
-    this.#of('per-key message lists').addExpected(keyText(list));
+    this.#of('per-key message lists').addExpected(toItem(list));
   }
 
   /** Returns the first message of the first `keyed` row of a key that ends at or after `sequence`. */
@@ -284,7 +293,7 @@ export class WalkedTopic {
   }
 
   #findKeyed({ number, priority, bytes }: KeyedEntry): void {
-    this.#of('ready messages with keys').addFound(`${number} ${priority} ${bytes}`);
+    this.#of('ready messages with keys').addFound([number, priority, bytes]);
   }
 
   #takeKeyed(keyNumber: number, rank: number, page: readonly KeyedEntry[]): void {
@@ -308,12 +317,12 @@ export class WalkedTopic {
       if (priority === last?.priority && number <= last.number)
         this.#problem ??= 'has overlapping pages of turns';
       this.#lastTurn = { priority, number };
-      this.#of('turns of waiting keys').addFound(`${priority} ${number} ${key}`);
+      this.#of('turns of waiting keys').addFound([priority, number, key]);
     }
   }
 
   #endKey(): void {
-    if (this.#key !== undefined) this.#of('per-key message lists').addFound(keyText(this.#key));
+    if (this.#key !== undefined) this.#of('per-key message lists').addFound(toItem(this.#key));
     this.#key = undefined;
   }
 
@@ -322,8 +331,8 @@ export class WalkedTopic {
   }
 
   #of(relation: Relation): MatchedSet {
-    const set = this.#relations.get(relation) ?? new MatchedSet();
-    this.#relations.set(relation, set);
+    let set = this.#relations.get(relation);
+    if (set === undefined) this.#relations.set(relation, (set = new MatchedSet()));
     return set;
   }
 }
@@ -334,11 +343,10 @@ function itemsIn({ kind, value }: ContentRecord): number {
   return kind === 'lease' ? value.count : 1;
 }
 
-const keyText = ({
+const toItem = ({
   keyNumber,
   count,
   bytes,
   first,
   priority,
-}: Omit<WalkedKey, 'last' | 'rank'>): string =>
-  `${keyNumber} ${count} ${bytes} ${first} ${priority}`;
+}: Omit<WalkedKey, 'last' | 'rank'>): Item => [keyNumber, count, bytes, first, priority];

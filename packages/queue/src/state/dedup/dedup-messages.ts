@@ -1,7 +1,7 @@
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { encode } from '../../bytes/byte-writer.ts';
 import { Cache } from '../../collections/cache.ts';
-import { DedupKind, u64Text, u8Text } from '../../store/keys.ts';
+import { DedupKind, rowKey } from '../../store/keys.ts';
 import { openRow } from '../../store/sealing.ts';
 import type { StoreReader } from '../../store/store-map.ts';
 import type { Flushable } from '../persistence/flushable.ts';
@@ -52,7 +52,7 @@ export class Bitmap {
 const numberOf = (sequence: number): number => Math.floor(sequence / BITMAP_MESSAGES);
 
 const keyOf = (slot: number, number: number): string =>
-  u8Text(DedupKind.dedupMessages) + u64Text(slot) + u64Text(number);
+  rowKey(DedupKind.dedupMessages, slot, number);
 
 const bitmapOf = (value: Buffer | undefined): Bitmap =>
   value === undefined ? new Bitmap() : Bitmap.read(new ByteReader(value));
