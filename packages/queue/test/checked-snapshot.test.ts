@@ -2,7 +2,9 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, protocolOfBackup } from '@rrmq/queue';
 import { type SnapshotChecks, SnapshotDamaged } from '@rrmq/queue/internal';
-import { messageKey } from '../src/store/keys.ts';
+import { encodeSnapshot } from '../src/snapshot/snapshot-transfer.ts';
+import { END_KEY, FIRST_KEY, messageKey } from '../src/store/keys.ts';
+import { StoreCorrupt, entriesIn } from '../src/store/store-map.ts';
 import {
   chunksOf,
   create,
@@ -15,6 +17,7 @@ import {
   run,
 } from './support/commands.ts';
 import { machineWithEveryRow } from './support/every-row.ts';
+import { logOf } from './support/test-log.ts';
 
 /** Returns checks that last for as long as the reader needs `chunks` chunks. */
 function checksLasting(
@@ -64,6 +67,55 @@ describe('a checked snapshot', () => {
     const second = chunks.next();
     snapshot.close();
     await expect(second).rejects.toMatchObject({ name: 'AbortError' });
+  });
+
+  it.each([0, 3])(
+    'reports no damage if it is closed during its check, with %i chunks due',
+    async (count) => {
+      const reports: Error[] = [];
+      const checks = checksLasting(count, (error) => reports.push(error));
+      const machine = await machineWithEveryRow({ checks });
+      await machine.flush();
+      const snapshot = machine.openSnapshot();
+      const first = snapshot.chunks()[Symbol.asyncIterator]().next();
+      snapshot.close();
+      await expect(first).rejects.toMatchObject({ name: 'AbortError' });
+      expect(reports).toEqual([]);
+    },
+  );
+
+  it('copies no record that was damaged after its check', async () => {
+    const host = new MemoryStoreHost();
+    const machine = await machineWithEveryRow({ host });
+    await machine.flush();
+    await machine.close();
+    const entries = [...entriesIn(await host.openMap(1), FIRST_KEY, END_KEY)];
+    const copy = async (): Promise<Buffer | 'refused'> => {
+      const store = await host.open(1, logOf(host));
+      try {
+        return Buffer.concat([...encodeSnapshot(store, undefined, { hasPassed: () => true })]);
+      } catch (error) {
+        if (error instanceof StoreCorrupt) return 'refused';
+        throw error;
+      } finally {
+        await store.close();
+      }
+    };
+    const intact = await copy();
+    const leaked: string[] = [];
+    let refusals = 0;
+    for (const { key, value } of entries) {
+      const middle = value.length >> 1;
+      host.damage(key, () => Buffer.from(value.with(middle, value.readUInt8(middle) ^ 1)));
+      const copied = await copy();
+      // Leftovers, and the rows that the journal overrides, are not part of a snapshot.
+      if (copied === 'refused') refusals += 1;
+      else if (intact === 'refused' || !copied.equals(intact)) leaked.push(key.toString('hex'));
+      host.damage(key, () => value);
+    }
+    expect(intact).not.toBe('refused');
+    expect(leaked).toEqual([]);
+    expect(refusals).toBeGreaterThan(entries.length / 2);
   });
 
   it('sends chunks during a long check, which a follower and a restore both accept', async () => {

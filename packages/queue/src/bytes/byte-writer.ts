@@ -199,9 +199,9 @@ export class ByteWriter {
     return this;
   }
 
-  /** Appends the CRC-32 of everything written so far. */
-  checksum(): this {
-    return this.u32(checksumOf(this.#target, 0, this.#offset));
+  /** Appends the CRC-32 of everything written from offset `start` on. */
+  checksum(start = 0): this {
+    return this.u32(checksumOf(this.#target, start, this.#offset));
   }
 
   /** Writes a length-prefixed byte string. */

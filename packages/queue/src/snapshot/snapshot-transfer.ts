@@ -1,4 +1,3 @@
-import { crc32 } from 'node:zlib';
 import { FEATURES, has } from '@rrmq/contract/features';
 import {
   type LogIndex,
@@ -23,16 +22,19 @@ import {
   META_KEY,
   RESTORE_KEY,
   RowKind,
+  SLOT_KEY_BYTES,
   TOPIC_KINDS,
   deletedTopicsIn,
   kindRange,
   maybeParseKey,
   parseKey,
+  readU64,
   slotKey,
 } from '../store/keys.ts';
 import { isUnsealed, sealAlone } from '../store/message-run.ts';
 import { PAGED_BYTES_MAX } from '../store/message-page.ts';
-import { Arena, openRow, sealRow } from '../store/sealing.ts';
+import { PagedEntry } from '../store/paged-reader.ts';
+import { openRow } from '../store/sealing.ts';
 import {
   StoreCorrupt,
   type StoreEntry,
@@ -43,17 +45,16 @@ import {
 } from '../store/store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from '../store/store.ts';
 import { walkStore } from '../verify/store-walk.ts';
+import { ChunkBuilder } from './chunk-builder.ts';
 import { unpackedDedupRows } from './unpacked-dedup.ts';
 import { unpackedKeyRows } from './unpacked-keys.ts';
 import {
   CHUNK_PAYLOAD_BYTES_MAX,
-  RECORDS_PER_CHUNK_MAX,
   type RecordStreamState,
   STREAM_START,
+  type SnapshotRecord,
   decodeChunk,
-  encodeChunk,
-  encodeEnd,
-  encodeRecord,
+  isDerived,
   readRecords,
 } from '../store/snapshot-format.ts';
 
@@ -94,79 +95,34 @@ export function* encodeSnapshot(
   check?: { hasPassed(): boolean },
 ): Generator<Buffer> {
   const builder = new ChunkBuilder(payloadBytes);
-  let checksum = 0;
-  let count = 0;
+  let isMeta = true;
   for (const entry of entriesOf(view)) {
     if (entry === undefined) {
       yield* builder.skip();
       continue;
     }
-    const copied = { key: entry.key, value: entry.value };
-    const record = encodeRecord(copied);
-    if (check !== undefined && count > 0) readRecord(copied);
-    checksum = crc32(record, checksum);
-    count += 1;
-    yield* builder.add(record);
+    const record = entry instanceof PagedEntry ? { key: entry.key, value: entry.value } : entry;
+    if (check !== undefined && !isMeta) verifyChecksum(entry);
+    isMeta = false;
+    if (!builder.tryAdd(record)) yield* builder.add(record);
     while (check?.hasPassed() === false) yield builder.cutEarly();
   }
   // A store without records may have lost them.
   while (check?.hasPassed() === false) yield builder.cutEarly();
-  yield* builder.add(encodeEnd(count, checksum));
-  yield builder.last();
+  yield* builder.end();
 }
 
-/** Splits a record stream into chunks with a bounded size and record count. */
-class ChunkBuilder {
-  readonly #payloadBytes: number;
-  #pieces: Buffer[] = [];
-  #freeBytes: number;
-  #records = 0;
-  #number = 0;
-
-  constructor(payloadBytes: number) {
-    this.#payloadBytes = payloadBytes;
-    this.#freeBytes = payloadBytes;
-  }
-
-  /** Appends a record, and yields each chunk that fills up along the way. */
-  *add(record: Buffer): Generator<Buffer> {
-    if (this.#records === RECORDS_PER_CHUNK_MAX) yield this.#cut(false);
-    let rest = record;
-    while (rest.length > this.#freeBytes) {
-      this.#pieces.push(rest.subarray(0, this.#freeBytes));
-      rest = rest.subarray(this.#freeBytes);
-      yield this.#cut(false);
-    }
-    this.#pieces.push(rest);
-    this.#freeBytes -= rest.length;
-    this.#records += 1;
-  }
-
-  /** Counts work that produced no record, so that building one chunk never blocks the event loop for long. */
-  skip(): Generator<Buffer> {
-    return this.add(Buffer.alloc(0));
-  }
-
-  cutEarly(): Buffer {
-    return this.#cut(false);
-  }
-
-  last(): Buffer {
-    return this.#cut(true);
-  }
-
-  #cut(last: boolean): Buffer {
-    const chunk = encodeChunk(this.#number, this.#pieces, last);
-    this.#pieces = [];
-    this.#freeBytes = this.#payloadBytes;
-    this.#records = 0;
-    this.#number += 1;
-    return chunk;
-  }
+/** Detects damage that has appeared since the check decoded a record. Throws `StoreCorrupt`. */
+function verifyChecksum(record: SnapshotRecord): void {
+  // A derived row comes from a verified one, and a paged message is verified whenever it is read.
+  if (isDerived(record) || record instanceof PagedEntry) return;
+  const isRow = (record.key[0] ?? 0) >= RowKind.fresh;
+  if (isRow) openRow(record.key, record.value);
+  else readRecord(record);
 }
 
 /** Yields the entries of a store in key order, skipping data left over from deleted topics. */
-function* entriesOf(view: StoreReader): Generator<StoreEntry | undefined> {
+function* entriesOf(view: StoreReader): Generator<SnapshotRecord | undefined> {
   const meta = view.get(META_KEY);
   if (meta === undefined) return;
   yield snapshotMeta(meta);
@@ -209,6 +165,8 @@ function* withoutLeftovers(
   slots: ReadonlySet<number>,
 ): Generator<StoreEntry> {
   const leftoverSlotOf = (key: Buffer): number | undefined => {
+    // Most keys start with a slot that is in use, and need no parsing.
+    if (key.length >= SLOT_KEY_BYTES && slots.has(readU64(key, 1))) return undefined;
     const { slot } = parseKey(key);
     return slots.has(slot) || !TOPIC_KINDS.includes(key.readUInt8(0)) ? undefined : slot;
   };
@@ -226,7 +184,7 @@ function* withoutLeftovers(
  * Yields the entries, splitting each row that covers several leases into one row per lease. This bounds the work per
  * snapshot record and keeps backups compatible with earlier releases.
  */
-function* splitLeaseRows(entries: Iterable<StoreEntry>): Generator<StoreEntry> {
+function* splitLeaseRows(entries: Iterable<StoreEntry>): Generator<SnapshotRecord> {
   for (const entry of entries) {
     const row = entry.key[0] === RowKind.lease ? readRecord(entry, 'lease') : undefined;
     if (row === undefined || row.value.count === 1) {
@@ -235,9 +193,8 @@ function* splitLeaseRows(entries: Iterable<StoreEntry>): Generator<StoreEntry> {
     }
     const { slot, sequence } = row.key;
     const held = openRow(entry.key, entry.value).subarray(0, -COUNT_BYTES);
-    const arena = new Arena();
     for (let at = 0; at < row.value.count; at += 1) {
-      yield sealRow(leaseKey(slot, sequence + at), held, arena);
+      yield { key: leaseKey(slot, sequence + at), value: held };
     }
   }
 }

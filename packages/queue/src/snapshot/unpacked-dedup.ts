@@ -4,8 +4,8 @@ import { encodeDedupRecord } from '../state/dedup/dedup.ts';
 import { readRecord } from '../state/persistence/records.ts';
 import { type DueRow, dueSuffixOf } from '../state/timers.ts';
 import { DedupKind, RowKind, u8Text } from '../store/keys.ts';
-import { sealRow } from '../store/sealing.ts';
-import { type StoreEntry, type StoreReader, entriesIn } from '../store/store-map.ts';
+import type { SnapshotRecord } from '../store/snapshot-format.ts';
+import { type Row, type StoreEntry, type StoreReader, entriesIn } from '../store/store-map.ts';
 
 /**
  * Yields `entries`, which must span the `dedup` and `due` rows, as if no dedup ID were packed. Each ID gets the flag for
@@ -14,23 +14,24 @@ import { type StoreEntry, type StoreReader, entriesIn } from '../store/store-map
 export function* unpackedDedupRows(
   view: StoreReader,
   entries: Iterable<StoreEntry>,
-): Generator<StoreEntry> {
+): Generator<SnapshotRecord> {
   const bitmaps = new StoredBitmaps(view);
   const timers = timerRowsOf(view);
   let timer = timers.next().value;
   for (const entry of entries) {
-    for (; timer !== undefined && timer.key.compare(entry.key) < 0; timer = timers.next().value)
-      yield timer;
-    yield entry.key[0] === RowKind.dedup ? withFlag(entry, bitmaps) : entry;
+    const name = entry.key.toString('latin1');
+    for (; timer !== undefined && timer.key < name; timer = timers.next().value) yield timer;
+    yield entry.key[0] === RowKind.dedup ? withFlag(entry, name, bitmaps) : entry;
   }
   for (; timer !== undefined; timer = timers.next().value) yield timer;
 }
 
-function withFlag(entry: StoreEntry, bitmaps: StoredBitmaps): StoreEntry {
+function withFlag(entry: StoreEntry, name: string, bitmaps: StoredBitmaps): SnapshotRecord {
   const { key, value } = readRecord(entry, 'dedup');
   if (value.hasMessage !== undefined) return entry;
-  const hasMessage = bitmaps.of(key.slot, value.sequence).has(value.sequence);
-  return sealRow(entry.key.toString('latin1'), encodeDedupRecord({ ...value, hasMessage }));
+  const { sequence, until } = value;
+  const hasMessage = bitmaps.of(key.slot, sequence).has(sequence);
+  return { key: name, value: encodeDedupRecord({ sequence, until, hasMessage }) };
 }
 
 /** The next timer entry of a page. */
@@ -45,18 +46,18 @@ interface Cursor {
  * Yields one row per packed timer entry, in key order. Only the pages whose times overlap are in memory together. That
  * is one page per topic, plus one for each recent change of a topic's `dedupMs`.
  */
-function* timerRowsOf(view: StoreReader): Generator<StoreEntry, undefined> {
+function* timerRowsOf(view: StoreReader): Generator<Row, undefined> {
   const cursors = new SortedList<Cursor>((a, b) => byCodeUnits(a.suffix, b.suffix));
   const advance = (rest: Cursor['rest']): void => {
     const timer = rest.next().value;
     if (timer !== undefined)
       cursors.add({ suffix: dueSuffixOf(timer.item), note: timer.note, rest });
   };
-  function* rowsBefore(end: string): Generator<StoreEntry> {
+  function* rowsBefore(end: string): Generator<Row> {
     for (let next = cursors.first; next !== undefined && next.suffix < end; next = cursors.first) {
       cursors.delete(next);
       advance(next.rest);
-      yield sealRow(u8Text(RowKind.due) + next.suffix, Buffer.from(next.note));
+      yield { key: u8Text(RowKind.due) + next.suffix, value: Buffer.from(next.note) };
     }
   }
   const kind = DedupKind.dedupTimers;

@@ -7,8 +7,7 @@ import {
 } from '../state/keys/key-rows.ts';
 import { readRecord } from '../state/persistence/records.ts';
 import { RowKind, endOf, slotKey, slotPrefix, u64Text, u8Text } from '../store/keys.ts';
-import { sealRow } from '../store/sealing.ts';
-import { type StoreEntry, type StoreReader, entriesIn } from '../store/store-map.ts';
+import { type Row, type StoreEntry, type StoreReader, entriesIn } from '../store/store-map.ts';
 
 /**
  * Yields the `key`, `keyed` and `turn` rows of the topics in `slots` with one row per message and per turn. This bounds
@@ -21,19 +20,20 @@ import { type StoreEntry, type StoreReader, entriesIn } from '../store/store-map
 export function* unpackedKeyRows(
   view: StoreReader,
   slots: ReadonlySet<number>,
-): Generator<StoreEntry | undefined> {
+): Generator<Row | undefined> {
   for (const slot of slots) {
     for (const { name, row, keyNumber } of keysOf(view, slot)) {
-      yield sealRow(name, encodeKeyRow({ ...row, keyNumber }));
+      yield { key: name, value: encodeKeyRow({ ...row, keyNumber }) };
     }
   }
   for (const slot of slots) {
     for (const { row, keyNumber } of keysOf(view, slot)) {
       const prefix = slotPrefix(RowKind.keyed, slot) + u64Text(keyNumber);
       if (row.count === 0) yield undefined;
-      for (const [message, rank] of messagesOf(view, slot, row)) {
+      for (const [messages, rank] of messagesOf(view, slot, row)) {
         const list = rank === 0 ? prefix : prefix + u8Text(rank);
-        yield sealRow(list + u64Text(message.number), KEYED_ROWS.encode([message]));
+        for (const message of messages)
+          yield { key: list + u64Text(message.number), value: KEYED_ROWS.encode([message]) };
       }
     }
   }
@@ -42,7 +42,7 @@ export function* unpackedKeyRows(
       const { key, value: turns } = readRecord(entry, 'turn');
       const prefix = slotPrefix(RowKind.turn, slot) + u8Text(key.priority);
       for (const turn of turns)
-        yield sealRow(prefix + u64Text(turn.number), TURN_ROWS.encode([turn]));
+        yield { key: prefix + u64Text(turn.number), value: TURN_ROWS.encode([turn]) };
     }
   }
 }
@@ -65,22 +65,22 @@ function* keysOf(view: StoreReader, slot: number): Generator<RenumberedKey> {
   }
 }
 
-/** Yields the ready messages of a key in order. Each comes with the rank of its row, or 0 without `keys.byPriority`. */
+/** Yields the ready messages of a key in order, one row at a time. The row's rank is 0 without `keys.byPriority`. */
 function* messagesOf(
   view: StoreReader,
   slot: number,
   row: KeyRow,
-): Generator<[KeyedEntry, rank: number]> {
+): Generator<[messages: readonly KeyedEntry[], rank: number]> {
   const { entries, headCount } = row.ends;
-  for (const message of entries.slice(0, headCount)) yield [message, 0];
+  yield [entries.slice(0, headCount), 0];
   const prefix = slotPrefix(RowKind.keyed, slot) + u64Text(row.keyNumber);
   const [from, to] = [Buffer.from(prefix, 'latin1'), Buffer.from(endOf(prefix), 'latin1')];
   let left = row.count - entries.length;
   for (const entry of left === 0 ? [] : entriesIn(view, from, to)) {
     const { key, value: page } = readRecord(entry, 'keyed');
-    for (const message of page) yield [message, key.part];
+    yield [page, key.part];
     left -= page.length;
     if (left <= 0) break;
   }
-  for (const message of entries.slice(headCount)) yield [message, 0];
+  yield [entries.slice(headCount), 0];
 }

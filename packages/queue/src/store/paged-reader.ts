@@ -172,7 +172,7 @@ function* entriesOf(items: readonly Item[]): Generator<StoreEntry> {
 }
 
 /** Presents a message on a page as a store entry. The body is read only when `value` is accessed. */
-class PagedEntry implements StoreEntry {
+export class PagedEntry implements StoreEntry {
   readonly key: Buffer;
   readonly run: MessageRun;
 

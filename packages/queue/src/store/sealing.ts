@@ -1,7 +1,7 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
 import { checksumOf } from '../bytes/checksum.ts';
-import { type Change, StoreCorrupt, StoreDamaged, type StoreEntry } from './store-map.ts';
+import { type Change, type Row, StoreCorrupt, StoreDamaged, type StoreEntry } from './store-map.ts';
 
 /** Every store value has the envelope `| u8 version | fields | u32 crc32 of the key and the preceding bytes |`. */
 export const VERSION_BYTES = 1;
@@ -81,9 +81,19 @@ export function sealRow(key: string, held: Buffer | undefined, arena?: Arena): C
   return { key: keyBytes, value };
 }
 
+/** Writes the key and the value that `sealRow` would return, without allocating them. */
+export function writeSealedRow(to: ByteWriter, { key, value }: Row): void {
+  const start = to.at;
+  to.latin1(key).u8(ROW_VERSION).bytes(value).checksum(start);
+}
+
+/** Validates a stored row and returns a reader for its payload. Throws `StoreCorrupt`. */
+export const openRowReader = (entry: StoreEntry): ByteReader =>
+  openValue(entry, ROW_VERSIONS).reader;
+
 /** Validates a stored row and returns a view of its payload. Throws `StoreCorrupt`. */
 export function openRow(key: Buffer, value: Buffer): Buffer {
-  return openValue({ key, value }, ROW_VERSIONS).reader.rest();
+  return openRowReader({ key, value }).rest();
 }
 
 /** Slab size. This size is large enough that new slabs are rarely needed, and small enough that a slab is freed quickly. */

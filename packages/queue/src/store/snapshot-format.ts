@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
-import { encode } from '../bytes/byte-writer.ts';
-import type { StoreEntry } from './store-map.ts';
+import { ByteWriter, encode } from '../bytes/byte-writer.ts';
+import { CHECKSUM_BYTES, VERSION_BYTES, writeSealedRow } from './sealing.ts';
+import type { Row, StoreEntry } from './store-map.ts';
 
 /**
  * A snapshot is a stream of records (store keys and values) followed by an end marker. The stream may be split into
@@ -14,8 +15,26 @@ const END_VALUE_BYTES = 12;
 /** Maximum length of a record's value. It exceeds any message that fits into a log entry, so a longer value is malformed. */
 const VALUE_BYTES_MAX = 67_108_864;
 
-export const encodeRecord = ({ key, value }: StoreEntry): Buffer =>
-  encode((to) => to.u16(key.length).u32(value.length).bytes(key).bytes(value));
+/** An entry that is copied from a store, or a row that was derived from one and has yet to be sealed. */
+export type SnapshotRecord = StoreEntry | Row;
+
+export const isDerived = (record: SnapshotRecord): record is Row => typeof record.key === 'string';
+
+const sizeOfValue = (record: SnapshotRecord): number =>
+  record.value.length + (isDerived(record) ? VERSION_BYTES + CHECKSUM_BYTES : 0);
+
+export const sizeOfRecord = (record: SnapshotRecord): number =>
+  HEADER_BYTES + record.key.length + sizeOfValue(record);
+
+export function writeRecord(to: ByteWriter, record: SnapshotRecord): ByteWriter {
+  to.u16(record.key.length).u32(sizeOfValue(record));
+  if (isDerived(record)) writeSealedRow(to, record);
+  else to.bytes(record.key).bytes(record.value);
+  return to;
+}
+
+export const encodeRecord = (record: SnapshotRecord): Buffer =>
+  writeRecord(new ByteWriter(sizeOfRecord(record)), record).finish();
 
 export const encodeEnd = (records: number, checksum: number): Buffer =>
   encode((to) => to.u16(0).u32(END_VALUE_BYTES).u64(records).u32(checksum));

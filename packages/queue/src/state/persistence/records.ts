@@ -1,9 +1,9 @@
 import { isUtf8 } from 'node:buffer';
-import { ByteReader } from '../../bytes/byte-reader.ts';
+import type { ByteReader } from '../../bytes/byte-reader.ts';
 import type { ClientToken } from '../../views/queue-view.ts';
 import { type KindName, type ParsedKey, parseKey } from '../../store/keys.ts';
 import { decodeMessage } from '../../store/message-run.ts';
-import { openRow } from '../../store/sealing.ts';
+import { openRowReader } from '../../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensure } from '../../store/store-map.ts';
 import { TOKEN_ROW, TokenPart, isTokenId } from '../client-tokens.ts';
 import { LISTED_HASHES } from '../jobs/job-index.ts';
@@ -110,7 +110,7 @@ export function readRecord<Kind extends KindName = KindName>(
 
 function row<Value>(read: (reader: ByteReader, key: ParsedKey) => Value) {
   return ({ key, value }: StoreEntry, parsed: ParsedKey): Value => {
-    const reader = new ByteReader(openRow(key, value));
+    const reader = openRowReader({ key, value });
     const result = read(reader, parsed);
     if (!reader.complete)
       throw new StoreCorrupt(`the row with key ${key.toString('hex')} is malformed`);
