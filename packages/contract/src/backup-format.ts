@@ -76,8 +76,14 @@ export function encodeBackupStart(header: BackupHeader): Uint8Array {
   return start;
 }
 
-/** Encodes the length and checksum that precede a chunk. The chunk must be 1 to `BACKUP_CHUNK_BYTES_MAX` bytes. */
-export function encodeBackupChunkHead(chunk: Uint8Array): Uint8Array {
+/**
+ * Encodes the length and checksum that precede a chunk. The chunk must be 1 to `BACKUP_CHUNK_BYTES_MAX` bytes. On
+ * Node.js, pass the result of zlib's faster `crc32` as `checksum`.
+ */
+export function encodeBackupChunkHead(
+  chunk: Uint8Array,
+  checksum: number = crc32(chunk),
+): Uint8Array {
   if (chunk.length === 0 || chunk.length > BACKUP_CHUNK_BYTES_MAX) {
     throw new RangeError(
       `A backup chunk must be 1 to ${BACKUP_CHUNK_BYTES_MAX} bytes, but this one is ${chunk.length}.`,
@@ -86,7 +92,7 @@ export function encodeBackupChunkHead(chunk: Uint8Array): Uint8Array {
   const head = new Uint8Array(CHUNK_HEAD_BYTES);
   const view = viewOf(head);
   view.setUint32(0, chunk.length);
-  view.setUint32(4, crc32(chunk));
+  view.setUint32(4, checksum);
   return head;
 }
 
