@@ -52,6 +52,8 @@ function unsupported(): never {
 }
 
 export class ReplaceableNode {
+  /** The notices that each leader has sent, with their log times. */
+  readonly notices: { readonly atMs: number; readonly body: object }[][] = [];
   readonly #onError: (line: string) => void;
   readonly #log: Entry[] = [];
   #host = new MemoryStoreHost();
@@ -89,7 +91,10 @@ export class ReplaceableNode {
     const group = this.#createGroup();
     const runner = new DueWorkRunner({ group, queue, timers: new NodeTimers() });
     runner.start();
+    const notices: (typeof this.notices)[number] = [];
+    this.notices.push(notices);
     const server = createHttpServer({
+      postNotice: async (body) => void notices.push({ atMs: this.#now(), body }),
       group,
       admin: createAdmin(group),
       queue,

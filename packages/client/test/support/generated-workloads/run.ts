@@ -4,6 +4,7 @@ import type { RrmqClient } from '../../../src/client.ts';
 import { Process, Simulation } from '../../e2e/simulator/simulation.ts';
 import { Application, type Order, UNLUCKY_TENANT } from './application.ts';
 import { RULES, type Rule } from './ledger.ts';
+import { RELAPSING, auditNotices } from './notices.ts';
 import { OUTAGES, type Workload, generateWorkload } from './workload.ts';
 
 /** How soon an outage without a threshold must be listed after there is evidence of it, and be gone after the first success. */
@@ -77,8 +78,42 @@ class Run {
     await after;
     const endMs = this.#simulation.nowMs + this.#workload.runMs + 45_000;
     await this.#runUntil(() => this.#simulation.nowMs >= endMs, false);
+    await this.#playRelapses();
     await this.#node.stop();
-    return { wrong: [...this.#wrong], checks: this.#checks };
+    return { wrong: [...this.#wrong, ...auditNotices(this.#node.notices)], checks: this.#checks };
+  }
+
+  /** Ends the application's problems, and plays an outage that clears between its failures. */
+  async #playRelapses(): Promise<void> {
+    const { random, main } = this.#simulation;
+    const { topics } = this.#client;
+    this.#app.killWorker();
+    await topics.delete('orders');
+    await topics.create(RELAPSING, { maxFailures: 1 });
+    const topic = this.#client.topic<boolean>(RELAPSING);
+    const consumer = topic.consume(
+      ({ body: fails }) => {
+        if (fails) throw new Error('The provider is unavailable again');
+      },
+      { concurrency: 20, onError: (): void => undefined },
+    );
+    const pass = async (...minutes: number[]): Promise<void> => {
+      await main.sleep(2000);
+      for (const each of minutes) {
+        this.#skip(each * 60_000);
+        await this.#client.problems();
+      }
+    };
+    const publish = (length: number, body: boolean) =>
+      topic.publishMany(Array.from({ length }, () => ({ body })));
+    for (let left = random.between(2, 3); left > 0; left -= 1) {
+      await publish(random.between(15, 30), true);
+      await pass(1, 1, 1, 3);
+      await publish(100, false);
+      await pass(1, random.between(1, 20), 1);
+    }
+    await pass(30, 1);
+    await consumer.stop();
   }
 
   async #createTopics(): Promise<void> {
