@@ -39,7 +39,8 @@ const peer: PeerGauges = {
 /** Scrapes a node on which every metric has a sample, because only samples show the labels. */
 async function scrapeEverything(): Promise<[string, Family][]> {
   const certificates = () => [{ validFromMs: 0, validToMs: 1000 }];
-  const info = { version: 'test', clusterId: 'c', clusterEpoch: 1, certificates };
+  const backups = () => ({ intervalMs: 1, expectedSinceMs: 0, savedAtMs: 1, failure: undefined });
+  const info = { version: 'test', clusterId: 'c', clusterEpoch: 1, certificates, backups };
   await using node = await startNode({}, { node: info });
   const differingClocks = [{ id: peer.id, aheadMs: 10_000 }];
   node.group.gaugeOverrides = { peers: [peer], differingClocks, freeBytes: 1 };
