@@ -47,6 +47,7 @@ describe('retrying jobs', () => {
   it('have root causes, which scripts get only if they ask for them', async () => {
     await fail('causes');
     expect(await onTerminal('dead causes causes')).toMatch(/retrying.*\ncauses +3 .*\n.*is down/);
+    expect(await onTerminal('dead causes causes --since 1h')).toMatch(/--since\s\S+Z\s--cause/);
     expect((await run('dead causes causes -o json')).out).toBe('[]\n');
     const { out } = await run('dead causes causes --state retrying -o json');
     expect(JSON.parse(out)).toMatchObject([{ topic: 'causes', count: 3 }]);
@@ -153,7 +154,9 @@ it('a schedule whose job died is a problem on every screen, and scripts see no c
   const [job] = await real.client.topic('reports').receive();
   await job?.nack({ reason: ERROR });
   const problem = await until('a problem', async () =>
-    (await real.client.problems({ topic: 'reports' })).problems.at(0),
+    (await real.client.problems({ topic: 'reports' })).problems.find(
+      ({ schedule: name }) => name === 'nightly',
+    ),
   );
   for (const line of ['problems reports', 'topic show reports', 'schedule show nightly'])
     expect(await onTerminal(line)).toContain('The service is down');

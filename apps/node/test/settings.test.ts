@@ -33,6 +33,9 @@ describe('settings', () => {
       reserveBytes: 67_108_864,
       reclaimAfterMs: 30_000,
       checkIntervalMs: 86_400_000,
+      backupIntervalMs: 3_600_000,
+      backupKeep: 48,
+      alertFormat: 'slack',
       electionTimeoutMs: 300,
       allowOrigin: [],
     });

@@ -1,9 +1,10 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { term } from '@rrmq/raft';
 import { pino } from 'pino';
 import type { Problem } from '../src/calls/diagnosis/problems.ts';
 import { Incidents } from '../src/calls/notices/incidents.ts';
 import { ProblemHistory } from '../src/calls/diagnosis/problem-history.ts';
+import type { NodeInfo } from '../src/node/serving-node.ts';
 import { JobCalls, type Json } from './support/job-calls.ts';
 import { startNode } from './support/node-under-test.ts';
 import { bearerOf, json } from './support/v1-topic-calls.ts';
@@ -11,6 +12,7 @@ import { bearerOf, json } from './support/v1-topic-calls.ts';
 const CHECK_MS = 10_000;
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 
 interface Notice {
   readonly text: string;
@@ -18,7 +20,7 @@ interface Notice {
 }
 
 /** Starts a node that records its notices and its log. `webhook.respond` decides each outcome. */
-async function start() {
+async function start(info: Partial<NodeInfo> = {}) {
   const notices: Notice[] = [];
   const events: Json[] = [];
   const webhook = { respond: async (): Promise<string | undefined> => undefined };
@@ -27,7 +29,8 @@ async function start() {
     notices.push(notice as Notice);
     return webhook.respond();
   };
-  const calls = new JobCalls(await startNode({}, { log, postNotice }));
+  const node = { version: 'test', clusterId: 'c', clusterEpoch: 1, ...info };
+  const calls = new JobCalls(await startNode({}, { log, node, postNotice }));
   await calls.ok('PUT', 'topics/orders', { backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } });
   return Object.assign(calls, { notices, events, webhook });
 }
@@ -94,6 +97,28 @@ describe('the timing of notices', () => {
     });
     expect(seen).toEqual(expected);
   });
+
+  // One character is ten minutes. A letter is a job name or a blocked job, and * is the whole topic.
+  it.each<[Problem['fields']['kind'], string, string[]]>([
+    ['jobs-dying', '**..*..*....', ['1 firing', '11 resolved']],
+    ['jobs-dying', '**....**', ['1 firing', '5 resolved', '7 firing']],
+    ['workers-crashing', '**..*....', ['1 firing', '8 resolved']],
+    ['schedule-failing', 'aa..a....', ['1 firing', '8 resolved']],
+    ['key-blocked', 'ab..cc.d....', ['1 firing', '11 resolved']],
+    ['jobs-failing', '**aabbbb....', ['1 firing', '11 resolved']],
+    ['jobs-failing', 'aabb....', ['1 firing', '3 firing', '5 resolved', '7 resolved']],
+  ])('%s with the timeline %s', (kind, timeline, expected) => {
+    const incidents = new Incidents();
+    const seen = Array.from(timeline).flatMap((state, index) => {
+      const { node: _node, ...fields } = toProblem('', { kind, topic: 'orders' }).fields;
+      const variant = state === '*' ? undefined : state;
+      const problems = state === '.' ? [] : [{ ...toProblem(String(index), {}), fields, variant }];
+      return incidents
+        .observe({ term: 1, now: index * 10 * MINUTE_MS, problems })
+        .map(({ endedAt }) => `${index} ${endedAt ? 'resolved' : 'firing'}`);
+    });
+    expect(seen).toEqual(expected);
+  });
 });
 
 describe('the leader', () => {
@@ -106,7 +131,10 @@ describe('the leader', () => {
     const problem = { id: t.notices[0]?.problems[0]?.['id'], kind: 'disk-low', node: 1 };
     expect(t.notices).toMatchObject([
       { text: expect.stringMatching(/^Warning: The disk/), problems: [{ status: 'firing' }] },
-      { text: expect.stringMatching(/^Resolved/), problems: [{ ...problem, status: 'resolved' }] },
+      {
+        text: expect.stringMatching(/^Resolved: The disk of node 1 is no longer low/),
+        problems: [{ ...problem, status: 'resolved' }],
+      },
     ]);
     expect(t.events).toMatchObject([
       { event: 'problem-started', problem },
@@ -171,14 +199,85 @@ describe('the leader', () => {
     expect(t.notices).toEqual(Array.from({ length: 3 }, () => t.notices[0]));
   });
 
-  it('gives up on a notice after an hour', async () => {
+  it('gives up on a notice after an hour, and reports the open problems once it can', async () => {
     await using t = await start();
     t.webhook.respond = async () => 'It is down.';
     setLowDisk(t, true);
-    await pass(t, 1.5 * HOUR_MS, MINUTE_MS);
-    expect(t.events.at(-1)).toMatchObject({ event: 'notice-dropped', problems: 1 });
-    expect(t.notices.length).toBeLessThan(20);
+    await pass(t, 65 * MINUTE_MS, MINUTE_MS);
+    const dropped = t.events.filter(({ event }) => event === 'notice-dropped');
+    expect(dropped).toMatchObject([{ problems: 1 }]);
+    expect(t.notices.splice(0).length).toBeLessThan(20);
+    t.webhook.respond = async () => undefined;
+    await pass(t, HOUR_MS, 5 * MINUTE_MS);
+    expect(t.notices).toMatchObject([{ reminder: true, problems: [{ kind: 'disk-low' }] }]);
   });
+
+  it.each(['notice', 'test'])(
+    'fails the check from 15 minutes after a failed %s until a delivery',
+    async (first) => {
+      await using t = await start();
+      const checkAfter = async (minutes: number) => {
+        await pass(t, minutes * MINUTE_MS, MINUTE_MS);
+        return (await t.node.call('GET', '/v1/problems?check=critical')).status;
+      };
+      t.webhook.respond = async () => 'It is down.';
+      if (first === 'notice') setLowDisk(t, true);
+      else await t.ok('POST', 'cluster/test-notice');
+      expect([await checkAfter(14), await checkAfter(5)]).toEqual([200, 503]);
+      expect(await t.get('problems')).toHaveProperty('problems.0.kind', 'webhook-failing');
+      t.webhook.respond = async () => undefined;
+      expect(await checkAfter(7)).toBe(200);
+    },
+  );
+
+  it('reminds of all open problems once a day', async () => {
+    await using t = await start();
+    setLowDisk(t, true);
+    await pass(t, 12 * HOUR_MS, 3 * HOUR_MS);
+    await t.ok('POST', 'topics/orders/pause', { publishing: true });
+    await pass(t, 2 * DAY_MS, 3 * HOUR_MS);
+    const reminder = { reminder: true, total: 2 };
+    expect(t.notices).toMatchObject([{ total: 1 }, { total: 1 }, reminder, reminder]);
+  });
+
+  it("uses its node's limit for a low disk", async () => {
+    await using t = await start({ lowDiskBytes: () => 250e6 });
+    for (const freeBytes of [251e6, 249e6]) {
+      t.node.group.gaugeOverrides = { freeBytes };
+      await t.advance(CHECK_MS);
+      expect(await t.get('problems')).toMatchObject({ total: Number(freeBytes < 250e6) });
+    }
+  });
+
+  it.each([
+    ['discord', ['content', 'allowed_mentions', 'flags'], 2000],
+    ['google-chat', ['text'], 4000],
+    ['teams', ['type', 'attachments'], 9000],
+  ] as const)(
+    'sends %s only its fields, within its limit and without mentions',
+    async (alertFormat, fields, lengthMax) => {
+      await using t = await start({ alertFormat });
+      await failJobs(t, '<users/all> <at>Ann</at> <@1> @everyone [a](b) Boom');
+      for (let index = 0; index < 12; index += 1) {
+        const topic = `${index}${'_'.repeat(200)}`;
+        await t.node.group.run({ kind: 'create-topic', topic });
+        await t.ok('POST', `topics/${topic}/pause`, {});
+      }
+      await pass(t, 2 * DAY_MS, 6 * HOUR_MS);
+      await t.ok('POST', 'cluster/test-notice');
+      for (const notice of t.notices) {
+        expect(Object.keys(notice)).toEqual(fields);
+        const texts = Object.values(notice).map((each) =>
+          typeof each === 'string' ? each : JSON.stringify(each),
+        );
+        for (const text of texts) {
+          expect(text.length).toBeLessThanOrEqual(lengthMax);
+          expect(text).not.toMatch(/(?<!\\)<|@\w|\]\(/);
+        }
+      }
+      expect(JSON.stringify(t.notices)).toMatch(/Boom.*omits \d+ more/);
+    },
+  );
 
   it('serves jobs during a slow request, and then sends what has changed meanwhile', async () => {
     await using t = await start();
@@ -194,6 +293,56 @@ describe('the leader', () => {
     responders[0]?.(undefined);
     await pass(t, CHECK_MS);
     expect(t.notices[1]).toMatchObject({ problems: [{ status: 'resolved' }] });
+  });
+});
+
+describe('a client token', () => {
+  async function startWithToken(days: number) {
+    const t = await start();
+    const body = { name: 'billing', scopes: ['read:*'], ttlMs: days * DAY_MS };
+    const { id, token } = await t.ok('POST', 'tokens', body);
+    return Object.assign(t, { id: String(id), head: { Authorization: `Bearer ${String(token)}` } });
+  }
+
+  it.each([
+    [90, 80, 80, []],
+    [90, 82, 82, ['warning']],
+    [90, 89, 89.5, ['critical']],
+    [90, 88, 89.5, ['warning']],
+    [90, 96, 96.5, ['critical']],
+    [90, 97, 97.1, []],
+    [7, 6, 6.5, ['warning']],
+    [6, 5.9, 5.99, []],
+  ])(
+    'of %d days that was used on day %d causes on day %d: %j',
+    async (days, used, day, severities) => {
+      await using t = await startWithToken(days);
+      using _ = jest.spyOn(Date, 'now').mockImplementation(() => t.node.group.nowMs);
+      await t.advance(used * DAY_MS);
+      await t.get('topics', t.head);
+      await t.advance(Math.round((day - used) * DAY_MS));
+      expect(await t.get('problems')).toMatchObject({
+        problems: severities.map((severity) => ({ kind: 'token-expiring', severity })),
+      });
+    },
+  );
+
+  it('is named only to administrators and in notices, until it is revoked', async () => {
+    await using t = await startWithToken(90);
+    await t.advance(85 * DAY_MS);
+    await pass(t, 3 * MINUTE_MS, MINUTE_MS);
+    const hidden = [await t.get('problems', t.head), await t.get('problems?check=warning', t.head)];
+    expect(JSON.stringify([hidden, t.events])).not.toContain('billing');
+    expect(JSON.stringify(await t.get('problems'))).toContain('billing');
+    expect(await t.get('problems', { 'User-Agent': 'rrmq-client/4' })).toMatchObject({
+      problems: [{ kind: 'disk-low' }],
+    });
+    await t.ok('DELETE', `tokens/${t.id}`);
+    await pass(t, 3 * MINUTE_MS, MINUTE_MS);
+    expect(t.notices).toMatchObject([
+      { text: expect.stringMatching(/^Warning: Client token "billing"/) },
+      { text: expect.stringMatching(/^Resolved: Client token "billing"/) },
+    ]);
   });
 });
 

@@ -447,7 +447,7 @@ describe('/readyz', () => {
         ok: true,
         blocks: place < 2,
       })),
-      disk: { freeBytes: null, syncMsMax: 2, unfinishedSyncMs: 0, slowSyncMs: 0 },
+      disk: { freeBytes: null, lowBytes: 1e9, syncMsMax: 2, unfinishedSyncMs: 0, slowSyncMs: 0 },
     });
     const trouble = 'removed from the cluster';
     found.trouble = trouble;

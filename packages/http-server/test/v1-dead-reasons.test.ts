@@ -105,5 +105,10 @@ describe('GET /v1/topics/:topic/dead/reasons', () => {
       reasons: [{ reason: 'expired', count: 10_000 }],
       complete: false,
     });
+    await reject(calls, ['New today']);
+    expect((await reasonsOf(calls)).reasons).toMatchObject([
+      { count: 9999 },
+      { reason: 'New today' },
+    ]);
   });
 });

@@ -56,8 +56,8 @@ const failAll = (t: JobCalls, topic = 'orders') => work(t, () => true, topic);
 /** Does what a problem recommends. */
 async function follow(t: JobCalls, { action, jobs, topic }: ClusterProblem): Promise<void> {
   if (action === undefined) return;
-  const { state, attribute, key, waitsFor } = jobs ?? {};
-  const filter = { attribute, key, waitsFor };
+  const { state, attribute, key, waitsFor, since } = jobs ?? {};
+  const filter = { attribute, key, waitsFor, since };
   if (action === 'run-now' || action === 'redrive')
     await t.ok('POST', `topics/${topic}/bulk`, { action, state, filter });
   else await t.ok('POST', `topics/${topic}/resume`, { [action.slice('resume-'.length)]: true });
@@ -281,7 +281,7 @@ const OUTAGES: readonly Outage[] = [
   },
   {
     title: 'a dying schedule',
-    settings: { maxFailures: 1 },
+    settings: { maxFailures: 1, alerts: { maxDeadShare: null } },
     start: async (t) => {
       await putSchedule(t);
       await runSchedule(t);
@@ -1085,4 +1085,82 @@ it('redirects a request for the problems if leadership moves while it is served'
   node.group.follow();
   node.group.release();
   expect(JSON.parse((await answer).text)).toMatchObject({ code: 'not-leader' });
+});
+
+describe('the threshold maxUnattendedMs', () => {
+  const alerts = { maxUnattendedMs: 2 * HOUR_MS };
+
+  it.each<[ClusterProblem['kind'], object | undefined]>([
+    ['no-worker', undefined],
+    ['topic-paused', { receiving: true }],
+    ['topic-paused', { publishing: true }],
+  ])('delays or turns off %s with the pause %j, also after a failover', async (kind, pause) => {
+    await using first = await JobCalls.start({ alerts });
+    await publish(first, 1);
+    if (pause !== undefined) await first.ok('POST', 'topics/orders/pause', pause);
+    await using t = await failOver(first);
+    expect([await listAfter(t, kind), await listAfter(t, kind, HOUR_MS)]).toEqual([[], []]);
+    const threshold = { setting: 'alerts.maxUnattendedMs', limit: 2 * HOUR_MS };
+    expect(await listAfter(t, kind, HOUR_MS)).toMatchObject([{ threshold }]);
+    await setAlerts(t, { maxUnattendedMs: null });
+    expect(await listAfter(t, kind)).toEqual([]);
+    const reset = await setAlerts(t, { maxUnattendedMs: 30_000, maxWaitMs: null });
+    expect(reset).not.toHaveProperty('settings.alerts.maxUnattendedMs');
+    expect(await listAfter(t, kind)).toHaveLength(1);
+  });
+
+  it('restarts with each visit of a worker that leaves jobs behind', async () => {
+    await using t = await JobCalls.start({ alerts });
+    await publish(t, 9);
+    for (let hour = 0; hour < 4; hour += 1) {
+      expect(await listAfter(t, 'no-worker', HOUR_MS)).toEqual([]);
+      await t.settle('ack', await t.lease());
+    }
+    expect(await listAfter(t, 'no-worker', 3 * HOUR_MS)).toHaveLength(1);
+  });
+});
+
+describe.each(['jobs-dying', 'jobs-failing'] as const)('the redrive of %s', (kind) => {
+  const kill = (t: JobCalls, count: number) => publish(t, count).then(() => failAll(t));
+
+  it.each([[[4]], [[1, 1, 1]], [[120, 120, 30]]])(
+    "selects today's deaths %j, but not last year's",
+    async (counts) => {
+      await using t = await JobCalls.start({ maxFailures: 1 });
+      await kill(t, 7);
+      await listAfter(t, kind);
+      await listAfter(t, kind, 300 * 24 * HOUR_MS);
+      for (const count of counts)
+        await kill(t, count).then(() => listAfter(t, kind, 10 * MINUTE_MS));
+      // One request redrives up to 100 jobs.
+      for (const problem of await listAfter(t, kind))
+        for (let page = 0; page < 3; page += 1) await follow(t, problem);
+      expect(await t.get('topics/orders')).toMatchObject({ stats: { dead: 7 } });
+    },
+  );
+
+  it("comes with today's cause, and ends the problem although older dead letters stay", async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await kill(t, 7).then(() => t.advance(300 * 24 * HOUR_MS));
+    await t.publish();
+    await t.settle('nack', await t.lease(), { reason: 'New today' });
+    const problems = await listAfter(t, kind);
+    expect(problems).toMatchObject([{ error: 'New today' }]);
+    for (const problem of problems) await follow(t, problem);
+    expect(await listAfter(t, kind)).toEqual([]);
+  });
+
+  it('is offered to a released SDK only while it needs no time range', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    const head = { 'User-Agent': 'rrmq-client/4', Prefer: 'problems=all, problem-kinds=2' };
+    for (const expected of [
+      ['redrive', 'dead'],
+      [undefined, undefined],
+    ]) {
+      await kill(t, 5).then(() => t.advance(MINUTE_MS));
+      const problem = (await listProblems(t, head)).find((each) => each.kind === kind);
+      expect([problem?.action, problem?.jobs?.state]).toEqual(expected);
+      await t.advance(72 * HOUR_MS);
+    }
+  });
 });
