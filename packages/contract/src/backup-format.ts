@@ -76,14 +76,13 @@ export function encodeBackupStart(header: BackupHeader): Uint8Array {
   return start;
 }
 
-/**
- * Encodes the length and checksum that precede a chunk. The chunk must be 1 to `BACKUP_CHUNK_BYTES_MAX` bytes. On
- * Node.js, pass the result of zlib's faster `crc32` as `checksum`.
- */
-export function encodeBackupChunkHead(
-  chunk: Uint8Array,
-  checksum: number = crc32(chunk),
-): Uint8Array {
+/** Encodes the length and checksum that precede a chunk. The chunk must be 1 to `BACKUP_CHUNK_BYTES_MAX` bytes. */
+export function encodeBackupChunkHead(chunk: Uint8Array): Uint8Array {
+  return encodeChunkHead(chunk, crc32(chunk));
+}
+
+/** Works like `encodeBackupChunkHead`, for a caller that has zlib's faster `crc32`. */
+export function encodeChunkHead(chunk: Uint8Array, checksum: number): Uint8Array {
   if (chunk.length === 0 || chunk.length > BACKUP_CHUNK_BYTES_MAX) {
     throw new RangeError(
       `A backup chunk must be 1 to ${BACKUP_CHUNK_BYTES_MAX} bytes, but this one is ${chunk.length}.`,

@@ -1,5 +1,6 @@
 // Only other RRMQ packages use these names. They can change or disappear in any release.
 
+export { encodeChunkHead } from '../backup-format.ts';
 export { type BulkProgress, type BulkRun, type BulkTotals, runBulkSteps } from '../bulk-steps.ts';
 export { describeCascade, sumCascades } from '../cascades.ts';
 export {

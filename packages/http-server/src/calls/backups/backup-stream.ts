@@ -1,13 +1,14 @@
 // Turns a snapshot into the bytes of a backup, for a client or for the node's own schedule.
 import { createHash } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import {
   BACKUP_FORMAT,
   type BackupHeader,
-  encodeBackupChunkHead,
   encodeBackupStart,
   encodeBackupTrailer,
 } from '@rrmq/contract';
+import { encodeChunkHead } from '@rrmq/contract/internal';
 import { SnapshotDamaged } from '@rrmq/queue/internal';
 import type { MachineSnapshot } from '@rrmq/raft';
 import type { ServingNode } from '../../node/serving-node.ts';
@@ -102,7 +103,7 @@ async function* encodeBackup(
   let chunks = 0;
   let bytes = 0;
   for await (const chunk of content) {
-    const head = encodeBackupChunkHead(chunk);
+    const head = encodeChunkHead(chunk, crc32(chunk));
     hash.update(head).update(chunk);
     chunks++;
     bytes += chunk.length;
