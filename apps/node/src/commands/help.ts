@@ -29,7 +29,7 @@ Exit codes:
   4  Data directory is in use or belongs to another node, or data is elsewhere
   5  Data is corrupt, outdated or diverged; replace or salvage the node
   6  Disk failed, is full or denied access
-  7  Could not join the cluster, or an older cluster exists`;
+  7  Could not join, found an older cluster, or must restart to rejoin`;
 
 export const SALVAGE_FOOTER = `
 Use this command for the last copy of your data, such as a single server. It

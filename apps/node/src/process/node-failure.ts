@@ -13,7 +13,7 @@ export const ExitCode = {
   corruptLog: 5,
   /** A disk or file system error, including denied access. */
   diskFailure: 6,
-  /** The node could not join the cluster. */
+  /** The node could not join the cluster, or must restart to join it again. */
   notJoined: 7,
 } as const;
 

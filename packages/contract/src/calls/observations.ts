@@ -240,7 +240,7 @@ export const observationEndpoints = {
     title: 'Get the last hour',
     summary: 'Returns the throughput, backlog, wait time and run time of the last hour.',
     notes:
-      'Without `topic`, the figures cover all topics that your token can access. See [Monitoring](../operate/monitoring.md#workers-and-history) for the limits.',
+      'Without `topic`, the figures cover all topics that your token can access. See [Monitoring](../reference/problems.md#workers-and-history) for the limits.',
     access: 'any-token',
     answeredBy: 'leader',
     parameters: ['ofTopic', 'timeoutMs'],
