@@ -1,5 +1,5 @@
 import type { QueueView } from '@rrmq/queue';
-import { isTokenDue } from '../observations/renewal.ts';
+import { isTokenDue } from './renewal.ts';
 
 const DAY_MS = 86_400_000;
 

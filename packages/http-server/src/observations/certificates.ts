@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { isDue } from './renewal.ts';
+import { isDue } from '../access/renewal.ts';
 
 const DAY_MS = 86_400_000;
 

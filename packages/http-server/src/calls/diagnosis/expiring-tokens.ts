@@ -1,5 +1,5 @@
 import type { ClientToken } from '@rrmq/queue';
-import { isTokenDue } from '../../observations/renewal.ts';
+import { isTokenDue } from '../../access/renewal.ts';
 import { quote } from '../../replies/error-text.ts';
 import type { Finding } from './finding.ts';
 
