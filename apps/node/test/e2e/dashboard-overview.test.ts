@@ -106,8 +106,8 @@ withBrowser('The overview, workers and charts in a browser', () => {
     const entry = region(tab, 'Problems').getByRole('listitem').filter({ hasText: MARKUP });
     await entry.getByRole('link', { name: 'Schedule' }).waitFor();
     // On a slow machine, the rejected jobs are listed by now too.
-    const schedule = entry.filter({ hasText: 'schedule failing' });
-    expect(await schedule.textContent()).toMatch(/^schedule failing .*Publishing is paused/);
+    const failing = entry.filter({ hasText: 'schedule failing' });
+    expect(await failing.textContent()).toMatch(/^schedule failing .*Publishing is paused/);
     expect(await items('Dead letters')).toEqual([
       expect.stringMatching(/^<img .*> & 100%orders · latest .* ago3$/),
       expect.stringMatching(/^card declinedorders · latest .* ago1$/),
