@@ -34,7 +34,7 @@ const DEEP_KEY_BUGS: readonly Mutant[] = [
     patches: [
       {
         file: UNPACKED,
-        find: 'for (const message of entries.slice(headCount)) yield [message, 0];',
+        find: 'yield [entries.slice(headCount), 0];',
         replace: '',
       },
     ],

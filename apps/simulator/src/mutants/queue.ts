@@ -95,8 +95,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'return slots.has(slot) ||',
-        replace: 'return (slots.has(slot) && key[0] !== KeyKind.producer) ||',
+        find: 'slots.has(readU64(key, 1))) return undefined;',
+        replace:
+          'slots.has(readU64(key, 1))) return key[0] === KeyKind.producer ? readU64(key, 1) : undefined;',
       },
     ],
   },
@@ -119,8 +120,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         file: SNAPSHOT,
         find: 'yield* unpackedDedupRows(view, rows);',
         replace: `for (const row of unpackedDedupRows(view, rows)) {
-          const isDue = row.key[0] === RowKind.due;
-          if (!isDue || slots.has(parseKey(row.key).slot)) yield row;
+          const key = Buffer.from(row.key, 'latin1');
+          const isDue = key[0] === RowKind.due;
+          if (!isDue || slots.has(parseKey(key).slot)) yield row;
         }`,
       },
     ],
@@ -145,7 +147,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         file: SNAPSHOT,
         find: 'yield* unpackedDedupRows(view, rows);',
         replace:
-          'for (const row of unpackedDedupRows(view, rows)) if (row.key[0] !== RowKind.dedup) yield row;',
+          'for (const row of unpackedDedupRows(view, rows)) if (Buffer.from(row.key, "latin1")[0] !== RowKind.dedup) yield row;',
       },
     ],
   },
