@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { NODE_ENV } from './cluster/cluster.ts';
 import { median, Samples } from './figures.ts';
 import { flag, type OptionsOf } from './flags.ts';
+import { orderRound } from './load/measurement.ts';
 import { PACKAGE_DIRECTORY, type Run } from './run.ts';
 import { stopwatch } from './waiting.ts';
 
@@ -30,7 +31,7 @@ export async function runImports(
   const [tookMs, cpuMs] = [new Samples(), new Samples()];
   for (let done = 0; done < rounds; done++) {
     run.progress(`Starting processes (${done + 1} of ${rounds})`);
-    for (const [name, { code, cwd }] of programs) {
+    for (const [name, { code, cwd }] of orderRound(programs, done)) {
       const args = ['--input-type=module', '--eval', code + PRINT_CPU_MS];
       const elapsedMs = stopwatch();
       const { stdout } = await promisify(execFile)(process.execPath, args, { cwd, env: NODE_ENV });

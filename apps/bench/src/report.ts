@@ -10,14 +10,14 @@ const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
  * the two variants has its own warm-up.
  */
 const REAL = '--work real --seconds 3.5 --warm-up-seconds 6';
-const LIGHT = `${BULLMQ} --work light --rounds 5 --seconds 10`;
-const LIGHT_NEW = `${BULLMQ} --work light-new --rounds 3 --seconds 5`;
-const IDLE = `${BULLMQ} --work idle --rounds 1 --seconds 8 --warm-up-seconds 2`;
+const LIGHT = `${BULLMQ} --work light --rounds 6 --seconds 10`;
+const LIGHT_NEW = `${BULLMQ} --work light-new --rounds 4 --seconds 5`;
+const IDLE = `${BULLMQ} --work idle --rounds 2 --seconds 8 --warm-up-seconds 2`;
 
 /** The command line for each table of the page. */
 const SECTIONS = {
-  real: `${BULLMQ} --peers bullmq-replicas ${REAL} --rounds 4`,
-  'real-one-node': `${BULLMQ} ${REAL} --rounds 3 --nodes 1`,
+  real: `${BULLMQ} --peers bullmq-replicas ${REAL} --rounds 6`,
+  'real-one-node': `${BULLMQ} ${REAL} --rounds 4 --nodes 1`,
   light: `${LIGHT} --peers bullmq-replicas`,
   'light-one-node': `${LIGHT} --nodes 1`,
   'light-new': LIGHT_NEW,
@@ -27,11 +27,11 @@ const SECTIONS = {
   memory: 'memory',
   backup: 'backup',
   import: 'import',
-  calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
+  calls: `${BULLMQ} --work awaited round-trip workers --rounds 6 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',
-  steps: 'steps --rounds 5 --warm-up-seconds 20',
+  steps: 'steps --rounds 6 --warm-up-seconds 20',
   output: 'output',
-  python: 'python --rounds 7',
+  python: 'python --rounds 8',
   bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',
   keys: 'keys',
   failover:

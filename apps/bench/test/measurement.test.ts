@@ -1,6 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
+import { times } from '../src/figures.ts';
 import { Tally } from '../src/load/load-loop.ts';
-import { checkRounds, medianOf, rejectSharedWrites } from '../src/load/measurement.ts';
+import {
+  checkRounds,
+  countFairRounds,
+  medianOf,
+  orderRound,
+  rejectSharedWrites,
+} from '../src/load/measurement.ts';
 
 /** Returns a round of 100 jobs. A system other than RRMQ does not count its syncs. */
 const round = (loaderCpuPercent: number, syncs?: number) =>
@@ -26,5 +33,33 @@ describe('rounds of light traffic', () => {
       expect.stringContaining('some jobs shared a write'),
       'No round of "RRMQ" was valid.',
     ]);
+  });
+});
+
+const listOrders = (systems: string, rounds: number, firstRound = 0): string[] =>
+  times(countFairRounds(rounds, systems.length), (index) =>
+    orderRound(systems.split(''), firstRound + index).join(''),
+  );
+
+describe('the order of compared systems', () => {
+  it.each([
+    ['AB', 1],
+    ['AB', 5],
+    ['ABC', 3],
+    ['ABCD', 4],
+  ])('puts the first of %s as often before as after each other in %i rounds', (systems, rounds) => {
+    const orders = listOrders(systems, rounds);
+    for (const other of systems.slice(1)) {
+      const before = orders.filter((order) => order.indexOf('A') < order.indexOf(other));
+      expect(2 * before.length).toBe(orders.length);
+    }
+  });
+
+  it('covers every order of three systems in six rounds', () => {
+    expect(listOrders('ABC', 6).toSorted()).toEqual(['ABC', 'ACB', 'BAC', 'BCA', 'CAB', 'CBA']);
+  });
+
+  it.each(['AB', 'ABC'])('is the same for %s in the warm-up as in the last rounds', (systems) => {
+    expect(listOrders(systems, 2, -2)).toEqual(listOrders(systems, 2, 4));
   });
 });

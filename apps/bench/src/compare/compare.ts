@@ -1,5 +1,5 @@
 import { NODES_FLAG, type OptionsOf, flag, namesOf } from '../flags.ts';
-import { checkRounds, contender, runRounds } from '../load/measurement.ts';
+import { checkRounds, contender, countFairRounds, runRounds } from '../load/measurement.ts';
 import { MESSAGE_KINDS, type MessageKind, messagesOf } from '../load/messages.ts';
 import { Worker } from '../load/worker.ts';
 import type { Run } from '../run.ts';
@@ -9,7 +9,9 @@ import { type Entry, type Running, WORKLOADS } from './workloads.ts';
 
 export const COMPARE_FLAGS = {
   messages: flag.names('Message kinds to test, in order', MESSAGE_KINDS).or(['orders']),
-  rounds: flag.count('Number of rounds, each of which measures every system', 100).or(5),
+  rounds: flag
+    .count('Number of rounds, rounded up to an even number for several systems', 100)
+    .or(6),
   seconds: flag.duration('Duration of each measurement, in seconds', 600).or(3),
   warmUpSeconds: flag.duration('Duration of each warm-up, in seconds', 60).or(4),
   warmUpJobs: flag.count('Number of lone jobs that warm up the light workload', 100_000).or(3000),
@@ -34,12 +36,12 @@ export async function runCompare(run: Run, options: CompareOptions): Promise<voi
     ...before,
     ...options.peers.map((name) => PEERS[name]),
   ];
-  const running: Running[] = [];
-  for (const peer of peers) {
-    const system = await startPeer(run, peer);
-    if (system === undefined) continue;
-    running.push({ ...peer, ...system, run, worker: new Worker(run) });
-  }
+  // The systems start together, so that they have the same age.
+  const systems = await Promise.all(peers.map((peer) => startPeer(run, peer)));
+  const running = peers.flatMap((peer, index): Running[] => {
+    const system = systems[index];
+    return system === undefined ? [] : [{ ...peer, ...system, run, worker: new Worker(run) }];
+  });
   for (const kind of options.messages) await compareKind(run, running, kind, options);
 }
 
@@ -61,7 +63,8 @@ async function compareKind(
 
   const groups = tables.map(({ rows }) => rows);
   await runWarmUps(run, entries, options);
-  await runRounds(run, groups, options);
+  const rounds = countFairRounds(options.rounds, running.length);
+  await runRounds(run, groups, { ...options, rounds });
   for (const entry of entries) if (entry.drains) await entry.contender.measure(DRAIN_SECONDS_MAX);
 
   const { meanBytes } = messagesOf(kind);
@@ -79,17 +82,21 @@ async function compareKind(
   );
 }
 
-/** The systems take turns, so that none of them has been idle for much longer than another when the rounds begin. */
+/** The systems take turns as in the rounds, so that the first round is like any other. */
 async function runWarmUps(
   run: Run,
   entries: readonly Entry[],
   options: CompareOptions,
 ): Promise<void> {
-  for (let round = 0; ; round++) {
-    const warmUps = entries
-      .filter(({ warmUpRounds = 1 }) => round < warmUpRounds)
-      .map(({ contender: { title, measure }, warmUp = measure }) => [contender(title, warmUp)]);
-    if (warmUps.length === 0) return;
-    await runRounds(run, warmUps, { ...options, rounds: 1, seconds: options.warmUpSeconds });
+  const titles = [...new Set(entries.map(({ table }) => table))];
+  const rounds = Math.max(...entries.map(({ warmUpRounds = 1 }) => warmUpRounds));
+  const schedule = { ...options, rounds: 1, seconds: options.warmUpSeconds };
+  for (let left = rounds; left > 0; left--) {
+    const groups = titles.map((title) =>
+      entries
+        .filter(({ table, warmUpRounds = 1 }) => table === title && left <= warmUpRounds)
+        .map((entry) => contender(entry.contender.title, entry.warmUp ?? entry.contender.measure)),
+    );
+    await runRounds(run, groups, { ...schedule, firstRound: -left });
   }
 }

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { Cluster } from '../cluster/cluster.ts';
 import { median, Samples } from '../figures.ts';
 import { flag, NODES_FLAG, type OptionsOf } from '../flags.ts';
+import { orderRound } from '../load/measurement.ts';
 import { makeOrders } from '../load/orders.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import { startRedis } from './redis.ts';
@@ -43,7 +44,7 @@ export async function runPython(run: Run, options: OptionsOf<typeof PYTHON_FLAGS
     const rates = new Samples();
     const versions = new Map<string, string>();
     for (let round = 1; round <= options.rounds; round++) {
-      for (const library of LIBRARIES) {
+      for (const library of orderRound(LIBRARIES, round - 1)) {
         run.progress(`Round ${round}: ${library}, ${work}`);
         const topic = `${work}-${library}-${round}`;
         const isRrmq = library !== 'celery';

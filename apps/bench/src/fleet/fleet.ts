@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { median, Samples } from '../figures.ts';
 import { flag, namesOf, NODES_FLAG, type OptionsOf } from '../flags.ts';
+import { orderRound } from '../load/measurement.ts';
 import type { Run } from '../run.ts';
 import type { WorkerSettings } from './fleet-worker.ts';
 import { type CreateQueue, startBullmq, startRrmq } from './servers.ts';
@@ -43,7 +44,7 @@ export async function runFleet(run: Run, options: FleetOptions): Promise<void> {
     const workload = WORKLOADS[work];
     const results = new Samples();
     for (let round = 1; round <= options.rounds; round++) {
-      for (const column of columns) {
+      for (const column of orderRound(columns, round - 1)) {
         run.progress(`Round ${round}: ${column.title}, ${work}`);
         const result = await run.withChildRun((child) => measure(child, workload, column, options));
         results.add(column.title, result);

@@ -34,22 +34,37 @@ interface Schedule {
   readonly seconds: number;
   /** Maximum time to wait for an idle machine before each measurement. */
   readonly quietSeconds?: number;
+  /** Warm-ups have negative numbers, so that the rounds continue their sequence of orders. */
+  readonly firstRound?: number;
 }
 
 /**
+ * Returns the order of a round. Every second round reverses the one before it, so that each system
+ * runs as often before another as after it. More than two systems also take turns in the middle.
+ */
+export function orderRound<Each>(group: readonly Each[], round: number): Each[] {
+  const first = group.length > 2 ? Math.floor(round / 2) % group.length : 0;
+  const order = [...group.slice(first), ...group.slice(0, first)];
+  return round % 2 === 0 ? order : order.toReversed();
+}
+
+/** With an odd number of rounds, the median would come from the order that has one round more. */
+export const countFairRounds = (rounds: number, systems: number): number =>
+  systems > 1 ? rounds + (rounds % 2) : rounds;
+
+/**
  * Discards earlier measurements, then measures each system or operation once per round, one group at a time. The order
- * within each group rotates every round, because the machine's background load varies over time.
+ * within each group changes every round, because the machine's background load varies over time.
  */
 export async function runRounds(
   run: Run,
   groups: readonly (readonly Contender[])[],
-  { rounds, seconds, quietSeconds = 0 }: Schedule,
+  { rounds, seconds, quietSeconds = 0, firstRound = 0 }: Schedule,
 ): Promise<void> {
   for (const { measurements } of groups.flat()) measurements.length = 0;
   for (let round = 0; round < rounds; round++) {
     for (const group of groups) {
-      const first = round % group.length;
-      for (const each of [...group.slice(first), ...group.slice(0, first)]) {
+      for (const each of orderRound(group, firstRound + round)) {
         run.progress(`Round ${round + 1} of ${rounds}: ${each.title}`);
         await untilQuiet(quietSeconds * 1000);
         each.measurements.push(await each.measure(seconds));
