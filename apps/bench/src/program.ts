@@ -15,6 +15,7 @@ import { REPORT_FLAGS, runReport } from './report.ts';
 import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
 import { runScale, SCALE_FLAGS } from './scale/scale.ts';
 import { runTorture, TORTURE_FLAGS } from './torture/torture.ts';
+import { runYear, YEAR_FLAGS } from './year/year.ts';
 
 export function createProgram(): Command {
   const program = new Command('bench')
@@ -72,5 +73,6 @@ export function createProgram(): Command {
     TORTURE_FLAGS,
     runTorture,
   );
+  add('year', 'Run a small server through a simulated year with incidents', YEAR_FLAGS, runYear);
   return program;
 }

@@ -26,6 +26,7 @@ const SECTIONS = {
   'idle-one-node': `${IDLE} --nodes 1`,
   memory: 'memory',
   backup: 'backup',
+  year: 'year',
   import: 'import',
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 6 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',

@@ -78,6 +78,19 @@ describe('the bench command', () => {
 const isLong = process.env['RRMQ_TEST_LONG'] === '1';
 
 (isLong ? describe : describe.skip)('the other benchmarks', () => {
+  it('year passes its checks through every incident, and draws a chart', async () => {
+    const chart = join(folder, 'year.svg');
+    const args = ['year', '--days=14', '--jobs=100', '--backlog=500', `--chart=${chart}`];
+    const { code, output } = await run([...args, `--directory=${data}`], undefined, {
+      PATH: folder,
+    });
+    expect(output).toContain('Backups go to a directory');
+    expect(output).toContain('All checks passed.');
+    expect(code).toBe(0);
+    expect(readFileSync(chart, 'utf8')).toContain('14 simulated days');
+    expect(readdirSync(data)).toEqual([]);
+  });
+
   it('compare skips systems that are not installed and runs the job workloads', async () => {
     const brief = ['--rounds=1', '--seconds=0.1', '--warm-up-seconds=0.1', '--quiet-seconds=0'];
     const args = ['compare', '--peers=bullmq', '--work=awaited,real,workers,flow', ...brief];

@@ -269,15 +269,16 @@ interface LoggedEvent {
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
   readonly role: string | undefined;
+  readonly file: string | undefined;
 }
 
 /** Parses the events that a node logged at or after `sinceMs`. Skips other lines, such as a truncated last line. */
 export function parseEvents(log: string, sinceMs: number): LoggedEvent[] {
   return log.split('\n').flatMap((line) => {
     try {
-      const { event, time = '', role } = JSON.parse(line) as Partial<Record<string, string>>;
+      const { event, time = '', role, file } = JSON.parse(line) as Partial<Record<string, string>>;
       const atMs = Date.parse(time);
-      return event !== undefined && atMs >= sinceMs ? [{ event, atMs, role }] : [];
+      return event !== undefined && atMs >= sinceMs ? [{ event, atMs, role, file }] : [];
     } catch {
       return [];
     }

@@ -116,7 +116,8 @@ export class Account {
   readonly #ledger: Ledger;
   readonly #rules: Rules;
   readonly #marks = new Column(Uint8Array);
-  readonly #sequence = new Column(Uint32Array);
+  /** After a restore, sequence numbers need more than 32 bits. */
+  readonly #sequence = new Column(Float64Array);
   readonly #firstLeaseMs = new Column(Float64Array);
   /** Delivery count of each message's latest known delivery. */
   readonly #delivery = new Column(Uint16Array);
@@ -324,7 +325,7 @@ export class Account {
   }
 }
 
-type Page = Uint8Array | Uint16Array | Uint32Array | Float64Array;
+type Page = Uint8Array | Uint16Array | Float64Array;
 const PAGE_LENGTH = 65_536;
 
 /** A sparse array with one number per message, initially 0. Pages are allocated on first write. */
