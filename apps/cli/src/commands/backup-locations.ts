@@ -20,7 +20,7 @@ const SUFFIX = '.backup';
 export interface ListedBackup {
   readonly createdAt: string;
   readonly bytes: number;
-  /** It is `null` unless the server has saved the backup. */
+  /** It is `null` unless the file has the name of an automatic backup. */
   readonly history: string | null;
   /** The path or the URL with which the backup can be restored. */
   readonly file: string;

@@ -286,6 +286,6 @@ const listColumns: readonly Column<ListedBackup>[] = [
 
 /** Gives the file its own line, because a table would cut off the name that a restore needs. */
 function formatForTerminal({ createdAt, bytes, history, file }: ListedBackup): string {
-  const origin = history === null ? 'saved by hand' : `history ${history}`;
+  const origin = history === null ? 'history unknown' : `history ${history}`;
   return `${createdAt}  ${formatBytes(bytes)}  ${origin}\n  ${onOneLine(file)}\n`;
 }
