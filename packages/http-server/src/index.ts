@@ -9,6 +9,7 @@ export {
   createHttpServer,
 } from './server.ts';
 export type { NodeInfo } from './node/serving-node.ts';
+export type { BackupReport } from './observations/backup-reports.ts';
 
 // Internal: only other RRMQ packages use these names, and they may change.
 
@@ -28,6 +29,5 @@ export type {
   /** @internal */ AwsReply,
   /** @internal */ NodeProblem,
 } from './aws/dialect.ts';
-export type { /** @internal */ BackupReport } from './observations/backup-reports.ts';
 export { /** @internal */ findDuplicateField } from './json/duplicate-fields.ts';
 export { /** @internal */ isJson } from './json/parse-json.ts';
