@@ -48,6 +48,16 @@ describe('a damaged single server', () => {
     const url = site.cluster.url(0);
     const file = site.cluster.folder.file('nightly.backup');
     writeFileSync(file, 'earlier');
+    await using client = connect(url);
+    // The backup must be the first to find the damage, and the rules for failures read dead letters.
+    const setShares = (share: number | null) =>
+      client.topics.update('refunds', { alerts: { maxDeadShare: share, maxFailedShare: share } });
+    await setShares(null);
+    await client.topics.create('mail');
+    await client.topic('mail').publish('bounce');
+    for (const job of await client.topic('mail').receive()) await job.reject();
+    await until('a problem', async () => (await read(`${url}/v1/problems`)).includes('"mail"'));
+    await until('a flush', async () => site.backUp(0));
     // LMDB would abort the process when a scan reaches this page.
     damage(site.directory(0), 'store', zeroBlock);
 
@@ -58,12 +68,15 @@ describe('a damaged single server', () => {
     expect(saved.stderr).toMatch(/publishers.*backup.*salvage.*Restore/s);
     expect(saved.code).not.toBe(0);
     expect(readFileSync(file, 'utf8')).toBe('earlier');
-    expect(await read(`${url}/v1/problems`)).toContain('"data-damaged"');
+    await setShares(0.5);
+    await until('the report', async () =>
+      (await read(`${url}/v1/problems`)).includes('"data-damaged"'),
+    );
+    expect(await read(`${url}/v1/problems`)).toContain('"mail"');
     expect(await read(`${url}/v1/problems`, { 'user-agent': 'rrmq-client/4' })).toContain(
       '"disk-low"',
     );
     expect(await read(`${url}/metrics`)).toContain('\nrrmq_data_damaged 1');
-    await using client = connect(url);
     await client.topic('refunds').publish('more');
     expect(site.exits).toEqual([]);
 

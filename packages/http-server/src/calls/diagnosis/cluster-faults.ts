@@ -1,6 +1,6 @@
 // Finds the problems of nodes, tokens and schedules.
 import { durationText } from '@rrmq/contract';
-import { type QueueView, type Schedule, messageId } from '@rrmq/queue';
+import { type Schedule, messageId } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
 import { isQuorum } from '@rrmq/raft';
 import { RENEWAL_ADVICE, findExpiry } from '../../observations/certificates.ts';
@@ -82,10 +82,7 @@ export function* findNodeFaults(
       });
     }
     if (room && freeBytes >= lowBytes && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
-    const { advice, details } = (usage ??= yield* adviseOnDiskSpace(
-      node.queue,
-      purgedAgoMs < PURGE_MS,
-    ));
+    const { advice, details } = (usage ??= yield* adviseOnDiskSpace(node, purgedAgoMs < PURGE_MS));
     const summary = room
       ? `${disk} has only ${formatBytes(freeBytes)} left.`
       : `${disk} is too full to accept more jobs.`;
@@ -129,10 +126,12 @@ function findWebhookFault({ webhook: { failure } }: ServingNode, node: number): 
 
 type Advice = Pick<Finding['fields'], 'advice'> & Pick<Finding, 'details'>;
 
-function* adviseOnDiskSpace(queue: QueueView, hasPurged: boolean): Scan<Advice> {
-  const usage = yield* measureDiskUsage(queue);
+function* adviseOnDiskSpace({ queue, info }: ServingNode, hasPurged: boolean): Scan<Advice> {
   const frame = (text: string): string =>
     `${hasPurged ? 'The leader has deleted the oldest completed jobs to free space. ' : ''}${text} Enlarge the disk or remove other programs' files, but never delete files from the data directory.`;
+  if (info.data?.().damaged !== undefined)
+    return { advice: frame("The leader's data is damaged, so it has not measured the jobs.") };
+  const usage = yield* measureDiskUsage(queue);
   if (usage === undefined) return { advice: frame('Jobs use less than 1 MB.') };
   const { totalBytes, topic, use, bytes, remedy } = usage;
   const share = `Jobs use ${formatBytes(totalBytes)}, of which ${formatBytes(bytes)} are ${use}`;

@@ -84,6 +84,8 @@ export class Problems {
   readonly #due = new Set<number>();
   /** The findings of the latest check, including those that are within their grace period. */
   #found = new Map<string, Problem>();
+  /** What the latest check has found in topics and their schedules. */
+  #topicFindings: readonly Finding[] = [];
   #listed: readonly Problem[] = [];
   #reuse = { term: -1, from: 0, until: 0 };
   #leadsSince = 0;
@@ -142,6 +144,7 @@ export class Problems {
       if (this.#isStopped) return;
       endsMs = performance.now() + SLICE_MS;
     }
+    this.#topicFindings = findings.filter(({ fields }) => fields.topic !== undefined);
     this.#record(findings, now, isNewTerm);
     this.#outages.forgetEnded(now);
     const costMs =
@@ -155,9 +158,11 @@ export class Problems {
   }
 
   *#scan(isLeader: boolean, now: number, findings: Finding[]): Scan<void> {
-    const { queue } = this.#node;
+    const { queue, info } = this.#node;
+    // Reading a damaged job can end the process, and nobody would then be told of the damage.
+    const isDamaged = info.data?.().damaged !== undefined;
     // Followers check the schedules too, so that they remember how the jobs ended.
-    for (const schedule of schedulesAfter(queue, '')) {
+    for (const schedule of isDamaged ? [] : schedulesAfter(queue, '')) {
       const finding = findScheduleFault(this.#node, schedule);
       if (isLeader && finding !== undefined) findings.push(finding);
       yield;
@@ -166,7 +171,8 @@ export class Problems {
     const faults = yield* findNodeFaults(this.#node, now);
     findings.push(...faults.findings);
     if (faults.isImpaired) this.#impairedUntil = now + DEPLOY_MS;
-    if (queue.restoring() !== undefined) return;
+    if (isDamaged) for (const finding of this.#topicFindings) findings.push(finding);
+    if (isDamaged || queue.restoring() !== undefined) return;
     yield* this.#noteChanges();
     for (const number of this.#due) {
       findings.push(...this.#examine(number, now));
