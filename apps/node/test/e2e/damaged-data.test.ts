@@ -56,7 +56,9 @@ describe('a damaged single server', () => {
     await client.topics.create('mail');
     await client.topic('mail').publish('bounce');
     for (const job of await client.topic('mail').receive()) await job.reject();
-    await until('a problem', async () => (await read(`${url}/v1/problems`)).includes('"mail"'));
+    const untilListed = (text: string) =>
+      until(text, async () => (await read(`${url}/v1/problems`)).includes(text) || undefined);
+    await untilListed('"mail"');
     await until('a flush', async () => site.backUp(0));
     // LMDB would abort the process when a scan reaches this page.
     damage(site.directory(0), 'store', zeroBlock);
@@ -69,9 +71,7 @@ describe('a damaged single server', () => {
     expect(saved.code).not.toBe(0);
     expect(readFileSync(file, 'utf8')).toBe('earlier');
     await setShares(0.5);
-    await until('the report', async () =>
-      (await read(`${url}/v1/problems`)).includes('"data-damaged"'),
-    );
+    await untilListed('"data-damaged"');
     expect(await read(`${url}/v1/problems`)).toContain('"mail"');
     expect(await read(`${url}/v1/problems`, { 'user-agent': 'rrmq-client/4' })).toContain(
       '"disk-low"',
