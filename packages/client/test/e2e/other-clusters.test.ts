@@ -97,7 +97,7 @@ describe.each([
       if (source === 'the member list') topic.consume(() => undefined);
       else if (source === 'a redirect') await topic.publish(0, { dedupId: 'first' });
       else await client.cluster.status();
-      await until('a probe', () => network.answered.some(({ url }) => url === leader));
+      await until('a probe', () => network.answered.find(({ url }) => url === leader));
       await topic.publish(0, { dedupId: 'first' });
       await topic.publish(1);
       expect(await setup.countJobs()).toEqual([2, 0]);
