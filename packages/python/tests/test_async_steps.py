@@ -64,20 +64,22 @@ async def test_a_suspension_reaches_finally_only_when_the_run_is_discarded(
     assert (message["state"], message["failures"]) == ("ready", 0)
 
 
-@pytest.mark.parametrize("is_loop_busy", [False, True])
+@pytest.mark.parametrize("load", ["idle", "busy", "preempted"])
 async def test_a_winner_that_is_nested_in_tasks_is_not_overtaken(
-    async_topic: rrmq.AsyncTopic, is_loop_busy: bool
+    async_topic: rrmq.AsyncTopic, load: str
 ) -> None:
     async def nest(job: rrmq.AsyncJob, depth: int) -> Any:
         value = await (asyncio.create_task(nest(job, depth - 1)) if depth else job.wait_for_signal("first"))
-        if is_loop_busy:
+        if load == "busy":
             time.sleep(0.003)
+        elif load == "preempted" and depth in (25, 20, 15):
+            time.sleep(0.002)  # The thread loses the CPU for as long as the SDK pauses.
         return value
 
     id = (await async_topic.publish(1)).id
     for name in ("first", "second"):
         await async_topic.signal(id, name, name)
-    async_topic.start(lambda job: race(job.wait_for_signal("second"), nest(job, 4 if is_loop_busy else 30)))
+    async_topic.start(lambda job: race(job.wait_for_signal("second"), nest(job, 4 if load == "busy" else 30)))
     assert await async_topic.wait_for(id, timeout=TIMEOUT) == "first"
 
 

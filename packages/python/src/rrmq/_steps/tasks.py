@@ -18,7 +18,7 @@ from .._handlers.returned import resolve
 from .._handlers.step_errors import load_error
 from .._messages.codec import encode
 from .._messages.delivery import Delivery
-from .._platform.loop import await_on
+from .._platform.loop import await_on, has_queued_callbacks
 from .caller import Attempt, Caller, Children, Inbox, Work
 from .calls import Call, Finished, Outcome, Race, RaceFailure, Reply, Start
 from .host import StepHost
@@ -295,7 +295,9 @@ class TaskCaller(Caller):
 
         def check() -> None:
             is_late = monotonic() - started_at > 2 * PAUSE_SECONDS
-            if pauses_left > 1 and (is_late or thread_time() - cpu_before > PAUSE_SECONDS / 2):
+            was_busy = is_late or thread_time() - cpu_before > PAUSE_SECONDS / 2
+            # A thread that was preempted for the whole pause is neither late nor busy.
+            if pauses_left > 1 and (was_busy or has_queued_callbacks(self._loop)):
                 self._wait_for_quiet(on_end, pauses_left - 1)
             else:
                 self._post(on_end)
