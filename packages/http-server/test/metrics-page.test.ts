@@ -12,7 +12,15 @@ const INTRODUCTION = `<!-- \`pnpm docs:api\` generates this page. Do not edit it
 # Metrics
 
 Every node serves these metrics at \`/metrics\`, along with the standard \`process_*\` and \`nodejs_*\` metrics.
-[Monitor a cluster](../operate/monitoring.md#metrics) explains how to aggregate them.
+[Monitor a cluster](../operate/monitoring.md#alerts) shows how to scrape them. When you write your own queries:
+
+- Aggregate topic metrics with \`max by (topic)\`, because every node reports the same values. Use \`sum\` for the metrics
+  that only the leader measures, such as wait and run times.
+- Alert on \`rrmq_topic_oldest_ready_age_seconds\` instead of the age of the oldest job, which may just be delayed or
+  sleeping.
+- Run times include the time in a worker's prefetch buffer, unless the topic has retention.
+- Only the first 100 topics get their own label. The rest are summed as \`other\`, and do not trigger \`RRMQNoConsumers\`.
+- A forwarded request counts on both the follower and the leader.
 
 | Metric | Type | Description |
 | --- | --- | --- |
