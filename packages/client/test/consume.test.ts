@@ -5,6 +5,9 @@ import { json, V1Node } from './support/v1-node.ts';
 
 const MESSAGES = 20_000;
 
+/** A consumer asks for at most this many messages at once, however it divides them among its requests. */
+const WINDOW = 3 * MESSAGES_PER_CALL_MAX;
+
 interface Asked {
   readonly max?: number;
   readonly settle?: Asked;
@@ -21,8 +24,9 @@ const tokenOf = (item: string | { readonly token: string }): string =>
  * a second for the expected number of concurrent receives. A full-size receive is lonely if no other receive overlaps it.
  */
 async function busyNode(answerMs: number, meeting = 0) {
-  const seen = { acked: new Set<string>(), receives: 0, atOnce: 0, lonely: 0 };
+  const seen = { acked: new Set<string>(), receives: 0, atOnce: 0, askedAtOnce: 0, lonely: 0 };
   let arrivals = 0;
+  let requested = 0;
   const ready = Array.from({ length: MESSAGES }, (_, at) => String(at));
   const node = await V1Node.startAlone(({ body }, response) => {
     const asked = JSON.parse(body) as Asked;
@@ -43,10 +47,13 @@ async function busyNode(answerMs: number, meeting = 0) {
     const arrival = arrivals;
     const hasArrivedAlone = max === MESSAGES_PER_CALL_MAX && seen.receives === 1;
     seen.atOnce = Math.max(seen.atOnce, seen.receives);
+    requested += max;
+    seen.askedAtOnce = Math.max(seen.askedAtOnce, requested);
     const isAwaiting = max === MESSAGES_PER_CALL_MAX && seen.atOnce < meeting;
     setTimeout(
       () => {
         if (max > 0) seen.receives -= 1;
+        requested -= max;
         if (hasArrivedAlone && arrival === arrivals) seen.lonely += 1;
         json(response, 200, { settled, messages });
       },
@@ -60,7 +67,7 @@ async function busyNode(answerMs: number, meeting = 0) {
 async function consumeAll(
   { url }: V1Node,
   concurrency: number,
-  work?: () => Promise<void>,
+  work?: () => unknown,
 ): Promise<unknown[]> {
   const client = connect([url]);
   const bodies: unknown[] = [];
@@ -91,13 +98,28 @@ describe('a consumer', () => {
     expect(seen).toMatchObject({ atOnce: 1, acked: { size: MESSAGES } });
   });
 
-  it('with a concurrency of thousands has three receives in flight and gets each message once', async () => {
+  it('with a concurrency of thousands overlaps its receives within the window and gets each message once', async () => {
     const { node, seen } = await busyNode(20, 3);
     await using only = node;
     const bodies = await consumeAll(only, 10_000);
     expect(bodies.toSorted((a, b) => Number(a) - Number(b))).toEqual(inOrder);
-    expect(seen).toMatchObject({ atOnce: 3, acked: { size: MESSAGES } });
+    expect(seen.acked.size).toBe(MESSAGES);
+    expect(seen.atOnce).toBeGreaterThanOrEqual(3);
+    expect(seen.askedAtOnce).toBeLessThanOrEqual(WINDOW);
     expect(seen.lonely).toBeLessThan(10);
+  });
+
+  it('stays within the window when blocking handlers make its requests smaller', async () => {
+    const { node, seen } = await busyNode(20, 3);
+    await using only = node;
+    const cell = new Int32Array(new SharedArrayBuffer(4));
+    let started = 0;
+    const bodies = await consumeAll(only, 10_000, () => {
+      if (++started % 250 === 0) Atomics.wait(cell, 0, 0, 6);
+    });
+    expect(bodies.toSorted((a, b) => Number(a) - Number(b))).toEqual(inOrder);
+    expect(seen.acked.size).toBe(MESSAGES);
+    expect(seen.askedAtOnce).toBeLessThanOrEqual(WINDOW);
   });
 
   it('returns to several concurrent receives after handling thousands of messages in a burst', async () => {

@@ -2,8 +2,9 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { WAITING_MS_MAX } from './prefetch-size.ts';
 
 /**
- * Maximum number of concurrent receive requests. With three, one can be written to disk while another is applied and a
- * third is returned. More add no throughput and make the nodes store more leases.
+ * Maximum number of concurrent receive requests for a backlog. With three, one can be written to disk while another is
+ * applied and a third is returned. More add no throughput and make the nodes store more leases. Requests for free slots
+ * can exceed this number (see `countSlotReceives`).
  */
 const RECEIVES_MAX = 3;
 
