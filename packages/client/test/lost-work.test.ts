@@ -130,7 +130,9 @@ describe('a message that may be crashing its consumers', () => {
   it.each([
     ['was redelivered twice without a failure', { deliveries: 3 }],
     ['has one attempt left', { failures: 2 }],
-  ])('is announced before it is handled when it %s', async (_, given) => {
+  ])('is announced before it is handled when it %s', async (_title, given) => {
+    // On a slow machine, the consumer would yield between two messages and send its acks earlier.
+    using _ = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
     const { node, settled } = await nodeWith([{}, given, {}]);
     await using only = node;
     await using client = connect([only.url]);
