@@ -1,5 +1,6 @@
 /** Tests that need no build and start no server process. `npm test` runs them. */
 const UNIT = [
+  'packages/backups/test/addresses',
   'packages/client/test/{calls,dns-cache,errors,failure-text,job-batcher,message-codec,options}',
   'packages/client/test/{callback-parameter,prefetch-size,raw-json,receive-window,response-parser,response-shapes,utf8}',
   'packages/contract/test/*',
@@ -18,7 +19,7 @@ const UNIT = [
 ];
 
 /** The other tests of `npm test`: a short simulation, a real cluster that loses its leader, and the integrations. */
-const SMOKE = [
+export const SMOKE = [
   'apps/node/test/e2e/{first-start,receive,retries}',
   'apps/simulator/test/short-run',
   'packages/nestjs/test/e2e/nestjs',
@@ -90,6 +91,9 @@ const SUITES = Object.entries({
   integration: ['test/**/*'],
 });
 
+/** The suites of `npm test` and of each package's `test` script. */
+export const QUICK_SUITES = ['unit', 'smoke'];
+
 /** @param {string} pattern */
 const include = (pattern) => `**/${pattern}.test.ts`;
 /** @param {string} pattern */
@@ -114,6 +118,7 @@ const suite = (displayName, testMatch) => ({
   },
   extensionsToTreatAsEsm: ['.ts'],
   modulePathIgnorePatterns: ['/dist/', '/out/', '/.turbo/'],
+  coveragePathIgnorePatterns: ['/node_modules/', '/dist/', '/test/', '/test-support/', '/scripts/'],
   transform: {
     '^.+\\.ts$': /** @type {[string, Record<string, unknown>]} */ ([
       '@swc/jest',
@@ -134,6 +139,8 @@ const config = {
     return suite(name, [...patterns.map(include), ...taken.map(exclude)]);
   }),
   reporters: ['default', '<rootDir>/scripts/count-reporter.mjs'],
+  coverageProvider: 'v8',
+  coverageReporters: ['text-summary', 'lcov'],
   // Some tests start real clusters, so more workers would only slow them down.
   maxWorkers: 2,
   // This is a last resort for hung tests. Tests that wait for a condition have shorter timeouts with clearer errors.

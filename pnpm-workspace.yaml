@@ -83,6 +83,9 @@ ignoredBuiltDependencies:
   - msgpackr-extract
   - unrs-resolver
 
+# The tests of one package already use several processes, and a build must not replace the programs that they run.
+workspaceConcurrency: 1
+
 # Never stop and ask when node_modules was made by another pnpm or store.
 confirmModulesPurge: false
 updateNotifier: false

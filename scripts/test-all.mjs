@@ -8,6 +8,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { QUICK_SUITES } from '../jest.config.mjs';
 import { attempt, fetchNode, installDependencies } from './packing/commands.mjs';
 import { root } from './packing/workspace.mjs';
 
@@ -92,7 +93,7 @@ if (isSlow && jestArguments.length === 0) chooseBackgroundNode();
 if (isQuick)
   process.env['RRMQ_CLOSING_HINT'] =
     'These were the quick tests. To run all other tests, the type check and the linter, use "npm run test:slow".';
-const suites = isSlow ? parts.flatMap((part) => PARTS[part] ?? []) : ['unit', 'smoke'];
+const suites = isSlow ? parts.flatMap((part) => PARTS[part] ?? []) : QUICK_SUITES;
 const selectsSuites = jestArguments.length === 0 || chosenParts.length > 0;
 run('tests', [
   'run',

@@ -27,6 +27,12 @@ describe('the parts of CI', () => {
     expect(listed.toSorted()).toEqual(tests.toSorted());
   });
 
+  it('have quick tests for every package that has tests', () => {
+    const listPackages = (paths: readonly string[]): Set<string> =>
+      new Set(paths.flatMap((path) => /^((?:packages|apps)\/[^/]+)\/test\//.exec(path)?.[1] ?? []));
+    expect(listPackages(listTests(QUICK_SUITES))).toEqual(listPackages(files));
+  });
+
   it('all run on GitHub', () => {
     expect(read('.github/workflows/ci.yml')).toContain(`part: [${Object.keys(PARTS).join(', ')}]`);
   });
