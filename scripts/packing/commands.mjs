@@ -3,6 +3,9 @@ import { readPackage, root } from './workspace.mjs';
 
 /** @import { SpawnSyncOptions, SpawnSyncReturns } from 'node:child_process' */
 
+// A first `npm start` or `npm test` must not report to a third party. The commands below inherit this variable.
+process.env['TURBO_TELEMETRY_DISABLED'] = '1';
+
 /** npm, npx and pnpm are .cmd files on Windows, which only a shell starts. */
 const needsShell = (/** @type {string} */ command) =>
   process.platform === 'win32' && ['npm', 'npx', 'pnpm'].includes(command);
