@@ -63,7 +63,7 @@ export default class TestEnvironment extends NodeEnvironment {
     vm.createContext = createContext;
     const [{ globalConfig, projectConfig }, { testPath }] = args;
     // See `test-runner.mjs`. The processes that a test starts inherit the priority.
-    if ('isBackground' in globalConfig) setPriority(Math.min(getPriority(process.ppid) + 10, 19));
+    if ('hasLowPriority' in globalConfig) setPriority(Math.min(getPriority(process.ppid) + 10, 19));
     this.#setupFiles = projectConfig.setupFiles;
     if (readFileSync(testPath, 'utf8').includes("from 'fast-check'"))
       this.#setupFiles.push(DEFAULT_SEED);

@@ -1,10 +1,12 @@
 /**
  * Keeps both cores busy without disturbing the tests that use real clocks. Those tests often wait, so a second pool of
- * workers runs the tests that only compute, at a low priority.
+ * workers runs the tests that only compute. That pool has a low priority, unless the run has only quick tests. Those
+ * hardly depend on real time, and a busy machine would starve them.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import childProcess from 'node:child_process';
 import runner from 'jest-runner';
+import { QUICK_SUITES } from '../jest.config.mjs';
 
 /** @import { Test } from 'jest-runner' */
 
@@ -50,6 +52,9 @@ function isListed(prefixes, { path, context }) {
   return prefixes.some((prefix) => relative.startsWith(prefix));
 }
 
+/** @param {Test} test */
+const isQuick = ({ context }) => QUICK_SUITES.includes(context.config.displayName?.name ?? '');
+
 /**
  * The Node.js executable of the current pool's workers, including those that Jest restarts. Jest has no option for it.
  * @type {AsyncLocalStorage<string | undefined>}
@@ -72,20 +77,22 @@ function forkWorker(file, args, options) {
 
 export default class TestRunner extends JestRunner {
   #background;
+  #lowPriority;
 
   /** @param {ConstructorParameters<typeof JestRunner>} args */
   constructor(...args) {
     super(...args);
     const [config, context] = args;
-    const background = {
+    const lowPriority = {
       ...config,
       // `test-environment.mjs` lowers the priority of these workers.
-      isBackground: true,
+      hasLowPriority: true,
       // On a busy machine, they get less than a tenth of a core.
       testTimeout: 60 * 60_000,
       workerGracefulExitTimeout: 10_000,
     };
-    this.#background = new JestRunner(background, context);
+    this.#background = new JestRunner(config, context);
+    this.#lowPriority = new JestRunner(lowPriority, context);
   }
 
   /**
@@ -93,7 +100,11 @@ export default class TestRunner extends JestRunner {
    * @type {runner.default['on']}
    */
   on(name, listener) {
-    const removers = [super.on(name, listener), this.#background.on(name, listener)];
+    const removers = [
+      super.on(name, listener),
+      this.#background.on(name, listener),
+      this.#lowPriority.on(name, listener),
+    ];
     return () => {
       for (const remove of removers) remove();
     };
@@ -111,11 +122,12 @@ export default class TestRunner extends JestRunner {
     const foreground = sorted.filter((test) => !isListed(BACKGROUND, test));
     if (options.serial || background.length === 0 || foreground.length === 0)
       return super.runTests(sorted, watcher, options);
+    const pool = tests.every((test) => isQuick(test)) ? this.#background : this.#lowPriority;
     Reflect.set(childProcess, 'fork', forkWorker);
     await Promise.all([
       super.runTests(foreground, watcher, options),
       workerNode.run(process.env['RRMQ_BACKGROUND_NODE'], () =>
-        this.#background.runTests(background, watcher, options),
+        pool.runTests(background, watcher, options),
       ),
     ]);
   }
