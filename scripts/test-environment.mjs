@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
-import { Server } from 'node:net';
+import { Server, Socket } from 'node:net';
 import { getPriority, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import vm from 'node:vm';
@@ -41,19 +41,38 @@ const storages = trackCalls(AsyncLocalStorage.prototype, 'run');
  */
 const servers = trackCalls(Server.prototype, 'listen');
 
-/** Gives fast-check a fixed seed. It is not in Jest's configuration, because every test file would then load fast-check. */
-const DEFAULT_SEED = fileURLToPath(
-  import.meta.resolve('../packages/test-support/src/default-seed.ts'),
-);
+/** The steady clock replaces this method, which all test files of a worker share. */
+const setSocketTimeout = Reflect.get(Socket.prototype, 'setTimeout');
+
+/** @param {string} name */
+const locateSupportFile = (name) =>
+  fileURLToPath(import.meta.resolve(`../packages/test-support/src/${name}.ts`));
+
+/** The in-process tests of the SDK and the HTTP server, including its SQS API. */
+const IN_PROCESS = /[\\/]packages[\\/](?:client|http-server|sqs)[\\/]test[\\/](?!e2e[\\/])/;
+
+/**
+ * Returns the files to load before a test file. Jest's configuration can name them only for a whole suite.
+ * @param {ConstructorParameters<typeof NodeEnvironment>[1]} context
+ * @returns {string[]}
+ */
+function chooseSetupFiles({ testPath, docblockPragmas }) {
+  const realClockReason = docblockPragmas['real-clock'];
+  if (realClockReason === '')
+    throw new Error('After "@real-clock", say why this file needs the real clock.');
+  const hasSteadyClock = IN_PROCESS.test(testPath) && realClockReason === undefined;
+  const usesFastCheck = readFileSync(testPath, 'utf8').includes("from 'fast-check'");
+  return [
+    ...(hasSteadyClock ? [locateSupportFile('steady-clock')] : []),
+    ...(usesFastCheck ? [locateSupportFile('default-seed')] : []),
+  ];
+}
 
 /**
  * Jest's Node.js environment with an ordinary global object. Jest's own global object is a proxy, so every lookup of
  * `Math` or `Infinity` costs about 400 ns, and V8 cannot optimize around it.
  */
 export default class TestEnvironment extends NodeEnvironment {
-  /** @type {string[]} */
-  #setupFiles;
-
   /** @param {ConstructorParameters<typeof NodeEnvironment>} args */
   constructor(...args) {
     // The base class has no option for this.
@@ -61,17 +80,16 @@ export default class TestEnvironment extends NodeEnvironment {
     vm.createContext = () => createContext(vm.constants.DONT_CONTEXTIFY);
     super(...args);
     vm.createContext = createContext;
-    const [{ globalConfig, projectConfig }, { testPath }] = args;
+    const [{ globalConfig, projectConfig }, context] = args;
     // See `test-runner.mjs`. The processes that a test starts inherit the priority.
     if ('hasLowPriority' in globalConfig) setPriority(Math.min(getPriority(process.ppid) + 10, 19));
-    this.#setupFiles = projectConfig.setupFiles;
-    if (readFileSync(testPath, 'utf8').includes("from 'fast-check'"))
-      this.#setupFiles.push(DEFAULT_SEED);
+    // The suite's test files share this list, so it may still have the setup files of the previous one.
+    projectConfig.setupFiles.splice(0, Infinity, ...chooseSetupFiles(context));
   }
 
   /** @override */
   async teardown() {
-    if (this.#setupFiles.at(-1) === DEFAULT_SEED) this.#setupFiles.pop();
+    Socket.prototype.setTimeout = setSocketTimeout;
     for (const server of servers) if (server.listening) server.close();
     servers.clear();
     await super.teardown();

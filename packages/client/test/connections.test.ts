@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { type ConnectOptions, connect } from '@rrmq/client';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { CallScope } from '../src/transport/call-scope.ts';
@@ -103,7 +103,7 @@ describe('a hot call', () => {
   it('does not time out if the response arrived while the event loop was blocked', async () => {
     const block: Script = (_, response) => {
       response.end('late');
-      setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400));
+      setImmediate(() => jest.advanceTimersByTime(400));
     };
     await using test = await start(block, { answerTimeoutMs: 300 });
     expect(await test.send('a')).toMatchObject({ body: 'late' });

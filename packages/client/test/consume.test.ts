@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { json, V1Node } from './support/v1-node.ts';
@@ -112,11 +112,13 @@ describe('a consumer', () => {
   it('stays within the window when blocking handlers make its requests smaller', async () => {
     const { node, seen } = await busyNode(20, 3);
     await using only = node;
-    const cell = new Int32Array(new SharedArrayBuffer(4));
     let started = 0;
-    const bodies = await consumeAll(only, 10_000, () => {
-      if (++started % 250 === 0) Atomics.wait(cell, 0, 0, 6);
-    });
+    // Every 250th handler blocks for 6 ms, during which no timer can fire.
+    const now = performance.now.bind(performance);
+    using _ = jest
+      .spyOn(performance, 'now')
+      .mockImplementation(() => now() + 6 * Math.floor(started / 250));
+    const bodies = await consumeAll(only, 10_000, () => void started++);
     expect(bodies.toSorted((a, b) => Number(a) - Number(b))).toEqual(inOrder);
     expect(seen.acked.size).toBe(MESSAGES);
     expect(seen.askedAtOnce).toBeLessThanOrEqual(WINDOW);

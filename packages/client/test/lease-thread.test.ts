@@ -1,3 +1,4 @@
+/** @real-clock The lease thread cannot share the clock of the test. */
 import { expect, it } from '@jest/globals';
 import { TOKEN_LENGTH } from '@rrmq/contract';
 import { LeaseThread, SharedLeaseTable } from '../src/consuming/leases/lease-thread.ts';

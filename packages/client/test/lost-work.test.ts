@@ -1,8 +1,7 @@
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { connect, type Delivery, type HandlerConsumer, type RrmqClient } from '@rrmq/client';
-import { performance } from '../src/platform/timers.ts';
 import { until } from './support/fixture.ts';
 import { json, V1Node } from './support/v1-node.ts';
 
@@ -131,8 +130,6 @@ describe('a message that may be crashing its consumers', () => {
     ['was redelivered twice without a failure', { deliveries: 3 }],
     ['has one attempt left', { failures: 2 }],
   ])('is announced before it is handled when it %s', async (_title, given) => {
-    // On a slow machine, the consumer would yield between two messages and send its acks earlier.
-    using _ = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
     const { node, settled } = await nodeWith([{}, given, {}]);
     await using only = node;
     await using client = connect([only.url]);
@@ -176,8 +173,6 @@ describe('messages prefetched behind a slow handler', () => {
 
 describe('messages that were handled', () => {
   it('are mostly freed before their acks complete', async () => {
-    // On a slow machine, the consumer would confirm the buffered leases, and those requests refer to the messages.
-    using _ = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
     const given = [...Array(1000).keys()].map((at) => ({ id: `1-${at}`, token: `${at}` }));
     let [isGiven, isAcked] = [false, false];
     let answer = (): void => undefined;

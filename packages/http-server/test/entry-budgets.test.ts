@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
-import { useLoopClock } from './support/loop-clock.ts';
 import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const setBudget = ({ node }: TopicCalls, limits: { steps?: number; bytes?: number }) =>
@@ -27,7 +26,6 @@ describe('a request that needs several log entries', () => {
   );
 
   it('does not purge the steps that a confirmed ack has made ready', async () => {
-    using _ = useLoopClock();
     await using t = await TopicCalls.start();
     const step = (name: string) => ({ name, topic: 'orders', body: name });
     const dependents = ['a', 'b', 'c', 'd'].map((name) => ({ ...step(name), after: ['root'] }));

@@ -4,7 +4,6 @@ import type { AddressInfo, Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { BACKUP_MEDIA_TYPE, problemOf } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
-import { useLoopClock } from './support/loop-clock.ts';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { json, refusal } from './support/v1-topic-calls.ts';
 
@@ -434,7 +433,6 @@ describe('an admin request to a follower without an admin token', () => {
 
 describe('a follower that stops', () => {
   it('lets short requests finish, and sends an error to waiting ones', async () => {
-    using _ = useLoopClock();
     await using leader = await Leader.start();
     await using node = await follower(leader);
     const short = publish(node);

@@ -1,6 +1,5 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { HOLD } from '@rrmq/contract/internal';
-import { useLoopClock } from './support/loop-clock.ts';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls } from './support/v1-topic-calls.ts';
 
@@ -36,30 +35,35 @@ function hold({ node }: TopicCalls): Disposable & { pings(): number; body(): str
   };
 }
 
+/** Waits until a condition holds, and advances the clock in every event loop iteration to shorten the wait. */
+const hurryUntil = (condition: () => boolean): Promise<void> =>
+  until(() => {
+    jest.advanceTimersByTime(1);
+    return condition();
+  });
+
 describe('a held receive request in a lane', () => {
   it.each([
     { fate: 'was lost', received: 0, expected: [{ body: 'job', deliveries: 2, failures: 0 }] },
     { fate: 'arrived', received: 1, expected: [] },
   ])('is still known after a long wait, if its response $fate', async ({ received, expected }) => {
-    using _ = useLoopClock();
     await using calls = await TopicCalls.start({ leaseMs: 600_000 });
     using held = hold(calls);
-    await until(() => held.pings() >= LONG_HOLD_PINGS || held.body() !== undefined);
+    await hurryUntil(() => held.pings() >= LONG_HOLD_PINGS || held.body() !== undefined);
     await calls.publish({ body: 'job' });
-    await until(() => held.body() !== undefined);
+    await hurryUntil(() => held.body() !== undefined);
     expect(held.body()).toContain('"job"');
     const next = await calls.receive({ waitMs: 1000 }, { Prefer: `${LANE}.2.${received}` });
     expect(next.messages).toMatchObject(expected);
   });
 
   it('ends instead of sending another ping once the client has given up on it', async () => {
-    using _ = useLoopClock();
     await using calls = await TopicCalls.start();
     using held = hold(calls);
-    await until(() => held.pings() >= 2);
+    await hurryUntil(() => held.pings() >= 2);
     await calls.receive({}, { Prefer: `${LANE}.2.0, lease=none` });
     const pings = held.pings();
-    await until(() => held.body() !== undefined);
+    await hurryUntil(() => held.body() !== undefined);
     expect(held.body()).toContain('"messages":[]');
     expect(held.pings()).toBe(pings);
   });

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { headers } from '@rrmq/contract';
 import {
   LargeTransfers,
@@ -30,8 +30,7 @@ function enqueue(...sizes: number[]) {
 }
 
 describe('large transfers', () => {
-  beforeEach(() => void jest.useFakeTimers());
-  afterEach(() => void jest.useRealTimers());
+  afterEach(() => void jest.clearAllTimers());
 
   it('start in order as far as they fit, and alone if they exceed the limit', () => {
     const { started, end } = enqueue(4, 4, 20, 1);

@@ -1,3 +1,4 @@
+/** @real-clock A test blocks the event loop, and expects the node to measure that delay. */
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it, jest } from '@jest/globals';
 import { type Family, parseExposition } from './support/exposition.ts';

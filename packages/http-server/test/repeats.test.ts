@@ -2,7 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { JobCalls } from './support/job-calls.ts';
-import { useLoopClock } from './support/loop-clock.ts';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const ORDERS = '/v1/topics/orders';
@@ -138,7 +137,6 @@ describe('a request that is repeated with its idempotency key', () => {
   );
 
   it('waits for its purge, and then keeps the total', async () => {
-    using _ = useLoopClock();
     await using t = await TopicCalls.start();
     await t.publish({ messages: [{ body: 1 }, { body: 2 }, { body: 3 }] });
     await oneStepPerEntry(t);

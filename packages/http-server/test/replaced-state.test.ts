@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { useLoopClock } from './support/loop-clock.ts';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 /** A follower with one message, and the group it lags behind, which has three. */
@@ -26,7 +25,6 @@ describe('while a snapshot replaces the state of a node', () => {
     ['messages/1-1', 'linearizable', ['first']],
     ['messages/1-1', 'local', ['first']],
   ])('GET …/%s, %s, waits for the new state', async (what, consistency, bodies) => {
-    using _ = useLoopClock();
     await using nodes = await start();
     const { calls, ahead } = nodes;
     const adopt = await calls.node.group.install(ahead.node.group);

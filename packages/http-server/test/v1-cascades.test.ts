@@ -2,7 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { CALL, JOB, JobCalls } from './support/job-calls.ts';
 import { settle } from './support/job-families.ts';
-import { useLoopClock } from './support/loop-clock.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 
 const REDRIVE = { action: 'redrive', state: 'dead' };
@@ -192,7 +191,6 @@ it.each([
 });
 
 it('reports the cascade of a purge that outlasts its first request, and counts no child twice', async () => {
-  using _ = useLoopClock();
   await using t = await JobCalls.start();
   await t.publish();
   await t.record(await t.lease(), [{ ...CALL, message: { topic: 'orders', body: 1 } }]);

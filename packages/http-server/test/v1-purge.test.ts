@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { useLoopClock } from './support/loop-clock.ts';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { json, refusal } from './support/v1-topic-calls.ts';
 
@@ -56,7 +55,6 @@ describe('POST /v1/topics/{topic}/purge', () => {
   });
 
   it('responds shortly before its timeout and reports that it is still running', async () => {
-    using _ = useLoopClock();
     await using node = await withTopic();
     await fill(node, 1500);
     const head = { 'RRMQ-Timeout-Ms': '1000' };

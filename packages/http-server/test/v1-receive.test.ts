@@ -1,6 +1,6 @@
-import { createHook } from 'node:async_hooks';
 import { request } from 'node:http';
 import { describe, expect, it, jest } from '@jest/globals';
+import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { V1_TIMEOUT_MS, headers, receivedRunsSchema } from '@rrmq/contract';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
@@ -36,15 +36,21 @@ function receiveAndGo({ node }: TopicCalls): { go: () => Promise<void> } {
 }
 
 /** Tracks new timers that are longer than the default request timeout. */
-function longTimers(): { readonly count: () => number; readonly stop: () => void } {
-  const ids = new Set<number>();
-  const hook = createHook({
-    init: (id, type, _, timer) => {
-      if (type === 'Timeout' && Reflect.get(timer, '_idleTimeout') > V1_TIMEOUT_MS) ids.add(id);
+function longTimers(): Disposable & { readonly count: () => number } {
+  const started = jest.spyOn(globalThis, 'setTimeout');
+  const cleared = jest.spyOn(globalThis, 'clearTimeout');
+  const isRunning = (timer: unknown): boolean =>
+    !cleared.mock.calls.some(([each]) => each === timer);
+  return {
+    count: () =>
+      started.mock.calls.filter(
+        ([, ms = 0], index) => ms > V1_TIMEOUT_MS && isRunning(started.mock.results[index]?.value),
+      ).length,
+    [Symbol.dispose]: () => {
+      started.mockRestore();
+      cleared.mockRestore();
     },
-    destroy: (id) => ids.delete(id),
-  }).enable();
-  return { count: () => ids.size, stop: () => hook.disable() };
+  };
 }
 
 describe('POST /v1/topics/{topic}/receive', () => {
@@ -224,7 +230,7 @@ describe('POST /v1/topics/{topic}/receive', () => {
 
   it('clears its deadline when the client disconnects, so that it is not kept in memory', async () => {
     await using calls = await TopicCalls.start();
-    const timers = longTimers();
+    using timers = longTimers();
     const client = receiveAndGo(calls);
     await until(() => calls.node.server.waitingReceives === 1);
     expect(timers.count()).toBeGreaterThan(0);
@@ -233,7 +239,6 @@ describe('POST /v1/topics/{topic}/receive', () => {
     await until(() => timers.count() === 0);
     // Otherwise, it would end after 50 s.
     expect(performance.now() - goneAtMs).toBeLessThan(V1_TIMEOUT_MS);
-    timers.stop();
   });
 
   it('releases messages leased to a client that has since disconnected', async () => {
@@ -365,27 +370,14 @@ describe('POST /v1/topics/{topic}/receive', () => {
 describe('a receive with the maximum wait', () => {
   const MORE_THAN_OTHER_CALLS_MS = V1_TIMEOUT_MS + 20_000;
 
-  /** Fakes the clock until disposed, so that only `pass` advances it. Sockets keep working normally. */
-  function stoppedTime(): Disposable & { readonly pass: (ms: number) => void } {
-    jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] });
-    return {
-      pass: (ms) => {
-        jest.advanceTimersByTime(ms);
-      },
-      [Symbol.dispose]: () => {
-        jest.useRealTimers();
-      },
-    };
-  }
-
   it('gets a message published at the last moment, and outlasts the default deadline', async () => {
     await using calls = await TopicCalls.start();
-    using time = stoppedTime();
+    using _ = stopClock();
     let receive: Promise<{ text: string }> | undefined;
     await waiting(calls, () => [
       (receive = calls.post('receive', { waitMs: MORE_THAN_OTHER_CALLS_MS })),
     ]);
-    time.pass(MORE_THAN_OTHER_CALLS_MS - 1);
+    jest.advanceTimersByTime(MORE_THAN_OTHER_CALLS_MS - 1);
     expect(calls.node.server.waitingReceives).toBe(1);
     await calls.publish({ body: 'late' });
     expect(json((await receive)?.text ?? '')).toMatchObject({ messages: [{ body: 'late' }] });
@@ -393,12 +385,12 @@ describe('a receive with the maximum wait', () => {
 
   it('returns an empty list when its wait ends', async () => {
     await using calls = await TopicCalls.start();
-    using time = stoppedTime();
+    using _ = stopClock();
     let receive: ReturnType<TopicCalls['post']> | undefined;
     await waiting(calls, () => [
       (receive = calls.post('receive', { waitMs: MORE_THAN_OTHER_CALLS_MS })),
     ]);
-    time.pass(MORE_THAN_OTHER_CALLS_MS);
+    jest.advanceTimersByTime(MORE_THAN_OTHER_CALLS_MS);
     const answer = await receive;
     expect([answer?.status, answer?.text]).toEqual([200, '{"settled":[],"messages":[]}']);
   });

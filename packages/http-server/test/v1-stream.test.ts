@@ -1,4 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
+import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { EventClient } from './support/event-client.ts';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls, refusal } from './support/v1-topic-calls.ts';
@@ -198,17 +199,13 @@ describe('GET /v1/topics/{topic}/stream', () => {
 
 describe('An idle stream', () => {
   it('sends a keep-alive at least every 15 seconds', async () => {
-    jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] });
-    try {
-      await using calls = await TopicCalls.start();
-      using client = await open(calls);
-      for (let round = 1; round <= 3; round += 1) {
-        jest.advanceTimersByTime(15_000);
-        await until(() => client.comments >= round);
-      }
-      expect(client.isOver).toBe(false);
-    } finally {
-      jest.useRealTimers();
+    using _ = stopClock();
+    await using calls = await TopicCalls.start();
+    using client = await open(calls);
+    for (let round = 1; round <= 3; round += 1) {
+      jest.advanceTimersByTime(15_000);
+      await until(() => client.comments >= round);
     }
+    expect(client.isOver).toBe(false);
   });
 });

@@ -134,7 +134,7 @@ it('lets other work run between slow reads', async () => {
   setImmediate(() => order.push('other'));
   for (const name of ['first', 'second'])
     pacer.run(() => {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      jest.advanceTimersByTime(20);
       order.push(name);
     });
   await until(() => order.length === 3);

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Agent } from 'node:http';
-import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Deadlines, type DeadlineEntry } from '../src/node/deadlines.ts';
 import { received, send, startNode, until } from './support/node-under-test.ts';
 
@@ -199,14 +199,11 @@ describe('deadlines', () => {
   });
 
   beforeEach(() => {
-    jest.useFakeTimers();
     expired.length = 0;
-  });
-  afterEach(() => {
-    jest.useRealTimers();
   });
 
   it('expire in order, each after its time and not before', () => {
+    jest.clearAllTimers();
     const deadlines = new Deadlines(100);
     deadlines.enter(entry('a'));
     jest.advanceTimersByTime(60);

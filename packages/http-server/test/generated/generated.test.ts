@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { beforeAll, describe, expect, it } from '@jest/globals';
+import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { VERSION_MAX } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { Coverage } from './support/coverage.ts';
@@ -47,9 +48,7 @@ describe(`Request sequences generated from the contract, at cluster version ${ve
 
   // All tests share one set of scenarios, and each test reports the violations of its own rule.
   beforeAll(async () => {
-    jest.useFakeTimers({
-      doNotFake: ['setImmediate', 'clearImmediate', 'nextTick', 'queueMicrotask'],
-    });
+    using _ = stopClock();
     const wantsMore = (): boolean => needsCoverage && coverage.missing.size > 0;
     for (let run = 0; run < runs || (wantsMore() && run < COVERAGE_RUNS_MAX); run++) {
       const seed = firstSeed + run;
@@ -62,8 +61,6 @@ describe(`Request sequences generated from the contract, at cluster version ${ve
       if (errorInstance !== null) throw new Error(`Seed ${seed} failed.`, { cause: errorInstance });
     }
   }, CAMPAIGN_MS_MAX);
-
-  afterAll(() => void jest.useRealTimers());
 
   it.each(rules.map((rule) => [RULES[rule], rule] as const))('%s', async (_, rule) => {
     const failed = failures.filter((failure) => failure.rule === rule);
