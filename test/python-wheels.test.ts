@@ -65,7 +65,7 @@ const isListening = async (url: string): Promise<boolean> =>
     running.push(async () => stop('SIGKILL'));
     await until(
       () => `"${text}" from ${line}: ${output}`,
-      () => output.includes(text) || undefined,
+      () => output.includes(text),
     );
     return { stop, output };
   }
@@ -171,7 +171,7 @@ with rrmq.testing.temporary_server() as url:
     const [url = ''] = tests.output.split(' ');
     expect(await isListening(url)).toBe(true);
     await tests.stop('SIGKILL');
-    await until('the exit of the server', async () => !(await isListening(url)) || undefined);
+    await until('the exit of the server', async () => !(await isListening(url)));
   });
 
   it('leave a pytest run alone unless it enables the fixture', () => {

@@ -30,7 +30,7 @@ async function createFamily(template: string) {
     client.topic(topic).consume((job) => job.call('page', children, 1), quiet),
     client.topic(children).consume(() => Promise.reject(new Error('Overloaded')), quiet),
   ];
-  await until('the job is dead', async () => (await stats(topic)).dead === 1 || undefined);
+  await until('the job is dead', async () => (await stats(topic)).dead === 1);
   await Promise.all(consumers.map((each) => each.stop()));
   const id = (await client.flows.get(flow.id)).steps[0]?.id ?? '';
   return {
@@ -62,10 +62,7 @@ describe('a cascade', () => {
       expect(await json(`${line} ${flag}`)).toMatchObject({
         cascade: [{ topic: children, [effect]: 1 }],
       });
-    await until(
-      'the child has changed',
-      async () => (await stats(children)).dead === 0 || undefined,
-    );
+    await until('the child has changed', async () => (await stats(children)).dead === 0);
   });
 
   it('is part of the question, and stays out of plain output', async () => {

@@ -45,7 +45,7 @@ async function forward(url: string, flags: readonly string[] = [], around: RunOp
   const isExpectedToRun = (await stats()).published > 0;
   await until('a drained topic', async () => {
     const { ready, leased } = await stats();
-    return ended.signal.aborted || (isExpectedToRun && ready + leased === 0) ? true : undefined;
+    return ended.signal.aborted || (isExpectedToRun && ready + leased === 0);
   });
   ended.abort();
   return running;
@@ -205,11 +205,11 @@ describe('a webhook response', () => {
     const stop = new AbortController();
     const options = { env: { RRMQ_WEBHOOK_SECRET: SECRET }, stop: stop.signal };
     const running = real.run(['forward', topic.name, receiver.origin, '-c', '4'], options);
-    await until('the failure', async () => (await stats()).failed === 1 || undefined);
+    await until('the failure', async () => (await stats()).failed === 1);
     await topic.publish(2);
     await until('the release of the second job', async () => {
       const { delivered, ready } = await stats();
-      return (delivered === 2 && ready === 1) || undefined;
+      return delivered === 2 && ready === 1;
     });
     stop.abort();
     expect(await running).toMatchObject({ code: 0 });
@@ -354,7 +354,7 @@ describe('rrmq forward', () => {
     await until('three requests', () => held[2]);
     const leaseEnd = async () => (await topic.message(first?.id ?? '')).until;
     const before = await leaseEnd();
-    await until('an extension', async () => ((await leaseEnd()) === before ? undefined : true));
+    await until('an extension', async () => (await leaseEnd()) !== before);
     for (const response of held) response.end();
     await running;
     expect(await stats()).toMatchObject({ acked: 3, failed: 0 });

@@ -84,7 +84,7 @@ describe('a handler', () => {
     handler.kill();
     expect(await handler.ended).toMatchObject({ code: null, signal: 'SIGKILL' });
     // A killed process is listed until it is next scheduled, which can be after its parent has exited.
-    await until('the end of the child', () => !isAlive(written.stdout.trim()) || undefined);
+    await until('the end of the child', () => !isAlive(written.stdout.trim()));
   });
 
   it('keeps only the last complete lines of a long standard error', async () => {

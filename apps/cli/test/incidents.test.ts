@@ -130,7 +130,7 @@ describe('finding a job', () => {
       return job.waitForSignal('approved');
     });
     const { id } = await topic.publish(1, { dedupId: 'd1' });
-    await until('the wait', async () => (await topic.message(id)).state === 'waiting' || undefined);
+    await until('the wait', async () => (await topic.message(id)).state === 'waiting');
     const { out } = await run('show documents dedup:d1', onTerminal);
     expect(out).toMatch(/^split +run +completed +\+0ms +\d.*━.*\n.*result: \{"pages":2\}$/m);
     expect(out).toMatch(/^scan +run +failed \(caught\).*\n.*no scanner$/m);
@@ -275,7 +275,7 @@ describe('retrying what failed', () => {
     });
     const stop = new AbortController();
     const running = run('dead redrive open --reason quota --rate 5', { stop: stop.signal });
-    await until('a step', async () => (await stats(open)).ready > 3 || undefined);
+    await until('a step', async () => (await stats(open)).ready > 3);
     stop.abort();
     const { code, err } = await running;
     expect(code).toBe(130);
@@ -300,7 +300,7 @@ describe('retrying what failed on three nodes', () => {
       return index === -1 ? undefined : index;
     });
     const running = run(`dead redrive --all-topics --since ${since} --rate 1000`, onTerminal);
-    await until('a step', async () => (await stats(mail)).ready > 0 || undefined);
+    await until('a step', async () => (await stats(mail)).ready > 0);
     await real.cluster.node(leader).kill();
     await rejectReady(mail, 'outage');
     const { code, out, err } = await running;

@@ -39,8 +39,7 @@ async function emit(...values: unknown[]) {
   return job;
 }
 
-const prints = (stdout: Captured, text: string) =>
-  until(text, () => stdout.text.includes(text) || undefined);
+const prints = (stdout: Captured, text: string) => until(text, () => stdout.text.includes(text));
 
 describe('rrmq show --follow', () => {
   it('prints escaped text live until a job without retention completes', async () => {
@@ -167,7 +166,7 @@ it('suggests --append for a job that waits on a signal queue', async () => {
   await using _ = topic.consume(async (job) => {
     for await (const text of job.signals('message')) if (text === 'bye') break;
   });
-  await until('the wait', async () => (await topic.message(id)).state === 'waiting' || undefined);
+  await until('the wait', async () => (await topic.message(id)).state === 'waiting');
   expect((await show([], { isTerminal: true })).out).toContain('waiting for signal "message"');
   expect((await real.run(['signal', topic.name, id, 'message'])).err).toContain('with --append');
 });

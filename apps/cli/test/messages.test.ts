@@ -84,9 +84,9 @@ describe('rrmq tail', () => {
     const stdout = new Captured();
     const args = ['tail', topic.name, '-n', '2', '--interval', '10ms'];
     const ran = real.run(args, { stdout, stop: stop.signal });
-    await until('the last two', () => (stdout.text === 'b\nc\n' ? true : undefined));
+    await until('the last two', () => stdout.text === 'b\nc\n');
     await topic.publish('d');
-    await until('a new one', () => (stdout.text === 'b\nc\nd\n' ? true : undefined));
+    await until('a new one', () => stdout.text === 'b\nc\nd\n');
     stop.abort();
     expect(await ran).toMatchObject({ code: 0, err: '' });
     expect((await real.client.topics.get(topic.name)).stats).toMatchObject({
@@ -101,7 +101,7 @@ describe('rrmq tail', () => {
     const stdout = new Captured();
     const around = { stdout, stop: stop.signal, isTerminal: true };
     const ran = real.run(['tail', topic.name], around);
-    await until('the message', () => (stdout.text.endsWith('\n') ? true : undefined));
+    await until('the message', () => stdout.text.endsWith('\n'));
     stop.abort();
     await ran;
     const [head = '', content] = stdout.text.split('\u001b[22m ');
@@ -115,7 +115,7 @@ describe('rrmq tail', () => {
     const stop = new AbortController();
     const stdout = new Captured();
     const ran = real.run(['tail', topic.name], { stdout, stop: stop.signal });
-    await until('the others', () => (stdout.text === 'b\nc\n' ? true : undefined));
+    await until('the others', () => stdout.text === 'b\nc\n');
     stop.abort();
     expect((await ran).err).toBe('(Skipped 1 job that had already left the topic.)\n');
   });

@@ -91,7 +91,7 @@ it('a check fails on every node for a problem, and without a leader', async () =
 
   await topic.publishMany(Array.from({ length: 10 }, (_, body) => ({ body })));
   await Promise.all((await topic.receive({ max: 10 })).map((job) => job.reject()));
-  await until('a failed check', async () => (await check(cluster.url(0))) === 503 || undefined);
+  await until('a failed check', async () => (await check(cluster.url(0))) === 503);
   expect(await codes()).toEqual([0, 1, 1]);
   expect(await Promise.all(cluster.urls.map((url) => check(url)))).toEqual([503, 503, 503]);
 

@@ -102,7 +102,7 @@ it('durable jobs are listed by what they wait for, and a retrying step can be ru
   );
   await topic.publishMany([{ body: 'paid' }, { body: 'unpaid' }]);
   const hasCount = (filter: string, count: number) => async () =>
-    (await run(`jobs count durable ${filter}`)).out === `${count}\n` || undefined;
+    (await run(`jobs count durable ${filter}`)).out === `${count}\n`;
   await until('two waiting jobs', hasCount('--state waiting', 2));
   expect((await run('peek durable --waits-for approved')).out).toBe('paid\n');
   expect(await onTerminal('peek durable --state step-retrying')).toMatch(

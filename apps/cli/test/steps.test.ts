@@ -49,7 +49,7 @@ async function failOrder(orders: Topic) {
     }, quiet);
   await using _ = consume(false);
   const { id } = await orders.publish(1);
-  await until('the failure', async () => (await orders.message(id)).state === 'dead' || undefined);
+  await until('the failure', async () => (await orders.message(id)).state === 'dead');
   return { id, effects, fix: () => consume(true) };
 }
 
@@ -166,7 +166,7 @@ describe('the timeline of rrmq show', () => {
     const orders = await create({ deadLetterTo: { topic: failed.name } });
     const { id } = await failOrder(orders);
     await using _ = failed.consume((job) => job.step('ship', () => 'by hand'));
-    await until('the ack', async () => (await stats(failed)).acked === 1 || undefined);
+    await until('the ack', async () => (await stats(failed)).acked === 1);
     const { out } = await run(`show ${orders.name} ${id}`, onTerminal);
     expect(out).toMatch(
       new RegExp(
@@ -225,7 +225,7 @@ describe('the timeline of rrmq show', () => {
     );
     await until('both attempts', async () => {
       const steps = await topic.steps(id);
-      return steps.filter(({ attempts }) => attempts?.length === 1).length === 2 || undefined;
+      return steps.filter(({ attempts }) => attempts?.length === 1).length === 2;
     });
     const { out } = await run(`show ${topic.name} ${id}`, onTerminal);
     expect(out).toMatch(/^scan +run +retrying.*\n.*attempt 1 .*No scanner\n.*next attempt at 20/m);

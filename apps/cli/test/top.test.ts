@@ -169,7 +169,7 @@ describe('against real nodes', () => {
     const stdout = new Captured();
     const around = { isTerminal: true, stdout, stop: stop.signal };
     const ran = real.run(['top', '--interval', '10ms'], around);
-    await until('the topic', () => (/orders +1 +0/.test(stdout.text) ? true : undefined));
+    await until('the topic', () => /orders +1 +0/.test(stdout.text));
     stop.abort();
     expect((await ran).code).toBe(0);
     expect(stdout.text.startsWith('\u001b[?1049h')).toBe(true);

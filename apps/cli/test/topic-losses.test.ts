@@ -153,10 +153,7 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
       (job) => Promise.all(['a', 'b', 'c'].map((step) => job.call(step, children, step))),
       { idleMs: 0 },
     );
-    await until(
-      'the suspension',
-      async () => (await topic.message(id)).state === 'waiting' || undefined,
-    );
+    await until('the suspension', async () => (await topic.message(id)).state === 'waiting');
     if (state === 'dead') {
       const body = JSON.stringify({ action: 'reject', state: 'waiting' });
       const headers = { 'content-type': 'application/json' };
@@ -192,7 +189,7 @@ describe('the confirmation', () => {
     expect(await real.run(args, answering(''))).toMatchObject({ code: 1 });
     expect(await completed()).toBe(5);
     expect(await real.run(args, answering('y\n'))).toMatchObject({ code: 0 });
-    await until('the deletion', async () => (await completed()) === 2 || undefined);
+    await until('the deletion', async () => (await completed()) === 2);
   });
 
   it('fails if the configuration has used up standard input', async () => {

@@ -39,7 +39,7 @@ const publish = (...bodies: unknown[]) => topic.publishMany(bodies.map((body) =>
 /** The file that a handler creates once it is running. The node reports a lease before the worker has the message. */
 const marker = (): string => join(folder, `begun-${topic.name}`);
 
-const begun = () => until('the handler', () => existsSync(marker()) || undefined);
+const begun = () => until('the handler', () => existsSync(marker()));
 
 describe('rrmq work', () => {
   it('runs the handler for each message and acks on exit code 0', async () => {
@@ -264,7 +264,7 @@ describe('rrmq consume', () => {
     const [stop, stdout] = [new AbortController(), new Captured()];
     const ran = real.run(['consume', topic.name], { stdout, stop: stop.signal });
     await publish('late');
-    await until('the message', () => (stdout.text === 'late\n' ? true : undefined));
+    await until('the message', () => stdout.text === 'late\n');
     stop.abort();
     expect(await ran).toMatchObject({ code: 0, err: '' });
   });
@@ -315,7 +315,7 @@ describe('canceling a message', () => {
       },
       { onError: (error) => errors.push(error) },
     );
-    await until('the handler', () => isRunning || undefined);
+    await until('the handler', () => isRunning);
     await topic.cancel(id);
     await until('an error', () => errors[0]);
     await consumer.stop();

@@ -35,9 +35,7 @@ import { TestNames, canNameNodes } from './support/test-names.ts';
   it('keep their last address until a lookup returns a different one', async () => {
     using names = new NameResolver({ freshMs: 0 });
     const found = (address: string): Promise<true> =>
-      until(address, async () =>
-        (await names.addressOf('node-1.test')) === address ? true : undefined,
-      );
+      until(address, async () => (await names.addressOf('node-1.test')) === address);
     server.set('node-1.test', '127.0.0.1');
     await found('127.0.0.1');
     server.set('node-1.test', '127.0.0.2');

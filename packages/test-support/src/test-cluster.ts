@@ -142,7 +142,7 @@ export class TestCluster {
   async losesLead(index: number): Promise<void> {
     await until(`node ${index} leads no longer`, async () => {
       const own = (await this.statuses()).find((status) => status.index === index);
-      return own !== undefined && own.role !== 'Leader' ? true : undefined;
+      return own !== undefined && own.role !== 'Leader';
     });
   }
 

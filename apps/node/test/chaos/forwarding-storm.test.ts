@@ -37,8 +37,7 @@ describe('publishing through followers while their leader is killed', () => {
       for (let round = 0; round < ROUNDS; round += 1) {
         const beganMs = performance.now();
         await Promise.all(loads.map((load) => load.publishedMore(PUBLISHED_PER_ROUND)));
-        const isOver = (): true | undefined =>
-          performance.now() - beganMs >= ROUND_MS ? true : undefined;
+        const isOver = (): boolean => performance.now() - beganMs >= ROUND_MS;
         await until('the round is over', isOver, ROUND_MS_MAX);
         await killLeader(cluster, (index) => (leader = index));
       }

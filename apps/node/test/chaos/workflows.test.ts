@@ -39,7 +39,7 @@ describe('kill -9 of the leader when a schedule run is due', () => {
       }
       const end = Date.now();
       const nextAt = async () => Date.parse((await client.schedules.get('tick')).nextAt ?? '');
-      await until('the last run', async () => (await nextAt()) > end || undefined);
+      await until('the last run', async () => (await nextAt()) > end);
       await client.schedules.pause('tick');
       const times = (await all(client.topic('ticks').peek())).map(({ attributes }) =>
         Date.parse(attributes['rrmq-scheduled-at'] ?? ''),
@@ -102,10 +102,10 @@ describe('1,000 keys with a concurrency of 3, and 20 consumers that sometimes cr
       const consumers = Array.from({ length: 20 }, (_, id) => consume(topic, id, () => isOver));
       const acked = async () => (await client.topics.get('work')).stats.acked;
       for (let round = 0; round < ROUNDS; round += 1) {
-        await until('more acks', async () => (await acked()) >= 900 + 200 * round || undefined);
+        await until('more acks', async () => (await acked()) >= 900 + 200 * round);
         await killLeader(cluster);
       }
-      await until('all acks', async () => (await acked()) === count || undefined);
+      await until('all acks', async () => (await acked()) === count);
       isOver = true;
       expect(mostAtOnce((await Promise.all(consumers)).flat())).toBe(3);
     },

@@ -118,7 +118,7 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
         const voters = (await client.cluster.status()).members.filter(
           ({ role }) => role === 'voter',
         );
-        return voters.map(({ id }) => id).join() === '1,2,4' || undefined;
+        return voters.map(({ id }) => id).join() === '1,2,4';
       });
       expect(await traffic.finish('upgrade and volume replacement')).toEqual({
         failures: [],

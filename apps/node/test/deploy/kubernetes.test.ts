@@ -112,10 +112,7 @@ const NO_FAILURES = { failures: [], lost: [] };
       kubelet.unschedulable.add(name);
       await kubelet.lose(name, 'killed');
     }
-    await until(
-      'the service has no endpoints',
-      () => services.endpointsOf('rrmq').length === 0 || undefined,
-    );
+    await until('the service has no endpoints', () => services.endpointsOf('rrmq').length === 0);
     await run(['curl', '--fail', `http://${kubelet.pod('rrmq-0').host.address}:7001/livez`]);
     kubelet.unschedulable.clear();
     await cluster.settled(3);
@@ -143,7 +140,7 @@ const NO_FAILURES = { failures: [], lost: [] };
     await plane.kubectl('rollout', 'restart', 'statefulset/rrmq');
     await until('the policy rejects the deletion', async () => {
       const events = await plane.kubectl('get', 'events', '--field-selector=reason=FailedDelete');
-      return events.includes('The rolling update is paused') || undefined;
+      return events.includes('The rolling update is paused');
     });
     await traffic.waitForPublishes(20);
     expect(await Promise.all(PODS.slice(1).map(uidOf))).toEqual(before);

@@ -38,7 +38,7 @@ async function addresses(count: number) {
 const statusOf = async (url: string) => (await fetch(url).catch(() => undefined))?.status;
 
 const answers = (url: string, status = 200) =>
-  until(`${status} from ${url}`, async () => (await statusOf(url)) === status || undefined);
+  until(`${status} from ${url}`, async () => (await statusOf(url)) === status);
 
 const hasVoters = (url: string, ids: number[]) =>
   until(`the voters ${ids.join()} at ${url}`, async () => {
@@ -47,7 +47,7 @@ const hasVoters = (url: string, ids: number[]) =>
       () => undefined,
     );
     const seen = view?.members?.map(({ id, role }) => (role === 'voter' ? id : role));
-    return seen?.join() === ids.join() || undefined;
+    return seen?.join() === ids.join();
   });
 
 describe('nodes with a list of peers', () => {
@@ -129,10 +129,7 @@ describe('nodes with a list of peers', () => {
     };
     const first = start(0);
     start(1);
-    await until(
-      'that it waits',
-      () => first.stdout.includes('initial members, but 2 responded') || undefined,
-    );
+    await until('that it waits', () => first.stdout.includes('initial members, but 2 responded'));
     start(2);
     await answers(`http://${ips[2]}:${port}/readyz`);
     start(3);
@@ -227,7 +224,7 @@ describe('a node', () => {
       WATCHDOG_USEC: '300000',
     });
     const hears = (pattern: RegExp) =>
-      until(`${pattern}`, () => pattern.test(readFileSync(heard, 'utf8')) || undefined);
+      until(`${pattern}`, () => pattern.test(readFileSync(heard, 'utf8')));
     await hears(/^READY=1\nSTATUS=Waiting for the cluster: .*\n(WATCHDOG=1\n){2}/);
     site.start('1', { RRMQ_PEERS, RRMQ_ADVERTISE: other });
     await hears(/STATUS=Running/);

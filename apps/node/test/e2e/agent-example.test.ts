@@ -91,10 +91,7 @@ describe("the agent's server and worker in examples", () => {
       });
     // On a very slow machine, a rollover can outlast the server's retries. It then refuses the message.
     const send = (text: string) =>
-      until(
-        `"${text}" is accepted`,
-        async () => (await post('messages', { text })).ok || undefined,
-      );
+      until(`"${text}" is accepted`, async () => (await post('messages', { text })).ok);
     const large = '#large #large #large';
     const senders = [
       [`a1 ${large}`, 'a2 #kill', `a3 ${large}`],
@@ -181,7 +178,7 @@ if (browserPath === undefined)
           shown = JSON.stringify(
             await page.locator('#chat p:visible:not(.padding)').allTextContents(),
           );
-          return shown === expected || undefined;
+          return shown === expected;
         },
       );
     };

@@ -25,7 +25,7 @@ describe('automatic backups in a directory', () => {
     await using cluster = await TestCluster.start(1, flags);
     const location = cluster.folder.file('saved');
     const saveFourTimes = async () => {
-      await until('four backups', () => countSaved(cluster) >= 4 || undefined);
+      await until('four backups', () => countSaved(cluster) >= 4);
       cluster.node(0).signal('SIGTERM');
       expect(await cluster.node(0).exited).toMatchObject({ code: 0 });
       return listBackups(location);
@@ -51,7 +51,7 @@ describe('automatic backups in a directory', () => {
       error: expect.stringContaining(location),
     });
     rmSync(location);
-    await until('the end of the problem', async () => !(await findProblem(cluster)) || undefined);
+    await until('the end of the problem', async () => !(await findProblem(cluster)));
   });
 
   it.each(['data-0/backups', 'https://user:hunter2@store.example/a', 's3://id:hunter2@jobs'])(
@@ -127,7 +127,7 @@ describe('automatic backups in a directory', () => {
       await fault();
       const saved = countSaved(cluster);
       response.destroy();
-      await until('the next backup', () => countSaved(cluster) > saved || undefined);
+      await until('the next backup', () => countSaved(cluster) > saved);
     }
     await holdRequest(proxy, /^POST .*\?uploads/);
     await Promise.all(cluster.indexes.map((index) => cluster.node(index).kill()));

@@ -61,7 +61,7 @@ it('a new node says that its certificate lacks its name, until that is fixed', a
 
   // A certificate without DNS entries covers its common name.
   install(cluster, 1, await issue('localhost', -1, 364, ca), ca);
-  await until('the node to be ready', async () => (await probe()).ok || undefined);
+  await until('the node to be ready', async () => (await probe()).ok);
   expect(await probe('?verbose').text()).not.toContain('does not cover');
 
   // A renewal can lose the name, which open connections would hide.
@@ -91,7 +91,7 @@ it('a worker waits for an expired certificate to be renewed, and then acks its j
   await using worker = topic.consume(
     async ({ body }) => {
       runs.push(body);
-      await until('a refused receive request', () => refused.has('receive') || undefined);
+      await until('a refused receive request', () => refused.has('receive'));
     },
     { concurrency: 2, onReceiveError: () => undefined },
   );
@@ -100,7 +100,7 @@ it('a worker waits for an expired certificate to be renewed, and then acks its j
 
   await cluster.node(0).kill();
   cluster.spawn(0, install(cluster, 0, expired, ca));
-  await until('a refused receive request', () => refused.has('receive') || undefined);
+  await until('a refused receive request', () => refused.has('receive'));
   await expect(topic.publish('during', { timeoutMs: 1500 })).rejects.toMatchObject({
     outcome: 'none',
     retryable: true,

@@ -47,11 +47,8 @@ describe("a node's event stream", () => {
     })().catch(() => 'cut off');
     await cluster.node(index).kill();
     const next = (await cluster.leader()).index + 1;
-    await until(
-      'the new leader is told',
-      () =>
-        new RegExp(`^event: role-changed\\ndata: .*"leader":${next}\\}`, 'm').test(text) ||
-        undefined,
+    await until('the new leader is told', () =>
+      new RegExp(`^event: role-changed\\ndata: .*"leader":${next}\\}`, 'm').test(text),
     );
     await cluster.node((index + 1) % 3).kill();
     await reading;

@@ -79,7 +79,7 @@ function answerMessages(topic: Topic, idleMs = 1000): string[] {
 const untilDrained = ({ name }: Topic) =>
   until(`${name} has no unfinished or dead job`, async () => {
     const { ready, leased, delayed, dead, waiting = 0 } = (await client.topics.get(name)).stats;
-    return ready + leased + delayed + dead + waiting === 0 || undefined;
+    return ready + leased + delayed + dead + waiting === 0;
   });
 
 describe.each([

@@ -52,6 +52,6 @@ describe.each(ROUNDS)('a follower does not wait for a heartbeat (round %i)', (ro
     expect(await read()).toBe(200);
     await outlastNotices();
     await v1(leader, 'DELETE', `tokens/${String(body['id'])}`);
-    await until('the token is refused', async () => (await read()) === 401 || undefined, WAIT_MS);
+    await until('the token is refused', async () => (await read()) === 401, WAIT_MS);
   });
 });

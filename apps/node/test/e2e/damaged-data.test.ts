@@ -57,7 +57,7 @@ describe('a damaged single server', () => {
     await client.topic('mail').publish('bounce');
     for (const job of await client.topic('mail').receive()) await job.reject();
     const untilListed = (text: string) =>
-      until(text, async () => (await read(`${url}/v1/problems`)).includes(text) || undefined);
+      until(text, async () => (await read(`${url}/v1/problems`)).includes(text));
     await untilListed('"mail"');
     await until('a flush', async () => site.backUp(0));
     // LMDB would abort the process when a scan reaches this page.
@@ -120,10 +120,7 @@ describe('a damaged cluster', () => {
     await client.topic('refunds').publish('more');
 
     undo[0]?.();
-    await until(
-      'an intact leader',
-      async () => (await site.cluster.leader()).index === 0 || undefined,
-    );
+    await until('an intact leader', async () => (await site.cluster.leader()).index === 0);
     expect([site.exits, findReplaced(site)]).toEqual([[], []]);
 
     undo[1]?.();

@@ -161,10 +161,7 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
       await send('POST', 'flows', { name: 'import', ...identity, messages });
       await settle('ocr', 'reject', { reason: `Page ${page} is unreadable` });
     }
-    await until(
-      'the failures have spread',
-      async () => (await countDead('mails')) === 2 || undefined,
-    );
+    await until('the failures have spread', async () => (await countDead('mails')) === 2);
     await withinThreeClicks(async () => {
       await tab.sees('blocks 4 other jobs');
       expect(await region('Dead letters by root cause').getByRole('listitem').count()).toBe(1);

@@ -272,10 +272,7 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.page.setViewportSize({ width: 360, height: 720 });
     await tab.sees('999 ready');
     await until('the graph fits the screen', async () => {
-      return (
-        (await tab.page.evaluate<number>('document.documentElement.scrollWidth')) <= 360 ||
-        undefined
-      );
+      return (await tab.page.evaluate<number>('document.documentElement.scrollWidth')) <= 360;
     });
     expect(await tab.page.locator('.flow-graph button').count()).toBe(1000);
     expect(await tab.page.locator('.flow-graph button[tabindex="0"]').count()).toBe(1);

@@ -50,7 +50,7 @@ withBrowser('A payment outage in a browser', () => {
   it.each(WIDTHS)('leads to its orders and runs them now, at a width of %i', async (width) => {
     const topic = `orders-${width}`;
     const hasCount = (waitsFor: string, wanted: number) => async () =>
-      (await client.jobs.count({ topic, waitsFor })).count === wanted || undefined;
+      (await client.jobs.count({ topic, waitsFor })).count === wanted;
     await until('three failed charges', hasCount('charge', 3));
     await using tab = await DashboardTab.open(browser, `${cluster.url(0)}/ui/`);
     const { page } = tab;
@@ -70,10 +70,7 @@ withBrowser('A payment outage in a browser', () => {
     await tab.press('Run matching now');
     await tab.confirm('Run 3 jobs now');
     await until('five orders that await approval', hasCount('approved', 5));
-    await until(
-      'no problem',
-      async () => (await client.problems({ topic })).total === 0 || undefined,
-    );
+    await until('no problem', async () => (await client.problems({ topic })).total === 0);
 
     await page.goto(`${cluster.url(0)}/ui/#/topics/${topic}?state=waiting`);
     await tab.sees('Showing 6 jobs');

@@ -302,7 +302,7 @@ withBrowser('The dashboard in a browser', () => {
     await tab.sees('2 of 2 nodes online');
     await until('the learner has caught up', async () => {
       const { body } = await v1(open.url(0), 'GET', 'cluster');
-      return (body['members'] as { state?: string }[])[1]?.state === 'replicate' || undefined;
+      return (body['members'] as { state?: string }[])[1]?.state === 'replicate';
     });
     await tab.press('Promote');
     await tab.sees('Node 2 is now a voter.');

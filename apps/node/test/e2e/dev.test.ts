@@ -79,12 +79,12 @@ describe('rrmq-node dev', () => {
     const [first, second, third] = pidsOf(dev);
     process.kill(first ?? 0, 'SIGKILL');
     await until('words about the first', () =>
-      dev.stderr.includes('2 of 3 nodes are still running') ? true : undefined,
+      dev.stderr.includes('2 of 3 nodes are still running'),
     );
     expect(dev.stderr).toContain('was killed by SIGKILL');
     process.kill(second ?? 0, 'SIGKILL');
     await until('words about the majority', () =>
-      dev.stderr.includes('Only 1 of 3 nodes is still running') ? true : undefined,
+      dev.stderr.includes('Only 1 of 3 nodes is still running'),
     );
     process.kill(third ?? 0, 'SIGKILL');
     expect(await dev.exited).toEqual({ code: 1, signal: null });
@@ -108,7 +108,7 @@ async function startDev(
   const dev = new Program(args, { cwd: folder.path, detached: true });
   await until('the cluster is up', () => {
     if (!dev.isRunning) throw new Error(`ended: ${dev.stderr}`);
-    return dev.stdout.includes('Press Ctrl-C to stop the cluster.') ? true : undefined;
+    return dev.stdout.includes('Press Ctrl-C to stop the cluster.');
   });
   return dev;
 }
@@ -134,7 +134,7 @@ function pidsOf(dev: Program): number[] {
 }
 
 async function expectNothingLeft(dev: Program): Promise<void> {
-  await until('no node is left', () => (pidsOf(dev).some(isRunning) ? undefined : true));
+  await until('no node is left', () => !pidsOf(dev).some(isRunning));
 }
 
 /** Returns whether a process is running. A zombie does not count. */

@@ -149,7 +149,7 @@ if (!isPossible) process.stderr.write('disk-full.test: no tmpfs can be mounted h
     await node.logged('history-purged');
     await until('the oldest message is gone', async () => {
       const { status } = await v1(cluster.url(0), 'GET', 'topics/t/messages/1-1');
-      return status === 404 || undefined;
+      return status === 404;
     });
     expect(await call('GET', '/messages/1-500')).toMatchObject({ state: 'completed' });
     await call('POST', '/messages', { messages });

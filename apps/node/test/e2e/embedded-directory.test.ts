@@ -40,7 +40,7 @@ describe("an embedded queue's directory", () => {
     await using client = connect([second.url, third.url]);
     await until('three voters', async () => {
       const { members } = await client.cluster.status();
-      return members.filter(({ role }) => role === 'voter').length === 3 ? true : undefined;
+      return members.filter(({ role }) => role === 'voter').length === 3;
     });
     await client.topic('orders').publish('fourth');
     await cluster.node(0).kill();
@@ -53,8 +53,9 @@ describe("an embedded queue's directory", () => {
     const moved = elsewhere.spawn(0, ['--data-dir', dataDir]);
     expect((await moved.exited).code).toBe(ExitCode.dataDirectory);
     await cluster.startAll();
-    await until('the first node is ready', async () =>
-      (await fetch(`${cluster.url(0)}/readyz`)).ok ? true : undefined,
+    await until(
+      'the first node is ready',
+      async () => (await fetch(`${cluster.url(0)}/readyz`)).ok,
     );
   });
 

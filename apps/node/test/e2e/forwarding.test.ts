@@ -53,7 +53,7 @@ describe('through a follower', () => {
     })();
     const more = async (count: number): Promise<void> => {
       const enough = statuses.length + count;
-      await until('more publishes', () => (statuses.length >= enough ? true : undefined));
+      await until('more publishes', () => statuses.length >= enough);
     };
     await more(20);
     cluster.node(index).signal('SIGTERM');
@@ -105,8 +105,9 @@ describe('through a follower', () => {
     const others = cluster.indexes.filter((each) => each !== index && cluster.url(each) !== url);
     for (const each of [...others, index]) await cluster.node(each).kill();
     // Wait until the follower notices. A request forwarded to the dead leader would have an unknown outcome.
-    await until('the follower misses its leader', async () =>
-      (await fetch(`${url}/readyz`)).status === 503 ? true : undefined,
+    await until(
+      'the follower misses its leader',
+      async () => (await fetch(`${url}/readyz`)).status === 503,
     );
     const publish = (timeoutMs: number) =>
       v1(url, 'POST', `topics/${topic}/messages?timeoutMs=${timeoutMs}`, { body: timeoutMs });

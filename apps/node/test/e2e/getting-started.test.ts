@@ -150,7 +150,7 @@ describe('the Express guide', () => {
     expect(await getStatus()).toEqual({ state: 'ready' });
 
     await using worker = start('worker.mjs', folder.path, env);
-    await until('the job', async () => (await getStatus()).state === 'completed' || undefined);
+    await until('the job', async () => (await getStatus()).state === 'completed');
     expect(await getStatus()).toMatchObject({ result: { file: 'report-may.pdf' } });
     expect([await server.stop(), await worker.stop()]).toEqual([0, 0]);
   });

@@ -70,7 +70,7 @@ describe('--hold-version current', () => {
     await using client = connect(cluster.urls);
     await until('the version is the newest', async () => {
       const { clusterVersion } = await client.cluster.status();
-      return clusterVersion?.current === VERSION_MAX || undefined;
+      return clusterVersion?.current === VERSION_MAX;
     });
     const { members } = await client.cluster.status();
     expect(members.map(({ heldVersion }) => heldVersion)).toEqual([undefined, undefined]);

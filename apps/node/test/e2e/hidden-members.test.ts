@@ -84,10 +84,7 @@ describe("a consumer that was given only the leader's URL", () => {
     client.topic('t').consume(({ body }) => void handled.push(body));
     await producer.topic('t').publish('before');
     const acked = (count: number) =>
-      until(
-        `${count} acks`,
-        async () => (await producer.topics.get('t')).stats.acked === count || undefined,
-      );
+      until(`${count} acks`, async () => (await producer.topics.get('t')).stats.acked === count);
     await acked(1);
 
     cluster.node(index).signal('SIGSTOP');

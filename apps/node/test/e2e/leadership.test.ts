@@ -50,7 +50,7 @@ describe('leadership', () => {
     await cluster.node(index).kill();
     await until('the leader misses the dead node', async () => {
       const { members } = await load.client.cluster.status();
-      return members.find(({ id }) => id === index + 1)?.live === false ? true : undefined;
+      return members.find(({ id }) => id === index + 1)?.live === false;
     });
     const toDead = await until('a transfer to the dead node is answered', async () => {
       // The CLI retries this refusal until its timeout.

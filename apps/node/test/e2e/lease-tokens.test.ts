@@ -65,7 +65,7 @@ describe('the ID and the lease token of a lost job', () => {
     const last = await lastIndex(url);
     await until('the follower has all entries on disk', async () => {
       const { body } = await v1(cluster.url(survivor), 'GET', 'cluster');
-      return (body['indexes'] as { durable: number }).durable >= last ? true : undefined;
+      return (body['indexes'] as { durable: number }).durable >= last;
     });
     await cluster.node(survivor).kill();
     const lost = await deliver(url, 'lost');

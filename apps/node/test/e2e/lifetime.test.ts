@@ -66,9 +66,7 @@ describe('node shutdown', () => {
     await cluster.losesLead(quiet);
     await cluster.startAll(others);
     await cluster.settledRole(quiet);
-    await until('all three answer', async () =>
-      (await cluster.statuses()).length === 3 ? true : undefined,
-    );
+    await until('all three answer', async () => (await cluster.statuses()).length === 3);
   });
 });
 

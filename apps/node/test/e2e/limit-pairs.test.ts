@@ -95,12 +95,8 @@ describe('a node with a heap of 256 MiB', () => {
       },
     );
     await node.logged('listening');
-    await until(
-      'the node has its newest version',
-      async () =>
-        JSON.stringify((await ok('GET', 'cluster'))['clusterVersion'] ?? null).includes(
-          '"complete"',
-        ) || undefined,
+    await until('the node has its newest version', async () =>
+      JSON.stringify((await ok('GET', 'cluster'))['clusterVersion'] ?? null).includes('"complete"'),
     );
     await createTopic('jobs');
   });

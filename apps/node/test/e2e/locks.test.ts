@@ -250,7 +250,7 @@ if (!isPossible) process.stderr.write('locks.test: there is no openssl here: TLS
       await using client = connect(url, { ca: readFileSync(authority.caFile), timeoutMs: 30_000 });
       await until('node 2 is in reach', async () => {
         const { members } = await client.cluster.status();
-        return members.find(({ id }) => id === 2)?.live === true ? true : undefined;
+        return members.find(({ id }) => id === 2)?.live === true;
       });
       const { stdout } = joined.program;
       expect(stdout).not.toContain(SECRET);

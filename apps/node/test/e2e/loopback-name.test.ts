@@ -62,10 +62,7 @@ class Machines {
   }
 
   async logged(id: number, text: string): Promise<void> {
-    await until(
-      `mq${id} logs "${text}"`,
-      () => this.#outputs.get(id)?.includes(text) === true || undefined,
-    );
+    await until(`mq${id} logs "${text}"`, () => this.#outputs.get(id)?.includes(text) === true);
   }
 
   /** Returns the status of a GET request, or 0 if the connection fails. */
@@ -87,10 +84,7 @@ class Machines {
   async serve(...ids: number[]): Promise<void> {
     for (const id of ids) {
       const target = `10.0.0.${id}:700${id}/readyz?for=rollout`;
-      await until(
-        `${target} is ready`,
-        async () => (await this.status(target)) === 200 || undefined,
-      );
+      await until(`${target} is ready`, async () => (await this.status(target)) === 200);
     }
   }
 

@@ -108,7 +108,7 @@ describe('a cluster that lost its majority', () => {
     await cluster.startAll([survivor]);
     await until('the survivor leads alone', async () => {
       const { body } = await getStatus(cluster.url(survivor));
-      return body['role'] === 'Leader' ? true : undefined;
+      return body['role'] === 'Leader';
     });
     const old = lost.map((index) => cluster.spawn(index));
     for (const program of old) {

@@ -37,7 +37,7 @@ describeOnLinux('a node with a small memory budget', () => {
     topic.consume(({ body }) => String(body).padEnd(30_000), { concurrency: 20 });
     await until('all jobs are done', async () => {
       const { stats } = await client.topics.get('summaries');
-      return stats.acked === receipts.length || undefined;
+      return stats.acked === receipts.length;
     });
     const results = await Promise.all(receipts.map(({ id }) => topic.waitFor(id)));
     expect(results.map(Number)).toEqual(receipts.map((_, body) => body));

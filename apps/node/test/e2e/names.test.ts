@@ -49,7 +49,7 @@ process.stdout.write('served', () => process.kill(process.pid, 'SIGKILL'));
       await until(`an answer of the leader through port ${port}`, async () => {
         const url = `http://127.0.0.1:${port}/v1/topics/t`;
         const answer = await fetch(url, { method: 'PUT' }).catch(() => undefined);
-        return answer?.ok === true ? true : undefined;
+        return answer?.ok === true;
       });
     }
 

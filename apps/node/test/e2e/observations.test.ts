@@ -18,7 +18,7 @@ describe('After a leader change', () => {
     await cluster.leader(undefined, index);
     await until('an extended lease', async () => {
       const { status } = await v1(url, 'POST', 'topics/t/extend', { tokens: [held?.token] });
-      return status === 200 || undefined;
+      return status === 200;
     });
     const { points } = historySchema.parse((await v1(url, 'GET', 'history?topic=t')).body);
     const sum = (count: 'published' | 'acked') =>

@@ -97,7 +97,7 @@ const PRELOAD = `
     if (moment === 'at startup') await site.stop(0);
     fail(call, file, 'EIO', 1000);
     if (moment === 'at startup') site.start(0);
-    await until('the move', () => existsSync(join(site.directory(0), former)) || undefined);
+    await until('the move', () => existsSync(join(site.directory(0), former)));
     fail(call, file, 'EIO', 0);
     expect(await site.isSound(0)).toBeGreaterThan(id);
   });

@@ -26,9 +26,7 @@ describe('SIGSTOP of the leader', () => {
     const taken = [];
     for (let i = 0; i < 2; i += 1) taken.push(await takeOne(cluster.url(successor), 't'));
     expect(taken).toEqual(['m1', 'm2']);
-    await until('the pause is over', () =>
-      performance.now() - stoppedAtMs >= PAUSE_MS ? true : undefined,
-    );
+    await until('the pause is over', () => performance.now() - stoppedAtMs >= PAUSE_MS);
 
     cluster.node(sleeper).signal('SIGCONT');
     const answers = await asked;

@@ -75,7 +75,7 @@ async function fill(topic: string): Promise<void> {
 
 /** Kills the leader as soon as the condition holds, and starts it again. */
 async function killWhen(isTime: () => boolean): Promise<void> {
-  await until('the time to kill', () => (isTime() ? true : undefined));
+  await until('the time to kill', () => isTime());
   const { index } = await cluster.leader();
   await cluster.node(index).kill();
   await cluster.spawn(index).logged('listening');

@@ -47,7 +47,7 @@ describe('a data directory in a project', () => {
     const port = await freePortRow(3, 100);
     using project = createProject([`rrmq-data/dev/3-nodes-from-${port}/node-1/ballast`]);
     await using dev = new Program(['dev', '--base-port', String(port)], { cwd: project.path });
-    await until('the cluster is up', () => dev.stdout.includes('Press Ctrl-C') || undefined);
+    await until('the cluster is up', () => dev.stdout.includes('Press Ctrl-C'));
     expect(listVisible(project)).toEqual([]);
     const files = listFiles(project);
     expect(files.filter((file) => file.includes('ballast'))).toEqual([]);

@@ -115,7 +115,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       body?.pipeTo(new WritableStream({ write })).catch(() => undefined);
       for (const word of ['first', 'second']) {
         await client.topic(topic).publish(word);
-        await until(`${word} in the stream`, () => text.includes(`"${word}"`) || undefined);
+        await until(`${word} in the stream`, () => text.includes(`"${word}"`));
         if (word === 'first') await delay(IDLE_MS);
       }
       leave.abort();
@@ -159,7 +159,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
         // Use a warm connection, because proxies are more likely to retry failures on a reused one.
         await until(
           'the proxy serves',
-          async () => (await send(`${proxy.url}/v1/none`, {})).status === 404 || undefined,
+          async () => (await send(`${proxy.url}/v1/none`, {})).status === 404,
         );
         expect(
           await lost().then(

@@ -117,7 +117,7 @@ describe('the packed @rrmq/raft', () => {
     });
     const progress = async (): Promise<void> => {
       const target = acknowledged.length + faults.between(3, 10);
-      await until('writes are acknowledged', () => acknowledged.length >= target || undefined);
+      await until('writes are acknowledged', () => acknowledged.length >= target);
     };
     try {
       for (let round = 0; round < KILLS; round += 1) {
@@ -125,7 +125,7 @@ describe('the packed @rrmq/raft', () => {
         // The last round kills all nodes, which must then recover from their snapshots.
         const victims = round === KILLS - 1 ? [1, 2, 3] : [faults.between(1, 3)];
         if (victims.length > 1)
-          await until('all logs are compacted', () => victims.every(isCompacted) || undefined);
+          await until('all logs are compacted', () => victims.every(isCompacted));
         await Promise.all(victims.map((id) => store.kill(id, 'SIGKILL')));
         if (victims.length === 1) await progress();
         await Promise.all(victims.map((id) => store.start(id)));

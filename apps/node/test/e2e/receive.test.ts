@@ -63,7 +63,7 @@ describe('receive', () => {
     const waiting = v1(url, 'POST', `topics/${topic}/receive`, { waitMs: 30_000, settle });
     await until('it waits', async () => {
       const { body } = await v1(url, 'GET', `topics/${topic}`);
-      return (body['stats'] as { readonly acked: number }).acked === 1 ? true : undefined;
+      return (body['stats'] as { readonly acked: number }).acked === 1;
     });
     const sinceMs = performance.now();
     await v1(url, 'POST', 'cluster/leadership', {});

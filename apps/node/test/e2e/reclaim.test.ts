@@ -25,16 +25,15 @@ describe('a node whose backlog was purged', () => {
     while (stateBytes() < 48 * MIB) await backlog.publish(bodyOf(0));
     await client.topics.purge('backlog');
 
-    await until('a copy or a smaller state file', () =>
-      existsSync(join(directory, 'state-1.receiving.mdb')) || stateBytes() < 16 * MIB
-        ? true
-        : undefined,
+    await until(
+      'a copy or a smaller state file',
+      () => existsSync(join(directory, 'state-1.receiving.mdb')) || stateBytes() < 16 * MIB,
     );
     await cluster.node(0).kill();
     // On a busy machine, the copy can finish before the kill.
     const hasFinished = stateBytes() < 16 * MIB;
     const node = cluster.spawn(0);
-    await until('a smaller state file', () => (stateBytes() < 16 * MIB ? true : undefined));
+    await until('a smaller state file', () => stateBytes() < 16 * MIB);
     if (!hasFinished) await node.logged('space-reclaimed');
 
     const received: string[] = [];

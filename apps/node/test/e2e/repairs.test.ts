@@ -56,7 +56,7 @@ describe('a founder with an empty disk', () => {
     const options = { cwd: site.cluster.folder.path, env: { ...names.env } };
     await using waiting = new Program(args, options);
     const reason = /existing cluster \(127\.0\.0\.2: [^;]*\).*--force-bootstrap/;
-    await until('the reason to wait', () => reason.test(waiting.stdout) || undefined);
+    await until('the reason to wait', () => reason.test(waiting.stdout));
     await waiting.kill();
     await using forced = new Program([...args, '--force-bootstrap'], options);
     expect(await forced.logged('listening')).toMatchObject({ node: 1 });

@@ -68,7 +68,7 @@ describe('--restore-from', () => {
     expect((await second.logged('restored')).msg).toMatch(/rrmq token ls.*rrmq backup resume/);
     await client.topic('orders').signal(order.id, 'approved');
     expect(await client.backup.resume()).toMatchObject({ topics: 2 });
-    await until('the job resumes', () => ran.includes('ship') || undefined);
+    await until('the job resumes', () => ran.includes('ship'));
     expect(ran).toEqual(['charge', 'ship']);
     const later = await publishMails();
     expect(new Set([...saved, ...lost, ...later]).size).toBe(9);
@@ -116,7 +116,7 @@ describe('--restore-from', () => {
     writeFileSync(folder.file('systemd-notify'), '#!/bin/sh\necho "$1" >&2\n', { mode: 0o755 });
     cluster.env = { NOTIFY_SOCKET: 'unused', PATH: `${folder.path}:${process.env['PATH']}` };
     const node = cluster.spawn(0, ['--restore-from', 'good']);
-    await until('the notification', () => node.stderr.includes('READY=1') || undefined);
+    await until('the notification', () => node.stderr.includes('READY=1'));
     expect(node.stderr).toMatch(/^STATUS=Restoring a backup\nEXTEND_TIMEOUT_USEC=/);
     expect(await (await fetch(`${cluster.url(0)}/readyz`)).json()).toEqual({ ready: true });
   });

@@ -53,10 +53,7 @@ async function* interrupted(url: string, interrupt: () => Promise<unknown>) {
   const before = await committedOn(url);
   yield backup.subarray(0, backup.length >> 1);
   // A new cluster commits up to four entries of its own, and the first half has about ten chunks.
-  await until(
-    'a chunk is restored',
-    async () => (await committedOn(url)) > before + 6 || undefined,
-  );
+  await until('a chunk is restored', async () => (await committedOn(url)) > before + 6);
   await interrupt();
   yield backup.subarray(backup.length >> 1);
 }
@@ -106,7 +103,7 @@ describe('a restore', () => {
       yield backup.subarray(0, 10_000);
       await until('the restore has started', async () => {
         const flow = { messages: [{ name: 'probe', topic: 'nowhere', body: 1 }] };
-        return (await v1(url, 'POST', 'flows', flow)).body['code'] === 'restoring' || undefined;
+        return (await v1(url, 'POST', 'flows', flow)).body['code'] === 'restoring';
       });
       for (const next of [index + 1, index]) await transfer(cluster, next);
       yield backup.subarray(10_000);

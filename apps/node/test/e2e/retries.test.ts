@@ -23,7 +23,7 @@ describe('batches with idempotency keys', () => {
       await until('the batch is taken', async () => {
         const leader = await cluster.leader();
         const status = await publish(cluster.url(leader.index), round).catch(() => 0);
-        return status === 201 ? true : undefined;
+        return status === 201;
       });
       await cluster.spawn(index).logged('listening');
     }

@@ -14,7 +14,7 @@ describe('root API clients', () => {
       cluster.spawn(index);
       await until(`GET / of node ${index}`, async () => {
         const { status } = await call(`${cluster.url(index)}/`, 'GET');
-        return status === 200 ? true : undefined;
+        return status === 200;
       });
     }
     await cluster.leader();
@@ -47,7 +47,7 @@ describe('root API clients', () => {
     await until('the topic is created', async () => {
       const { index } = await cluster.leader();
       const { status } = await createTopic(cluster.url(index), 't');
-      return status === 200 ? true : undefined;
+      return status === 200;
     });
   });
 });

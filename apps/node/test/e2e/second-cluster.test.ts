@@ -13,13 +13,13 @@ const statusOf = async (url: string, method = 'GET') =>
 const createTopic = (url: string, topic: string) =>
   until(`topic ${topic} at ${url}`, async () => {
     const status = await statusOf(`${url}/v1/topics/${topic}`, 'PUT');
-    return status === 200 || status === 201 || undefined;
+    return status === 200 || status === 201;
   });
 
 const hasTopic = (url: string, topic: string) =>
   until(
     `topic ${topic} at ${url}`,
-    async () => (await statusOf(`${url}/v1/topics/${topic}`)) === 200 || undefined,
+    async () => (await statusOf(`${url}/v1/topics/${topic}`)) === 200,
   );
 
 const viewWithVoters = (url: string, ids: readonly number[]) =>
@@ -90,7 +90,7 @@ describe('a node with an empty disk', () => {
     for (const node of waiting) {
       expect((await node.logged('waiting')).msg).toContain('--force-bootstrap');
       const only = `No confirmation has come from 127.0.0.1:${cluster.ports[4]}:`;
-      await until('only the third is missing', () => node.stdout.includes(only) || undefined);
+      await until('only the third is missing', () => node.stdout.includes(only));
     }
     expect(await statusOf(`${url}/v1/topics/first`, 'PUT')).toBe(503);
     await Promise.all(waiting.map((node) => node.kill()));
@@ -118,7 +118,7 @@ describe('a majority of empty disks with a config file', () => {
           ),
         ),
       );
-      return new Set(views.map(({ indexes }) => indexes.durable)).size === 1 || undefined;
+      return new Set(views.map(({ indexes }) => indexes.durable)).size === 1;
     });
     await Promise.all(cluster.indexes.map((index) => cluster.node(index).kill()));
     for (const index of wiped) rmSync(cluster.dataDirectory(index), { recursive: true });

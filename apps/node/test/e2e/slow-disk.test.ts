@@ -34,9 +34,7 @@ it("a follower's hung and low disk is listed, logged and measured while it lasts
   const listed = (text: string) => async () => {
     const { problems } = await client.problems();
     const ofFollower = problems.filter(({ node }) => node === index + 1);
-    return (
-      ofFollower.map(({ kind, severity }) => `${severity} ${kind}`).join() === text || undefined
-    );
+    return ofFollower.map(({ kind, severity }) => `${severity} ${kind}`).join() === text;
   };
   await until('a healthy follower', listed(''));
 

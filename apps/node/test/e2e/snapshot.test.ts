@@ -31,7 +31,7 @@ describe('a follower that has fallen behind the retained log', () => {
     await until('the follower has caught up', async () => {
       const { members } = await load.client.cluster.status();
       const lag = members.find(({ id }) => id === away + 1)?.lagEntries ?? Infinity;
-      return lag === 0 ? true : undefined;
+      return lag === 0;
     });
 
     const moved = await rrmq(cluster.urls, ['cluster', 'transfer', '--to', String(away + 1)]);

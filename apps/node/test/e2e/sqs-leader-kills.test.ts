@@ -61,7 +61,7 @@ class FifoLoad implements AsyncDisposable {
   /** Stops the producers once their last messages are acknowledged. */
   async stopSending(): Promise<void> {
     this.#isSending = false;
-    await until('all sends are acknowledged', () => this.#unconfirmed.size === 0 || undefined);
+    await until('all sends are acknowledged', () => this.#unconfirmed.size === 0);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

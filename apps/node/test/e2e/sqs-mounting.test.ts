@@ -41,9 +41,7 @@ describe('SQS requests', () => {
     );
 
     const waiting = query(url, `${RECEIVE}&WaitTimeSeconds=20`);
-    await until('the receive waits', async () =>
-      (await waitingReceives(cluster.url(index))) === 1 ? true : undefined,
-    );
+    await until('the receive waits', async () => (await waitingReceives(cluster.url(index))) === 1);
     cluster.node(index).signal('SIGSTOP');
     // The follower cannot know whether the stalled leader applied this write, so it must not send the write again.
     const unknown = await query(url, `${SEND}first`);

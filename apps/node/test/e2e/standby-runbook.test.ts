@@ -142,7 +142,7 @@ const learnersCatchUp = (client: RrmqClient, count: number): Promise<true> =>
   until('the learners have caught up', async () => {
     const { members } = await client.cluster.status();
     const caughtUp = members.filter(({ role, lagMs }) => role === 'learner' && lagMs === 0);
-    return caughtUp.length === count || undefined;
+    return caughtUp.length === count;
   });
 
 const canRun = process.platform === 'linux' && Authority.isPossible;

@@ -21,7 +21,7 @@ async function lagMs(client: RrmqClient): Promise<number | undefined> {
 }
 
 const caughtUp = (client: RrmqClient): Promise<true> =>
-  until('the standby has caught up', async () => (await lagMs(client)) === 0 || undefined);
+  until('the standby has caught up', async () => (await lagMs(client)) === 0);
 
 async function bodiesOf(client: RrmqClient): Promise<unknown[]> {
   const bodies = [];

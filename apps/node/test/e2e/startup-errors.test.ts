@@ -132,7 +132,7 @@ describe('a data directory', () => {
     const warning = await node.logged('stored-membership');
     expect(warning['members']).toHaveLength(1);
     await until('a warning on standard error', () =>
-      node.stderr.includes('WARNING: The addresses in the config file') ? true : undefined,
+      node.stderr.includes('WARNING: The addresses in the config file'),
     );
     await node.logged('listening');
     const first = await until('an answer', async () => {

@@ -89,7 +89,7 @@ describe('a stream of messages', () => {
       if (n === 80) await calls.post('cluster/leadership', {});
       await calls.post('topics/t/messages', { body: n, dedupId: String(n) });
     }
-    await until('all are acked', () => (consumer.acked.size === MESSAGES ? true : undefined));
+    await until('all are acked', () => consumer.acked.size === MESSAGES);
     consumer.stop();
     // One more message wakes the consumer so that it can exit.
     await calls.post('topics/t/messages', { body: MESSAGES });

@@ -46,7 +46,7 @@ describe('client tokens', () => {
     const ended = codeOf(consumer.done);
     await until(
       'all messages are acked',
-      async () => (await admin.topics.get('orders.eu')).stats.acked === 5 || undefined,
+      async () => (await admin.topics.get('orders.eu')).stats.acked === 5,
     );
     await admin.tokens.delete(made.id);
     expect(await ended).toBe('unauthorized');
@@ -56,7 +56,7 @@ describe('client tokens', () => {
           fetch(`${url}/v1/cluster`, { headers: { authorization: `Bearer ${made.token}` } }),
         ),
       );
-      return answers.every(({ status }) => status === 401) || undefined;
+      return answers.every(({ status }) => status === 401);
     });
     const left: string[] = [];
     for await (const { name } of admin.tokens.list()) left.push(name);

@@ -107,7 +107,7 @@ async function startUnderLoad(earlier: string) {
     reaches: (current: number, state: string) =>
       until(`cluster version ${current} is ${state}`, async () => {
         const { clusterVersion } = await client.cluster.status();
-        return (clusterVersion?.current === current && clusterVersion.state === state) || undefined;
+        return clusterVersion?.current === current && clusterVersion.state === state;
       }),
     /** Restarts a node with another release, and makes it the leader. */
     async install(
@@ -315,9 +315,8 @@ describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
     await run.stop(1);
     expect(await run.start(1, earlier()).exited).toMatchObject({ code: 5 });
     const outdated = run.replace(1, earlier());
-    await until(
-      'the old release is rejected',
-      () => (outdated.stdout + outdated.stderr).includes('must be upgraded') || undefined,
+    await until('the old release is rejected', () =>
+      (outdated.stdout + outdated.stderr).includes('must be upgraded'),
     );
     await run.lead(2);
     await run.expectNoLoss();

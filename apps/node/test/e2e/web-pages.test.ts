@@ -136,7 +136,7 @@ if (browserPath === undefined) {
         answers.push(`${asked.method()} ${asked.resourceType()} ${answer.status()}`);
       });
       expect(await page.evaluate(attempts(node))).toBe(CLOSED);
-      await until('all are answered', () => answers.length >= REFUSED.length || undefined);
+      await until('all are answered', () => answers.length >= REFUSED.length);
       expect(answers.toSorted()).toEqual(REFUSED);
       await page.click('a');
       await page.waitForURL(`${node}/**`);

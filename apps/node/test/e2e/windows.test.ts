@@ -30,7 +30,7 @@ async function startDev(folder: TempFolder): Promise<Program> {
   const dev = start(folder, ['dev', '--nodes', '1', '--base-port', String(port)]);
   await until('the cluster is up', () => {
     if (!dev.isRunning) throw new Error(`ended: ${dev.stderr}`);
-    return dev.stdout.includes('Press Ctrl-C') || undefined;
+    return dev.stdout.includes('Press Ctrl-C');
   });
   return dev;
 }

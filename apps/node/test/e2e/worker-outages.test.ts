@@ -26,8 +26,9 @@ async function play(file: string, urls: string[], workerUrl: string, outage: Out
   const arrived = { begin: new Set<string>(), end: new Set<string>() };
   const enter = async (phase: keyof Outage, after?: Promise<unknown>): Promise<void> => {
     await after;
-    await until(`all scenarios await the ${phase} of the outage`, () =>
-      arrived[phase].size === plays.length ? true : undefined,
+    await until(
+      `all scenarios await the ${phase} of the outage`,
+      () => arrived[phase].size === plays.length,
     );
     await outage[phase](plays.length);
   };
@@ -103,7 +104,7 @@ describe('a worker', () => {
       return response.destroy();
     };
     const deviations = await play('lost-responses.json', cluster.urls, proxy.url, {
-      begin: (plays) => until('each worker loses a job', () => lost.size === plays || undefined),
+      begin: (plays) => until('each worker loses a job', () => lost.size === plays),
       end: async () => {
         cluster.node(index).signal(signal);
         await cluster.node(index).exited;

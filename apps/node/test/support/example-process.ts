@@ -39,7 +39,7 @@ export function startExample(command: string, args: readonly string[], env: Node
     async prints(text: string, times = 1) {
       await until(`${args.join(' ')} prints "${text}"`, () => {
         if (child.exitCode !== null) throw new Error(`The example exited: ${stdout}${stderr}`);
-        return stdout.split(text).length > times || undefined;
+        return stdout.split(text).length > times;
       });
     },
     write: (text: string) => void child.stdin.write(text),

@@ -56,7 +56,7 @@ export class InstalledProject {
     try {
       await until('a leader', async () => {
         const status = await fetch(`${url}/status`).catch(() => undefined);
-        return (await status?.text())?.includes('Leader') === true ? true : undefined;
+        return (await status?.text())?.includes('Leader') === true;
       });
     } catch (error) {
       await stop();

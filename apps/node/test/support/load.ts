@@ -55,7 +55,7 @@ export class Load {
   /** Resolves when `count` more publishes were acknowledged. */
   async ackedMore(count: number): Promise<void> {
     const enough = this.acked + count;
-    await until(`${count} more acked publishes`, () => (this.acked >= enough ? true : undefined));
+    await until(`${count} more acked publishes`, () => this.acked >= enough);
   }
 
   /**

@@ -94,7 +94,7 @@ export class Prometheus {
     if (this.#child.exitCode !== null) throw new Error(`Prometheus exited: ${this.#log}`);
     const response = await fetch(`${this.#url}/-/ready`).catch(() => undefined);
     await response?.arrayBuffer();
-    return response?.ok === true ? true : undefined;
+    return response?.ok === true;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -111,14 +111,14 @@ export class RunningProxy {
     ];
     // Each of the two handlers logs its own check, so a third failure shows that a whole round has finished.
     const countFailures = (): number => this.#log.slice(since).split(failure).length - 1;
-    await until(`caddy removes ${nodeUrl}`, () => countFailures() >= 3 || undefined);
+    await until(`caddy removes ${nodeUrl}`, () => countFailures() >= 3);
   }
 
   async #serves(): Promise<true | undefined> {
     if (this.#child.exitCode !== null) throw new Error(`${this.name} ended: ${this.#log}`);
     const answer = await fetch(`${this.url}/readyz`).catch(() => undefined);
     await answer?.arrayBuffer();
-    return answer?.ok === true ? true : undefined;
+    return answer?.ok === true;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -33,7 +33,7 @@ export class RoundTripLoad {
   async goesOn(count = 10): Promise<void> {
     const enough = this.#idsByBody.size + count;
     await this.#load.ackedMore(count);
-    await until(`${count} more handled`, () => (this.#idsByBody.size >= enough ? true : undefined));
+    await until(`${count} more handled`, () => this.#idsByBody.size >= enough);
   }
 
   /** Stops publishing, waits until all messages are acked, and returns descriptions of any violations. */
@@ -41,7 +41,7 @@ export class RoundTripLoad {
     await this.#load.stop();
     await until(`${this.#topic} is empty`, async () => {
       const { stats } = await this.#client.topics.get(this.#topic);
-      return stats.ready + stats.leased + stats.delayed === 0 ? true : undefined;
+      return stats.ready + stats.leased + stats.delayed === 0;
     });
     const faults = (this.#load.sent.get(this.#topic) ?? []).flatMap(({ message, ackedAtMs }) => {
       const copies = this.#idsByBody.get(message)?.size ?? 0;

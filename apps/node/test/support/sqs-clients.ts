@@ -70,7 +70,7 @@ export async function untilEmpty(url: string, queue: string): Promise<void> {
   await until(`"${queue}" is empty`, async () => {
     const { body } = await v1(url, 'GET', `topics/${queue}`);
     const stats = body['stats'] as Record<'ready' | 'leased' | 'delayed', number> | undefined;
-    return stats && stats.ready + stats.leased + stats.delayed === 0 ? true : undefined;
+    return stats && stats.ready + stats.leased + stats.delayed === 0;
   });
 }
 
@@ -123,7 +123,7 @@ export class CeleryApp implements AsyncDisposable {
   }
 
   async #until(what: string, isDone: () => boolean): Promise<void> {
-    await until(what, () => isDone() || undefined).catch((error: unknown) => {
+    await until(what, () => isDone()).catch((error: unknown) => {
       throw new Error(`${String(error)}\n${this.#log}`, { cause: error });
     });
   }

@@ -86,7 +86,7 @@ export async function startSupervised(size: number, ...flags: string[]) {
     advises: (index: number, text: string) =>
       until(
         () => `the advice "${text}" at machine ${index}:\n${describeNodes()}`,
-        async () => (await report(index)).advice?.includes(text) || undefined,
+        async () => (await report(index)).advice?.includes(text),
       ),
     /** Downloads a backup, for which the node first writes its state to the store. */
     backUp: async (index: number): Promise<Buffer | undefined> =>

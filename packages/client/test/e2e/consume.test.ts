@@ -128,7 +128,7 @@ describe('a handler', () => {
     const consumer = topic.consume(handler, { onError: (error) => errors.push(error) });
     await until('all are settled', async () => {
       const { stats } = await client.topics.get(topic.name);
-      return stats.acked === 2 && stats.dead === 2 ? true : undefined;
+      return stats.acked === 2 && stats.dead === 2;
     });
     await consumer.stop();
     expect(seen.toSorted()).toEqual(['bad 0', 'bad 1', 'good 0', 'later 0', 'later 1', 'never 0']);
@@ -149,11 +149,9 @@ describe('a handler', () => {
       await opened;
     };
     const consumer = topic.consume(handler, { concurrency: 3, prefetch: 5 });
-    await until('three are at work', () => (atWork === 3 ? true : undefined));
+    await until('three are at work', () => atWork === 3);
     const stopped = consumer.stop();
-    await until('the others are given back', async () =>
-      (await statsOf(topic)).ready === 17 ? true : undefined,
-    );
+    await until('the others are given back', async () => (await statsOf(topic)).ready === 17);
     open();
     await stopped;
     await consumer.done;
@@ -185,7 +183,7 @@ describe('a handler', () => {
     await using consumer = topic.consume(handler);
     await until('both are settled', async () => {
       const { stats } = await client.topics.get(topic.name);
-      return stats.acked === 1 && stats.dead === 1 ? true : undefined;
+      return stats.acked === 1 && stats.dead === 1;
     });
     await consumer.stop();
   });
@@ -203,7 +201,7 @@ describe('a handler', () => {
 async function untilStats(topic: Topic, wanted: Record<string, number>): Promise<void> {
   await until(JSON.stringify(wanted), async () => {
     const stats: Record<string, unknown> = await statsOf(topic);
-    return Object.entries(wanted).every(([name, count]) => stats[name] === count) || undefined;
+    return Object.entries(wanted).every(([name, count]) => stats[name] === count);
   });
 }
 
@@ -356,7 +354,7 @@ describe('a message that blocks or crashes its consumer', () => {
       for (const endMs = performance.now() + 3000; performance.now() < endMs;);
     };
     const consumer = topic.consume(compute, { onError: (error) => told.push(error) });
-    await until('it is acked', async () => ((await statsOf(topic)).acked === 1 ? true : undefined));
+    await until('it is acked', async () => (await statsOf(topic)).acked === 1);
     await consumer.stop();
     expect([handled, told]).toEqual([1, []]);
   });
@@ -387,7 +385,7 @@ describe('close', () => {
     const own = connect(cluster.urls);
     let handled = 0;
     own.topic(topic.name).consume(() => handled++, { concurrency: 10 });
-    await until('some are handled', () => (handled > 0 ? true : undefined));
+    await until('some are handled', () => handled > 0);
     await own.close();
     const { ready, leased, acked } = await statsOf(topic);
     expect({ ready, leased, acked }).toEqual({ ready: 100 - handled, leased: 0, acked: handled });

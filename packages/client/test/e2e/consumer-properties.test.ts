@@ -124,10 +124,7 @@ class Trial {
     const isDone = (group: readonly Job[]): boolean =>
       group.every(isFinished) || runsOf(group).length >= quota;
     try {
-      await until(
-        'every job that the limits allow has run',
-        () => this.#groups.every(isDone) || undefined,
-      );
+      await until('every job that the limits allow has run', () => this.#groups.every(isDone));
     } finally {
       this.#over.abort();
       await Promise.all(workers);

@@ -53,7 +53,7 @@ async function drain(topic: Topic, handler: Handler<unknown>, concurrency = 1): 
   const consumer = topic.consume(handler, { concurrency, onError: (error) => errors.push(error) });
   await until('an empty topic', async () => {
     const { stats } = await client.topics.get(topic.name);
-    return stats.ready + stats.leased === 0 || undefined;
+    return stats.ready + stats.leased === 0;
   });
   await consumer.stop();
   return errors;
@@ -473,10 +473,10 @@ describe('an ack whose follow-up message is blocked', () => {
     const { topic, next, runs, errors, stats } = await block(code, isExplicit);
     const leaseEnd = async () => (await topic.message(runs[0] ?? '')).until;
     const before = await leaseEnd();
-    await until('an extension', async () => (await leaseEnd()) !== before || undefined);
+    await until('an extension', async () => (await leaseEnd()) !== before);
     await client.topics.resume(next.name);
     await (await receiveOne(next)).ack();
-    await until('the ack', async () => (await stats()).acked === 1 || undefined);
+    await until('the ack', async () => (await stats()).acked === 1);
     expect([runs.length, errors]).toMatchObject([1, [{ code }]]);
     expect(await readyBodies(client, next.name)).toEqual(['new']);
   });
@@ -499,10 +499,10 @@ describe('an ack whose follow-up message is blocked', () => {
   it('holds back further jobs once 100 are blocked, and then runs each once', async () => {
     const { next, runs, errors, stats } = await block('paused', false, numbers(150));
     await until('100 refused acks', () => errors[99]);
-    await until('every refusal', () => errors.length === runs.length || undefined);
+    await until('every refusal', () => errors.length === runs.length);
     expect(runs.length).toBeLessThan(150);
     await client.topics.resume(next.name);
-    await until('the acks', async () => (await stats()).acked === 150 || undefined);
+    await until('the acks', async () => (await stats()).acked === 150);
     expect(runs).toHaveLength(150);
   });
 });

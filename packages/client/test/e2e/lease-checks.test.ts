@@ -25,7 +25,7 @@ describe('a consumer', () => {
       },
       { concurrency, onError: (error, { id }) => errors.push([id, error]) },
     );
-    await until('all jobs are running', () => started === concurrency || undefined);
+    await until('all jobs are running', () => started === concurrency);
     proxy.requests.length = 0;
     const id = receipts[2222]?.id ?? '';
     await topic.cancel(id);

@@ -116,7 +116,7 @@ describe('a blocked subscriber', () => {
       ordered.topic('ordered').publish('refund', REFUND),
       ordered.topic('ordered').publish('order'),
     ];
-    await until('a retry', () => (retries > 0 ? true : undefined));
+    await until('a retry', () => retries > 0);
     await client.topics.resume('ordered-refund');
     await Promise.all(both);
     expect(await bodiesOf(topic)).toEqual(['refund', 'order']);

@@ -136,7 +136,7 @@ describe('a topic with a schema', () => {
       ),
     );
     const closed = producer.close();
-    await until('all validations', () => (gates.size === 3 ? true : undefined));
+    await until('all validations', () => gates.size === 3);
     for (const n of [3, 2, 1]) {
       gates.get(n)?.();
       await new Promise((resolve) => setImmediate(resolve));

@@ -59,8 +59,7 @@ const advance = (ms: number): Promise<void> => queue.advance(ms, { timeoutMs: PA
 const idle = (): Promise<void> => queue.idle({ topics: [topic], timeoutMs: PATIENCE_MS });
 const onError = (error: unknown): unknown => errors.push(error);
 const result = (): Promise<unknown> => topic.waitFor(JOB, { timeoutMs: PATIENCE_MS });
-const logged = (entry: string): Promise<true> =>
-  until(entry, () => log.includes(entry) || undefined);
+const logged = (entry: string): Promise<true> => until(entry, () => log.includes(entry));
 
 /** Publishes the job, and runs it for ten seconds on the queue's clock. */
 async function run(
@@ -460,7 +459,7 @@ describe('the steps of concurrent jobs', () => {
     const jobs = await topic.publishMany(Array.from({ length: 1000 }, (_, body) => ({ body })));
     const options = { concurrency: 100, idleMs: DAY, onError };
     topic.consume((job) => log.push(job.body) && job.waitForSignal('go'), options);
-    await until('all handlers have started', () => log.length === jobs.length || undefined);
+    await until('all handlers have started', () => log.length === jobs.length);
     const last = await topic.publish('last');
     const stats = await until('a job is suspended', async () => {
       const counts = (await client.topics.get(topic.name)).stats;
@@ -475,7 +474,7 @@ describe('the steps of concurrent jobs', () => {
     const calls: string[] = [];
     await using worker = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
     const [cancelled, ...others] = await topic.publishMany([0, 1, 2].map((body) => ({ body })));
-    const gate = until('three steps', () => log.length === 3 || undefined).then(() =>
+    const gate = until('three steps', () => log.length === 3).then(() =>
       topic.cancel(cancelled?.id ?? ''),
     );
     worker.topic(topic.name).consume(
@@ -510,10 +509,7 @@ describe('a stopping consumer that cannot wake a suspended job', () => {
     const options = { idleMs: 1, onError, onReceiveError: () => undefined };
     const consumer = jobs.consume((job) => job.waitForSignal('go'), options);
     void consumer.done.catch(() => undefined);
-    await until(
-      'the job waits',
-      async () => (await jobs.message(id)).state === 'waiting' || undefined,
-    );
+    await until('the job waits', async () => (await jobs.message(id)).state === 'waiting');
     await (count > 0 ? own.close() : worker.topics.delete('jobs'));
     // A consumer whose topic is gone may have stopped with that error.
     await consumer.stop().catch(() => undefined);

@@ -34,7 +34,7 @@ describe('waiting for a job', () => {
     const bodies = Array.from({ length: 300 }, (_, index) => index);
     const results = Promise.all(bodies.map((body) => topic.publishAndWait(body)));
     await until('all messages', async () => {
-      return (await client.topics.get(topic.name)).stats.ready === bodies.length || undefined;
+      return (await client.topics.get(topic.name)).stats.ready === bodies.length;
     });
     await using _ = topic.consume(({ body }) => body * 2);
     expect(await results).toEqual(bodies.map((body) => body * 2));
@@ -167,7 +167,7 @@ describe('in a cluster', () => {
     const flow = await client.flows.publish([{ name: 'a', topic, body: 1 }]);
     const waits = Promise.all([topic.publishAndWait(2), client.flows.wait(flow.id)]);
     await until('both messages', async () => {
-      return (await client.topics.get('jobs')).stats.ready === 2 || undefined;
+      return (await client.topics.get('jobs')).stats.ready === 2;
     });
     const bodies = Array.from({ length: 1200 }, (_, body) => body);
     const receipts = await topic.publishMany(bodies.map((body) => ({ body })));
@@ -211,7 +211,7 @@ describe('in a cluster', () => {
         return last;
       }),
     ]);
-    await until('a retry of the stream', async () => retried.includes('waitForMany') || undefined);
+    await until('a retry of the stream', async () => retried.includes('waitForMany'));
     expect(await errorOf(client.topics.get('jobs'))).toMatchObject({ retryable: true });
     cluster.node(0).signal('SIGCONT');
     for (const name of ['jobs', 'plain']) admin.topic(name).consume(({ body }) => body);

@@ -554,8 +554,7 @@ describe('onDead', () => {
       await topic.publish('before');
       await poll(
         'the copy is acked',
-        async () =>
-          (dead.length > 0 && (await client.topics.get(target)).stats.acked === 1) || undefined,
+        async () => dead.length > 0 && (await client.topics.get(target)).stats.acked === 1,
       );
       if (isPaused) await consumer.pause();
       await client.topics.update(topic, { copyDeadTo: null });

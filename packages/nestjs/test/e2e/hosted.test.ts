@@ -62,7 +62,7 @@ describe('a NestJS application with CQRS', () => {
     const posting = Promise.all(['a', 'b'].map(post));
     const untilMoreAreHeard = async (): Promise<void> => {
       const wanted = Math.max(readHeard().size, confirmed.length) + 20;
-      await until('more events are heard', () => readHeard().size >= wanted || undefined);
+      await until('more events are heard', () => readHeard().size >= wanted);
     };
     await untilMoreAreHeard();
     await cluster.node((await cluster.leader()).index).kill();

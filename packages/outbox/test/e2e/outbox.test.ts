@@ -255,7 +255,7 @@ async function publishWithoutDeleting(): Promise<void> {
     await until('20 jobs in a row are published', async () => {
       await enqueue(pool, topic, ++published);
       await untilLeft(0);
-      return published === 20 || undefined;
+      return published === 20;
     });
     expect(await listBodies()).toHaveLength(20);
   });

@@ -48,7 +48,7 @@ export async function playAcrossUpgrade(
     cluster.spawnWith(0, ['config.json', '0']);
     await until('the cluster has the newest version', async () => {
       const { clusterVersion } = await client.cluster.status();
-      return clusterVersion?.current === VERSION_MAX || undefined;
+      return clusterVersion?.current === VERSION_MAX;
     });
     events.emit('upgraded');
     return (await Promise.all(runs.map(({ deviation }) => deviation))).join('');

@@ -243,13 +243,10 @@ export class ScenarioRun {
     if ('abandon' in action) return this.#topic(action.abandon).receive({ leaseMs: 1000 });
     if ('disk' in action) return (workers.disk.isFull = action.disk === 'full');
     if ('untilRefusals' in action)
-      return until(
-        'the proxy refuses',
-        () => workers.disk.refusals >= action.untilRefusals || undefined,
-      );
+      return until('the proxy refuses', () => workers.disk.refusals >= action.untilRefusals);
     if ('deliveries' in action) return (workers.deliveries.isSlow = action.deliveries === 'slow');
     if ('untilSlowDelivery' in action)
-      return until('a delivery begins', () => workers.deliveries.hasBegun || undefined);
+      return until('a delivery begins', () => workers.deliveries.hasBegun);
     if ('open' in action) return workers.setGate(action.open, 'open');
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);
@@ -273,19 +270,16 @@ export class ScenarioRun {
       );
     if ('until' in action) return this.#waitFor(action.until);
     if ('untilEffect' in action)
-      return until(
-        'the effect runs',
-        () => this.#count(action.untilEffect) >= (action.runs ?? 1) || undefined,
-      );
+      return until('the effect runs', () => this.#count(action.untilEffect) >= (action.runs ?? 1));
     if ('untilOutput' in action) return waitForValue(this.#job(), action.untilOutput);
     if ('untilDead' in action) {
       const count = async () => (await topics.get(this.#topic(action.untilDead))).stats.dead;
-      return until('the jobs are dead', async () => (await count()) === action.count || undefined);
+      return until('the jobs are dead', async () => (await count()) === action.count);
     }
     if ('untilLeaseHours' in action)
       return until(
         'the lease changes',
-        async () => (await this.#readLeaseHours()) === action.untilLeaseHours || undefined,
+        async () => (await this.#readLeaseHours()) === action.untilLeaseHours,
       );
     if ('allowMs' in action) return sleep(action.allowMs);
     return this.#check(action.expect, 'sync');

@@ -101,7 +101,7 @@ export class WorkerProcess implements Disposable {
     const id = this.post(worker, command);
     await until(`the worker performs "${command.kind}"`, () => {
       if (this.#state === 'failed') throw new Error('The worker process exited.');
-      return this.#done.has(id) || this.#state !== 'running' || undefined;
+      return this.#done.has(id) || this.#state !== 'running';
     });
     const error = this.#done.get(id);
     if (error !== undefined)

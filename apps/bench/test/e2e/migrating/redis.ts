@@ -21,7 +21,7 @@ export async function startRedis(): Promise<AsyncDisposable & { readonly port: n
     folder[Symbol.dispose]();
   };
   try {
-    await until('Redis starts', () => log.includes('Ready to accept connections') || undefined);
+    await until('Redis starts', () => log.includes('Ready to accept connections'));
   } catch (error) {
     await stop();
     throw new Error(`Redis did not start: ${log}`, { cause: error });

@@ -51,7 +51,7 @@ export class FollowerLoad implements AsyncDisposable {
   async publishedMore(count: number): Promise<void> {
     const enough = this.published + count;
     const what = `${count} more publishes through followers`;
-    await until(what, () => (this.published >= enough ? true : undefined), 60_000);
+    await until(what, () => this.published >= enough, 60_000);
   }
 
   async stop(): Promise<void> {

@@ -118,10 +118,7 @@ export class Container {
       () => /"child-pid": (\d+),/.exec(this.#info)?.[1],
     );
     const program = async () => readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'ended');
-    await until(
-      "the container's program starts",
-      async () => (await program()) !== 'bwrap\n' || undefined,
-    );
+    await until("the container's program starts", async () => (await program()) !== 'bwrap\n');
     return Number(pid);
   }
 

@@ -93,7 +93,7 @@ export class Engine {
 
   async untilHealthy(name: string): Promise<void> {
     await until(`${name} is healthy`, async () => {
-      return (await this.container(name).checkHealth()).code === 0 || undefined;
+      return (await this.container(name).checkHealth()).code === 0;
     });
   }
 

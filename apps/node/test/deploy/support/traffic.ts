@@ -40,7 +40,7 @@ export class Traffic {
 
   async waitForPublishes(count: number): Promise<void> {
     const enough = this.#acked.length + count;
-    await until(`${count} more publishes`, () => this.#acked.length >= enough || undefined);
+    await until(`${count} more publishes`, () => this.#acked.length >= enough);
   }
 
   async finish(what: string): Promise<TrafficResult> {
@@ -50,9 +50,7 @@ export class Traffic {
       ...this.#acked.filter((body) => !this.#delivered.has(`${this.#name}-kept/${body}`)),
     ];
     this.#consume(`${this.#name}-kept`);
-    await until('all messages are delivered', () => lost().length === 0 || undefined).catch(
-      () => undefined,
-    );
+    await until('all messages are delivered', () => lost().length === 0).catch(() => undefined);
     const longest = `slowest request ${Math.round(this.#longestMs)} ms`;
     const failed = `${this.#failures.length} requests failed`;
     report(`${what}: ${this.#acked.length} acked, ${lost().length} lost, ${failed}, ${longest}`);

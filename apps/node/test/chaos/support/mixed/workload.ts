@@ -300,7 +300,7 @@ export class Workload {
     await this.#nodes.replace();
     await until('the cluster has the newest version', async () => {
       const { clusterVersion } = (await this.#api.read('getCluster')).body;
-      return clusterVersion?.state === 'complete' || undefined;
+      return clusterVersion?.state === 'complete';
     });
   }
 
