@@ -123,6 +123,25 @@ describe('the backup schedule', () => {
     expect(site.names.filter((name) => name.endsWith('.partial'))).toEqual([partials[0]]);
   });
 
+  it('keeps an unfinished file that is not an automatic backup', async () => {
+    using site = new Site();
+    await site.startAt(0);
+    writeFileSync(join(site.path, 'rrmq-1.backup.partial'), '');
+    await site.startAt(1);
+    expect(site.names).toContain('rrmq-1.backup.partial');
+  });
+
+  it('deletes the older of two backups that two leaders gave the same number', async () => {
+    using site = new Site();
+    mkdirSync(site.path);
+    for (const hour of [0, 1]) {
+      const name = formatBackupName({ atMs: hour * HOUR_MS, history: 'a-1', number: 1 });
+      writeFileSync(join(site.path, name), '');
+    }
+    for (const hour of [2, 3]) await site.startAt(hour);
+    expect(site.hours()).toEqual([1, 2, 3]);
+  });
+
   it('reports an old backup that it cannot delete, and counts the new one', async () => {
     using site = new Site();
     const name = formatBackupName({ atMs: 0, history: 'a-1', number: 1 });
@@ -147,6 +166,19 @@ describe('a backup directory', () => {
     symlinkSync('data', site.folder.file('link'));
     const directory = new BackupDirectory(site.folder.file(path), site.files, site.data);
     expect(await directory.isInsideDataDirectory()).toBe(isInside);
+  });
+
+  it('refuses a backup once a link has moved it into the data directory', async () => {
+    using site = new Site();
+    symlinkSync('data', site.path);
+    expect((await site.startAt(0)).failure).toContain('is inside the data directory');
+    expect(site.names).toEqual([]);
+  });
+
+  it('is not taken for empty if it cannot be listed', async () => {
+    using site = new Site();
+    writeFileSync(site.path, '');
+    await expect(site.location.list('')).rejects.toThrow('ENOTDIR');
   });
 
   it('is given up if a call to it blocks', async () => {

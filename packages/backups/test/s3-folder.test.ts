@@ -113,6 +113,39 @@ const small = () => Readable.from([Buffer.from('content')]);
   });
 
   it.each([
+    ['has no ID', '<Key>listed/a</Key>'],
+    ['belongs to another prefix', '<Key>others/a</Key><UploadId>1</UploadId>'],
+  ])('deletes nothing for an unfinished upload that %s', async (_, upload) => {
+    using proxy = await openBehindProxy('backups/listed');
+    const methods: string[] = [];
+    const page = `<ListMultipartUploadsResult><Upload>${upload}</Upload></ListMultipartUploadsResult>`;
+    proxy.intercept = async ({ method, response }) => {
+      methods.push(method);
+      response.end(page);
+    };
+    await proxy.folder.removeUnfinished(() => true);
+    expect(methods).toEqual(['GET']);
+  });
+
+  it('does not take a truncated listing without a continuation for the whole', async () => {
+    using proxy = await openBehindProxy('backups');
+    const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>';
+    proxy.intercept = async ({ response }) => response.end(page);
+    await expect(proxy.folder.list('')).rejects.toThrow('not that of an S3 store');
+  });
+
+  it('sends no part if the store has not named the upload', async () => {
+    using proxy = await openBehindProxy('backups');
+    const methods: string[] = [];
+    proxy.intercept = async ({ method, response }) => {
+      methods.push(method);
+      response.end('<InitiateMultipartUploadResult><Key>a</Key></InitiateMultipartUploadResult>');
+    };
+    await expect(proxy.folder.write('a', small())).rejects.toThrow('not that of an S3 store');
+    expect(methods).toEqual(['POST']);
+  });
+
+  it.each([
     ['before its response', ''],
     ['within its response', 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf'],
   ])('gives up on a store that stalls %s', async (_, sent) => {
