@@ -309,3 +309,34 @@ describe('election', () => {
     expect(network.core(1).role).toBe('candidate');
   });
 });
+
+describe('a vote that arrives after its campaign has timed out', () => {
+  /** Returns a network whose node 1 has given up on the held votes of term 1. */
+  function timeOutCampaign(voters: number): CoreNetwork {
+    const network = new CoreNetwork({ voters });
+    network.hold((rpc) => rpc.kind === 'vote-reply' && !rpc.pre);
+    network.drop((rpc) => rpc.kind === 'request-vote' && (rpc.pre || rpc.from !== 1));
+    network.campaign(1);
+    network.tick(2000);
+    expect(network.core(1)).toMatchObject({ role: 'pre-candidate', term: 1 });
+    return network;
+  }
+
+  it('still counts towards a majority in its term', () => {
+    const network = timeOutCampaign(5);
+    network.release(1);
+    expect(network.leaders).toEqual([]);
+    network.release(1);
+    expect(network.core(1)).toMatchObject({ role: 'leader', term: 1 });
+  });
+
+  it('does not count after a later campaign has timed out too', () => {
+    const network = timeOutCampaign(3);
+    network.drop((rpc) => rpc.kind === 'request-vote');
+    network.campaign(1);
+    network.tick(2000);
+    expect(network.core(1)).toMatchObject({ role: 'pre-candidate', term: 2 });
+    network.release();
+    expect(network.leaders).toEqual([]);
+  });
+});

@@ -1,6 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { EntryBatch, EntryType } from '../../src/core/entries.ts';
+import {
+  EntryBatch,
+  EntryType,
+  RECORD_HEADER_BYTES,
+  writeRecordHeader,
+} from '../../src/core/entries.ts';
 import { logIndex, logTime, term } from '../../src/core/numbers.ts';
 
 const payloads = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 20 });
@@ -64,5 +69,31 @@ describe('EntryBatch', () => {
     expect(EntryBatch.decode(Buffer.from(batch.bytes), 3)).toBeUndefined();
     expect(EntryBatch.decode(batch.bytes.subarray(0, -1), 2)).toBeUndefined();
     expect(EntryBatch.decode(Buffer.alloc(0), 0)).toBeUndefined();
+  });
+
+  it.each([
+    ['accepts a second entry with a later term', { term: 4 }, 2],
+    ['rejects a gap between two entries', { index: 9 }, undefined],
+    ['rejects a repeated index', { index: 7 }, undefined],
+    ['rejects a term that decreases', { term: 2 }, undefined],
+    ['rejects a time that decreases', { at: 1 }, undefined],
+    ['rejects a record that is not an entry', { type: 16 }, undefined],
+  ])('%s', (_, change, count) => {
+    const two = Buffer.from('two');
+    const bytes = Buffer.from(encode([Buffer.from('one'), two]).bytes);
+    const header = {
+      type: EntryType.command,
+      groupId: 1,
+      index: 8,
+      term: 3,
+      at: 1_700_000_000_123,
+    };
+    writeRecordHeader(bytes, RECORD_HEADER_BYTES, { ...header, ...change }, two);
+    expect(EntryBatch.decode(bytes, 2)?.count).toBe(count);
+  });
+
+  it('rejects bytes after the last payload', () => {
+    const { bytes } = encode([Buffer.from('one')]);
+    expect(EntryBatch.decode(Buffer.concat([bytes, Buffer.alloc(1)]), 1)).toBeUndefined();
   });
 });

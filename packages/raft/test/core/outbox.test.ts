@@ -85,3 +85,41 @@ describe('an acknowledgment is dropped', () => {
     expect(leaving(outbox)).toEqual([]);
   });
 });
+
+describe('the next write', () => {
+  /** Returns an outbox with the unwritten batches 1-3, 4-6 and 7-9. */
+  function withThreeBatches(): Outbox {
+    const outbox = new Outbox(logIndex(0));
+    for (const first of [1, 4, 7]) outbox.writeEntries(entries(first, 3, 1));
+    return outbox;
+  }
+
+  const takeRanges = (outbox: Outbox) =>
+    outbox.takeWrite()?.batches.map(({ first, last }) => `${first}-${last}`);
+
+  it.each([
+    [5, ['1-3', '4-5']],
+    [6, ['1-3', '4-6']],
+  ])('keeps the unwritten entries up to a truncation after entry %i', (after, ranges) => {
+    const outbox = withThreeBatches();
+    outbox.writeTruncation(logIndex(after));
+    expect(takeRanges(outbox)).toEqual(ranges);
+  });
+
+  it.each([
+    [4, ['5-6', '7-9']],
+    [6, ['7-9']],
+  ])('keeps the unwritten entries that follow a snapshot of entry %i', (index, ranges) => {
+    const outbox = withThreeBatches();
+    const configuration = { index: logIndex(0), payload: Buffer.alloc(0) };
+    const mark = {
+      index: logIndex(index),
+      term: term(1),
+      at: logTime(0),
+      configuration,
+      generation: 2,
+    };
+    outbox.writeInstall({ mark, keepsSuffix: true }, logIndex(0));
+    expect(takeRanges(outbox)).toEqual(ranges);
+  });
+});

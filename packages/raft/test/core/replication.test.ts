@@ -383,3 +383,50 @@ describe('flow control', () => {
     expect(network.sentOf('append-entries')).toHaveLength(1);
   });
 });
+
+describe('a disk read for a peer', () => {
+  /**
+   * Returns a network whose leader is reading entries 3 to 5 for node 2. That node already has them, but its
+   * acknowledgments were overtaken by a reconnect, and are still held.
+   */
+  function startRead() {
+    const network = new CoreNetwork({ settings: { windowBytes: 0, unappliedBytesMax: 0 } });
+    const leader = network.elect(1);
+    network.connect();
+    network.tick(50);
+    network.hold((rpc) => rpc.kind === 'append-reply' && rpc.from === 2);
+    for (const command of ['a', 'b', 'c', 'd']) network.propose(1, command);
+    const loads: (() => void)[] = [];
+    network.node(1).heldLoads = loads;
+    leader.peerDisconnected(nodeId(2));
+    network.release(1);
+    expect(loads).toHaveLength(1);
+
+    /** Completes the read, and returns the indexes of the entries that the leader sends then. */
+    const finishRead = (): number[] => {
+      const before = network.sent.length;
+      network.node(1).heldLoads = undefined;
+      for (const finish of loads) finish();
+      network.node(1).act();
+      return network.sent
+        .slice(before)
+        .flatMap((rpc) => (rpc.kind === 'append-entries' && rpc.to === 2 ? rpc.batches : []))
+        .flatMap((batch) => Array.from(batch, ({ index }) => index));
+    };
+    return { network, finishRead };
+  }
+
+  it.each<[string, (network: CoreNetwork) => void, number[]]>([
+    ['is sent if nothing has changed', () => undefined, [3, 4, 5]],
+    ['is dropped if the peer acknowledges its first entry', (network) => network.release(1), []],
+    ['is dropped if its entries are compacted', (network) => network.node(1).compact(4), []],
+  ])('%s in the meantime', (_, interfere, sent) => {
+    const { network, finishRead } = startRead();
+    interfere(network);
+    expect(finishRead()).toEqual(sent);
+    network.release();
+    network.propose(1, 'e');
+    network.tick(200);
+    expect(network.node(2).commands).toEqual(['a', 'b', 'c', 'd', 'e']);
+  });
+});

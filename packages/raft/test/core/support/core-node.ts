@@ -49,6 +49,8 @@ export class CoreNode {
   snapshots: CoreSnapshots;
   /** Whether applying is paused. */
   applyHeld = false;
+  /** If set, the result of each disk read for a peer waits here until the test calls it. */
+  heldLoads: (() => void)[] | undefined;
   readonly #network: CoreNetwork;
   #writes: ReadyWrite[] = [];
   #diskHeld = false;
@@ -123,7 +125,10 @@ export class CoreNode {
       this.refusedReads.push(...ready.readRefusals);
       this.snapshots.act(this.core, ready, this.#network.nowMs);
       for (const { peer, from, maxBytes } of loads) {
-        this.core.loaded(peer, this.disk.read(from, maxBytes));
+        const batches = this.disk.read(from, maxBytes);
+        const finish = (): void => this.core.loaded(peer, batches);
+        if (this.heldLoads === undefined) finish();
+        else this.heldLoads.push(finish);
       }
       this.#apply();
       const persisted = !this.#diskHeld && this.#persistAll();
