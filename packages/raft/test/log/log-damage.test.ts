@@ -1,8 +1,16 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { logIndex } from '../../src/core/numbers.ts';
+import { EntryBatch, EntryType, writeRecordHeader } from '../../src/core/entries.ts';
+import { logIndex, logTime, term } from '../../src/core/numbers.ts';
 import { LogCorrupt } from '../../src/log/errors.ts';
-import { SECTOR_BYTES, claimedBytes, parseFrame, sealFrame } from '../../src/log/frame.ts';
+import {
+  RecordType,
+  SECTOR_BYTES,
+  claimedBytes,
+  parseFrame,
+  recordOffset,
+  sealFrame,
+} from '../../src/log/frame.ts';
 import { verifyDirectory } from '../../src/log/verify.ts';
 import type { SimDisk } from '../../src/testing/sim-disk.ts';
 import {
@@ -210,6 +218,76 @@ describe('corruption other than a torn last frame', () => {
     disk.flipBit(file, disk.contents(file).indexOf('4:') + 2);
     expect(await caught(log.read(logIndex(4), 1))).toBeInstanceOf(LogCorrupt);
   });
+
+  it('is detected while reading when an intact frame has overwritten another', async () => {
+    const disk = simDisk();
+    const log = await openLog(disk, { segmentBytes: ROOMY });
+    await appendSingly(log, 5);
+    const file = `${DIRECTORY}/000000000001.log`;
+    const at = frameOffset(disk, file, 5);
+    const handle = await disk.open(file, 'append');
+    await handle.write(disk.contents(file).subarray(at, at + SECTOR_BYTES), at - SECTOR_BYTES);
+    expect(await caught(log.read(logIndex(4), 1))).toMatchObject({ name: 'LogCorrupt', index: 4 });
+    expect(() => log.readCommand(logIndex(4))).toThrow(LogCorrupt);
+  });
+
+  it('in a frame header of an older segment is not mistaken for the end of the log', async () => {
+    const disk = simDisk();
+    const log = await openLog(disk);
+    await appendSingly(log, 20);
+    disk.kill();
+    const file = `${DIRECTORY}/000000000001.log`;
+    expect((await segmentNames(disk)).length).toBeGreaterThan(1);
+    disk.flipBit(file, frameOffset(disk, file, 4) + 8);
+    expect(await refusal(disk)).toMatchObject({ file: '000000000001.log', index: 4 });
+  });
+
+  it('that appears during the start is not copied into the new segment', async () => {
+    const { disk, file } = await killedLog(5);
+    const inspect = (): void => disk.flipBit(file, disk.contents(file).indexOf('6:xx') + 2);
+    const opening = openLog(disk, { segmentBytes: ROOMY, inspect });
+    await expect(opening).rejects.toThrow('a frame changed between two reads');
+    expect(await segmentNames(disk)).toEqual(['000000000001.log']);
+  });
+});
+
+describe('a frame with valid checksums', () => {
+  const truncation = (index: number) => ({ type: RecordType.truncation, index });
+
+  it.each([
+    ['skips an index', { index: 6 }, 'entry 6 is out of sequence after entry 4'],
+    ['repeats an index', { index: 4 }, 'entry 4 is out of sequence after entry 4'],
+    ['lowers the term', { term: 1 }, 'the term decreases from 2 to 1'],
+    ['lowers the time', { at: 9 }, 'an earlier timestamp than the previous entry'],
+    ['belongs to another group', { groupId: 2 }, 'a different Raft group'],
+    ['has an unknown type', { type: 99 }, 'a record has unknown type 99'],
+    ['truncates after the end of the log', truncation(5), 'is outside the log'],
+    ['truncates the entries of a snapshot', truncation(2), 'entries covered by a snapshot'],
+  ])('is refused if its record %s', async (_, change, why) => {
+    const header = { type: EntryType.command, groupId: 1, term: term(2), at: logTime(10) };
+    const payload = Buffer.from('5:last');
+    const disk = simDisk();
+    const log = await openLog(disk, { segmentBytes: ROOMY });
+    const earlier = EntryBatch.encode(
+      { ...header, first: logIndex(2) },
+      [2, 3, 4].map((index) => Buffer.from(`${index}:`)),
+    );
+    await append(log, writeOf({ batches: [earlier] }));
+    await mark(log, markOf(3, { ofTerm: 2 }));
+    const last = EntryBatch.encode({ ...header, first: logIndex(5) }, [payload]);
+    await append(log, writeOf({ batches: [last] }));
+    disk.kill();
+
+    const file = `${DIRECTORY}/000000000001.log`;
+    const at = disk.contents(file).indexOf(payload) - recordOffset(1);
+    const bytes = disk.contents(file).subarray(at, at + recordOffset(1) + payload.length);
+    const frame = parseFrame(bytes);
+    if (frame === undefined) throw new Error('The last entry has no frame of its own.');
+    writeRecordHeader(bytes, recordOffset(0), { ...header, index: 5, ...change }, payload);
+    sealFrame(bytes, 1, frame);
+    await (await disk.open(file, 'append')).write(bytes, at);
+    expect((await refusal(disk)).message).toContain(why);
+  });
 });
 
 describe('a snapshot mark', () => {
@@ -229,6 +307,16 @@ describe('a snapshot mark', () => {
     disk.truncate(file, at - (at % SECTOR_BYTES));
     const { recovered } = await openLog(disk, { segmentBytes: ROOMY });
     expect(recovered).toMatchObject({ last: 6, mark: { index: 4 } });
+  });
+
+  it('keeps a configuration that is larger than a sector', async () => {
+    const disk = simDisk();
+    const log = await openLog(disk, { segmentBytes: ROOMY });
+    await appendSingly(log, 5);
+    const large = markOf(4, { configuration: [1, 'member,'.repeat(300)] });
+    await mark(log, large);
+    disk.crash();
+    expect((await openLog(disk, { segmentBytes: ROOMY })).recovered.mark).toEqual(large);
   });
 
   it('that is damaged in the middle is refused (W02)', async () => {
