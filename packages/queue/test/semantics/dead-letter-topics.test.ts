@@ -48,6 +48,47 @@ describeRules('dead-letter topics', (start) => {
     expect(t.message('c').message.job?.origin).toBeUndefined();
   });
 
+  it.each<[string, Settings['limits'], object, object]>([
+    [
+      'skips a listed job that is too large',
+      { maxMessageBytes: 1 },
+      { a: 'ready', c: 'ready' },
+      { bb: 'ready' },
+    ],
+    [
+      'stops at the first listed job that has no room',
+      { maxBytes: 2 },
+      { a: 'ready' },
+      { bb: 'ready', c: 'ready' },
+    ],
+  ])('%s in the target of a redrive', async (_, limits, moved, left) => {
+    const t = await startWithTarget(start);
+    t.bury('a', 'bb', 'c');
+    t.update({ limits: { ...limits } });
+    t.run({ kind: 'redrive', topic: 'dead', to: 't', parked: true, sequences: [1, 2, 3] });
+    expect([t.states(), t.states('dead')]).toEqual([moved, left]);
+  });
+
+  it('keeps a step of a flow in its topic, where a redrive continues the flow', async () => {
+    const t = await startWithTarget(start);
+    const steps = ['first', 'second'].map((name, position) => ({
+      name,
+      topic: 't',
+      after: position === 0 ? [] : [0],
+      runAnyway: false,
+      message: { contentType: 'text/plain', body: name },
+    }));
+    t.run({ kind: 'publish-flow', steps, retentionMs: 60_000 });
+    t.receive();
+    t.reject('first');
+    expect([t.states(), t.states('dead')]).toEqual([{ first: 'dead', second: 'dead' }, {}]);
+    expect(t.run({ kind: 'redrive', topic: 't', sequences: [2] })).toMatchObject({ moved: 0 });
+    t.run({ kind: 'redrive', topic: 't', sequences: [1] });
+    expect(t.receive(9)).toEqual(['first']);
+    t.ack('first');
+    expect(t.receive(9)).toEqual(['second']);
+  });
+
   it('moves a message whose last lease expires, and unblocks its key', async () => {
     const t = await startWithTarget(start);
     t.publish({ text: 'a', key: 'k' }, { text: 'b', key: 'k' });
@@ -121,5 +162,32 @@ describeRules('move tasks', (start) => {
     t.advance();
     expect([t.states(), t.states('dead')]).toEqual([{ a: 'ready' }, { b: 'ready' }]);
     expect(t.nextDue()).toBeUndefined();
+  });
+
+  it.each(['missing', 'dead'])('refuses to start with the target "%s"', async (to) => {
+    const t = await startWithTarget(start);
+    expect(move(t, { to })).toEqual({ ok: false, code: 'unknown-target' });
+  });
+
+  it('keeps the messages whose origin has been deleted', async () => {
+    const t = await startWithTarget(start);
+    t.bury('a');
+    move(t);
+    t.run({ kind: 'delete-topic', topic: 't' });
+    t.advance();
+    expect([t.states('dead'), t.nextDue()]).toEqual([{ a: 'ready' }, undefined]);
+  });
+
+  it('leaves the messages that have expired or were leased after its start', async () => {
+    const t = await startWithTarget(start, { onExpiry: 'dead-letter' });
+    t.publishTo('dead', 'taken', { text: 'old', ttlMs: 10 }, 'moved');
+    move(t, { to: 't' });
+    t.receive(1, { topic: 'dead' });
+    t.pass(10).advance();
+    expect([t.states(), t.states('dead')]).toEqual([
+      { moved: 'ready' },
+      { taken: 'leased', old: 'dead' },
+    ]);
+    expect(move(t, { to: 't' }).ok).toBe(true);
   });
 });

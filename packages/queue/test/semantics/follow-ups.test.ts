@@ -166,4 +166,31 @@ describeRules('an ack with follow-ups', (start) => {
     t.ack('a', { publish: [to('u', 'b', { dedupId: 'x' }), to('u', 'c')] });
     expect([t.states('u'), t.states('v')]).toEqual([{ old: 'ready', c: 'ready' }, { c: 'ready' }]);
   });
+
+  it('keeps the lease if a follow-up cannot replace its holder', async () => {
+    const t = await leased(start, { limits: { maxMessageBytes: 3 } });
+    const unique = {
+      dedupId: 'd',
+      job: { dedupUntil: 'started', onDuplicate: 'replace' },
+    } as const;
+    t.publishTo('v', { text: 'old', ...unique });
+    const settled = t.ack('a', { publish: [to('u', 'b'), to('v', 'longer', unique)] });
+    expect(settled).toEqual({ ok: false, code: 'message-too-large' });
+    expect([t.states(), t.states('u'), t.states('v')]).toEqual([
+      { a: 'leased' },
+      {},
+      { old: 'ready' },
+    ]);
+  });
+
+  it.each([
+    ['was unique', { job: { dedupUntil: 'finished' } }],
+    ['had only a dedup ID', {}],
+  ] as const)('can reuse the ID of its own job, which %s', async (_, fields) => {
+    const t = await start();
+    t.publish({ text: 'a', dedupId: 'd', ...fields });
+    t.receive();
+    t.ack('a', { publish: [to('t', 'next', { dedupId: 'd', job: { dedupUntil: 'finished' } })] });
+    expect(t.states()).toEqual({ next: 'ready' });
+  });
 });

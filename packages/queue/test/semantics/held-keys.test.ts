@@ -1,7 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { type KeySettings, defaultKeySettings } from '@rrmq/queue';
-import { KEY_CLAIMS_MAX } from '../../src/limits.ts';
-import { type Script, type Settings, describeRules } from '../support/script.ts';
+import { type KeySettings, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { HELD_JOBS_MAX, KEY_CLAIMS_MAX, RECORDED_STEPS_MAX } from '../../src/limits.ts';
+import { openMachineTarget } from '../support/machine-target.ts';
+import { Script, type Settings, describeRules } from '../support/script.ts';
 import { JOB, SUSPEND, call, signal, step, withLeasedJob } from '../support/step-updates.ts';
 
 const WAIT = { kind: 'signal', name: 'ok' } as const;
@@ -163,4 +164,18 @@ describeRules('a key with holdWhileWaiting', (start) => {
     }
     expect(drain(t)).toEqual([...names.toReversed(), 'job', 'other']);
   });
+});
+
+// The reference model needs many seconds for this number of descendants.
+it('the machine ends the hold of a job with more descendants than its key can track', async () => {
+  const t = new Script(await openMachineTarget());
+  t.run({ kind: 'raise-version', version: VERSION_MAX });
+  t.create('t', holding());
+  t.publish({ text: 'job', key: 'k' }, { text: 'other', key: 'k' });
+  t.receive();
+  const children = Array.from({ length: HELD_JOBS_MAX }, (_, at) => child(`child ${at}`));
+  for (let at = 0; at < children.length; at += RECORDED_STEPS_MAX)
+    expect(t.record('job', children.slice(at, at + RECORDED_STEPS_MAX)).ok).toBe(true);
+  wait(t, 'job');
+  expect(t.receive()).toEqual(['other']);
 });

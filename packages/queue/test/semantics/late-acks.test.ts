@@ -72,6 +72,28 @@ describeRules('late acks', (start) => {
     expect(t.ack('a')).toEqual(DONE);
   });
 
+  it.each<[string, Settings, string]>([
+    ['its topic is at its concurrency limit', { concurrency: 1 }, 'l'],
+    ['another message of its key is leased', {}, 'k'],
+  ])('do not let an extension lease the message while %s', async (_, limits, key) => {
+    const t = await start({ lateAcks: true });
+    t.publish({ text: 'a', key: 'k' }, { text: 'b', key });
+    t.receive(2, { leaseMs: 1000, sameKey: true });
+    t.extend('b', { leaseMs: 5000 });
+    t.update({ lateAcks: true, ...limits });
+    t.pass(1000).advance();
+    expect(t.extend('a')).toEqual(LOST);
+    expect(t.states()).toEqual({ a: 'ready', b: 'leased' });
+  });
+
+  it('do not let an extension lease a message that waits for a retry', async () => {
+    const t = await startExpired(start);
+    t.receive();
+    t.nack('a', { delayMs: 60_000 });
+    expect(t.extend('a')).toEqual({ ok: false, code: 'settled-otherwise' });
+    expect(t.states()).toEqual({ a: 'delayed', b: 'ready' });
+  });
+
   it('accept the token of a receive whose leases expire at once', async () => {
     const t = await start({ lateAcks: true });
     t.publish('a');

@@ -1,9 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Command, VERSION_10, VERSION_5, VERSION_9, VERSION_MAX } from '@rrmq/queue';
-import { ReferenceModel } from '@rrmq/queue/testing';
 import { chunkOf, recordsOf } from '../support/chunk-records.ts';
 import { chunksOf, machineAfter, restoreOf, run } from '../support/commands.ts';
-import { openMachineTarget } from '../support/machine-target.ts';
+import { inMachine, inModel } from '../support/restorable-targets.ts';
 import type { Target } from '../support/target.ts';
 import { Script, receiveOf } from '../support/script.ts';
 
@@ -65,28 +64,6 @@ const finishOrder = (t: Script) =>
 
 const pausedSchedules = (t: Script) =>
   t.schedules().flatMap(({ name, paused }) => (paused ? name : []));
-
-async function inModel() {
-  const target = new ReferenceModel();
-  return { target, restore: async (isPaused: boolean) => target.restoreOwnBackup(isPaused) };
-}
-
-async function inMachine() {
-  const target = await openMachineTarget();
-  const backup = async () => {
-    await target.machine.flush();
-    return chunksOf(target.machine);
-  };
-  const restore = async (isPaused: boolean) => {
-    const moment = {
-      time: target.machine.time,
-      version: Math.max(target.machine.version, VERSION_10),
-      aheadMs: 0,
-    };
-    target.restore(await machineAfter([]), await backup(), moment, isPaused);
-  };
-  return { target, restore, backup };
-}
 
 describe.each([
   ['the model', inModel],

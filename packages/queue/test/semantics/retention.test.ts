@@ -156,6 +156,18 @@ describeRules('retention', (start) => {
   });
 
   it.each([
+    ['an earlier topic of the same name', { topicNumber: 1 }, 'unknown-message'],
+    ['a missing target', { topicNumber: 2, to: 'missing' }, 'unknown-target'],
+  ])('publishes nothing for a replay that names %s', async (_, fields, code) => {
+    const t = await start();
+    t.run({ kind: 'delete-topic', topic: 't' });
+    t.create('t', DAY);
+    complete(t, 'a');
+    const result = t.run({ kind: 'replay', topic: 't', sequences: [1], ...fields });
+    expect([result, t.states()]).toEqual([{ ok: false, code }, {}]);
+  });
+
+  it.each([
     [{}, 0],
     [{ freeDedupId: true } as const, 1],
   ])('after a cancellation with %j, the same dedup ID adds %i messages', async (more, count) => {

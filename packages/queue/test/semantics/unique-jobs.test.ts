@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { defaultKeySettings } from '@rrmq/queue';
 import { type Script, type Text, describeRules } from '../support/script.ts';
 
 type Fields = Omit<Exclude<Text, string>, 'text'>;
@@ -149,11 +150,104 @@ describeRules('unique jobs', (start) => {
     expect(t.states()).toEqual({ newest: 'ready' });
   });
 
+  it.each([
+    ['is dropped while the holder can still run', 999, 0],
+    ["is added once the holder's TTL has elapsed", 1000, 1],
+  ])('decides that a duplicate %s', async (_, ageMs, count) => {
+    const t = await start();
+    t.publish({ text: 'a', ...FINISHED, ttlMs: 1000 });
+    expect(t.pass(ageMs).publish({ text: 'b', ...FINISHED })).toMatchObject({ count });
+  });
+
+  it.each([
+    ['adds', 'ready', { b: 'ready' }],
+    ['drops', 'delayed', { a: 'ready' }],
+  ] as const)('%s a duplicate of a ready job during a purge of %s jobs', async (_, state, left) => {
+    const t = await start();
+    const others = Array.from({ length: 1000 }, (_each, i) => ({
+      text: `m${i}`,
+      delayMs: state === 'delayed' ? 1000 : 0,
+    }));
+    t.publish(...others);
+    t.publish({ text: 'a', ...FINISHED });
+    expect(t.run({ kind: 'purge', topic: 't', state })).toMatchObject({ goesOn: true });
+    t.publish({ text: 'b', ...FINISHED });
+    t.advance();
+    expect(t.states()).toEqual(left);
+  });
+
+  it('drops a duplicate without the option while the holder is unfinished', async () => {
+    const t = await start({ dedupMs: 1000 });
+    t.publish({ text: 'a', ...FINISHED });
+    t.pass(5000).publish({ text: 'b', dedupId: 'd' });
+    expect(t.states()).toEqual({ a: 'ready' });
+  });
+
+  it('drops a duplicate of a live job that was published without the option', async () => {
+    const t = await start();
+    t.publish({ text: 'a', dedupId: 'd' });
+    t.publish({ text: 'b', ...FINISHED });
+    expect(t.states()).toEqual({ a: 'ready' });
+  });
+
+  it('adds one job with the last body for the replacements of one batch', async () => {
+    const t = await start();
+    t.publish({ text: 'a', ...REPLACE }, 'other', { text: 'b', ...REPLACE });
+    expect(t.receive(9)).toEqual(['b', 'other']);
+  });
+
+  it.each<[string, (t: Script) => unknown]>([
+    ['paused', (t) => t.run({ kind: 'pause-topic', topic: 't', publishing: true })],
+    ['message-too-large', (t) => t.update({ limits: { maxMessageBytes: 5 } })],
+    ['topic-full', (t) => t.update({ limits: { maxBytes: 5 } })],
+  ])('refuses a replacement with %s, and keeps the job', async (code, restrict) => {
+    const t = await start();
+    t.publish({ text: 'a', ...REPLACE });
+    restrict(t);
+    expect(t.publish({ text: 'longer', ...REPLACE })).toEqual({ ok: false, code });
+    expect(t.states()).toEqual({ a: 'ready' });
+  });
+
+  it('replaces no other job if its own batch has evicted the holder', async () => {
+    const t = await start({ limits: { maxMessages: 1, overflow: 'drop-oldest' } });
+    t.publish({ text: 'a', ...REPLACE });
+    expect(t.publish({ text: 'b', ...REPLACE }, 'other')).toMatchObject({ ok: true, count: 1 });
+    expect([t.states(), t.stats().discarded.overflow]).toEqual([{ other: 'ready' }, 1]);
+  });
+
+  it('unblocks the key when it replaces a job that was released with a delay', async () => {
+    const t = await start();
+    t.publish({ text: 'a', ...REPLACE, key: 'k' }, { text: 'next', key: 'k' });
+    t.receive();
+    t.settle({ action: 'release', token: t.delivery('a').token, delayMs: 60_000 });
+    expect(t.available()).toBe(0);
+    t.publish({ text: 'b', ...REPLACE, key: 'l' });
+    expect(t.receive(9).toSorted()).toEqual(['b', 'next']);
+  });
+
+  it("adds a replacement with another key while the holder's key counts its delivery", async () => {
+    const rate = { limit: 1, periodMs: 1000, burst: 1 };
+    const t = await start({ keys: { ...defaultKeySettings, rate } });
+    t.publish({ text: 'a', ...REPLACE, key: 'k' });
+    t.receive();
+    t.release('a');
+    t.publish({ text: 'b', ...REPLACE, key: 'l' });
+    expect(t.states()).toEqual({ a: 'ready', b: 'ready' });
+  });
+
   it('needs cluster version 15', async () => {
     const t = await start({}, 14);
     expect(t.publish({ text: 'a', ...FINISHED }).ok).toBe(false);
   });
 });
+
+/** Replaces topic `t` with a new one, whose first job is leased. */
+function recreateWithLeasedJob(t: Script): void {
+  t.run({ kind: 'delete-topic', topic: 't' });
+  t.create('t');
+  t.publish('new');
+  t.receive();
+}
 
 describeRules('changing a leased job', (start) => {
   it('changes later attempts, and fails once the lease has ended', async () => {
@@ -168,5 +262,38 @@ describeRules('changing a leased job', (start) => {
     expect(t.pass(1000).run(change)).toMatchObject({ code: 'lease-lost' });
     t.advance();
     expect(t.receive(2)).toEqual(['b', 'changed']);
+  });
+
+  it.each<[string, (t: Script) => unknown, object]>([
+    ['message-too-large', (t) => t.update({ limits: { maxMessageBytes: 5 } }), { a: 'leased' }],
+    ['topic-full', (t) => t.update({ limits: { maxBytes: 5 } }), { a: 'leased' }],
+    ['cancelled', (t) => t.run({ kind: 'remove', ...PLACE, state: 'all' }), {}],
+    ['lease-lost', recreateWithLeasedJob, { new: 'leased' }],
+  ])('fails with %s, and changes nothing', async (code, interfere, states) => {
+    const t = await start({ retention: { maxMessages: 1 } });
+    t.publish('a');
+    t.receive();
+    const token = Buffer.from(t.delivery('a').token);
+    interfere(t);
+    const content = { contentType: '', body: Buffer.from('changed') };
+    expect(t.run({ kind: 'change-leased', topic: 't', token, content })).toEqual({
+      ok: false,
+      code,
+    });
+    expect(t.states()).toEqual(states);
+  });
+
+  it('keeps the priority if only the body changes', async () => {
+    const t = await start();
+    t.publish({ text: 'a', priority: 7 });
+    t.receive();
+    const content = { contentType: '', body: Buffer.from('changed') };
+    t.run({
+      kind: 'change-leased',
+      topic: 't',
+      token: Buffer.from(t.delivery('a').token),
+      content,
+    });
+    expect(t.message('changed').message.priority).toBe(7);
   });
 });
