@@ -665,6 +665,9 @@ importers:
         specifier: 'catalog:'
         version: 3.5.9
     devDependencies:
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
       fast-check:
         specifier: 'catalog:'
         version: 4.10.2

@@ -51,6 +51,9 @@ function chaos(file, description, defaults) {
   };
 }
 
+/** Starts the programs that replay the recorded logs on other builds of the queue. */
+const REPLAYS = 'packages/queue/test/support/replays/launch.mjs';
+
 /** @type {Readonly<Record<string, LongTest>>} */
 const TESTS = {
   mixed: chaos('mixed', 'Every /v1 feature, with kills and restores', { minutes: 30, seed: 1 }),
@@ -95,6 +98,11 @@ const TESTS = {
   recordings: {
     description: 'Every recorded log of every cluster version',
     start: () => jest('packages/queue/test/recorded-logs.test.ts', { RRMQ_TEST_LONG: '1' }),
+  },
+  compare: {
+    description: 'The results and stored data of two builds, for every recorded log (see --help)',
+    readsSources: true,
+    start: (args) => node(REPLAYS, 'compare', ...args),
   },
   bench: {
     description: 'A short run of the benchmark commands',

@@ -13,3 +13,14 @@ export const fileOf = (version: number) =>
 
 export const readRecording = (version: number): Recording =>
   JSON.parse(brotliDecompressSync(readFileSync(fileOf(version))).toString()) as Recording;
+
+export type TitledLog = Recording['logs'][number] & {
+  /** A name that is unique across all versions. */
+  readonly title: string;
+};
+
+/** Returns the logs of a version, with only every `sample`th random log. Only their names end with a number. */
+export const readLogs = (version: number, sample = 1): TitledLog[] =>
+  readRecording(version)
+    .logs.filter(({ name }, at) => !/\d$/.test(name) || at % sample === 0)
+    .map((log) => ({ ...log, title: `version ${version}: ${log.name}` }));
