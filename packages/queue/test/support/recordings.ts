@@ -1,7 +1,11 @@
 import { readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { brotliDecompressSync } from 'node:zlib';
 import { VERSION_MAX } from '@rrmq/queue';
 import type { Recording } from '@rrmq/queue/testing';
+import { replay } from '../../src/testing/recorded-logs.ts';
+import type { QueueBuild } from './replays/queue-build.ts';
+import { type ScriptedLog, computeOutcome, readScriptedLogs } from './scripted-logs.ts';
 
 /** Version 4 was never released. The logs of version 5 contain its command. */
 export const VERSIONS = Array.from({ length: VERSION_MAX - 2 }, (_, at) => at + 3).filter(
@@ -14,13 +18,22 @@ export const fileOf = (version: number) =>
 export const readRecording = (version: number): Recording =>
   JSON.parse(brotliDecompressSync(readFileSync(fileOf(version))).toString()) as Recording;
 
-export type TitledLog = Recording['logs'][number] & {
-  /** A name that is unique across all versions. */
-  readonly title: string;
-};
+/** A log with a title that is unique across all versions. */
+export type TitledLog = (Recording['logs'][number] | ScriptedLog) & { readonly title: string };
 
 /** Returns the logs of a version, with only every `sample`th random log. Only their names end with a number. */
-export const readLogs = (version: number, sample = 1): TitledLog[] =>
-  readRecording(version)
+export const readLogs = (version: number, sample = 1): TitledLog[] => [
+  ...readRecording(version)
     .logs.filter(({ name }, at) => !/\d$/.test(name) || at % sample === 0)
-    .map((log) => ({ ...log, title: `version ${version}: ${log.name}` }));
+    .map((log) => ({ ...log, title: `version ${version}: ${log.name}` })),
+  ...readScriptedLogs(version),
+];
+
+/** Returns whether a build computes the recorded outcome of a log. */
+export async function keepsOutcome(build: QueueBuild, log: TitledLog): Promise<boolean> {
+  const outcome =
+    'snapshotHash' in log
+      ? await computeOutcome(build, log.entries)
+      : await replay(new build.QueueMachine({ host: new build.MemoryStoreHost() }), log.entries);
+  return isDeepStrictEqual({ ...log, ...outcome }, log);
+}

@@ -32,7 +32,7 @@ export function applyEntry(
 export async function hashSnapshot(machine: QueueMachine): Promise<number> {
   const snapshot = machine.openSnapshot();
   let hash = 0;
-  // A chunk ends with its own CRC-32, and the CRC-32 of such data does not depend on the content.
+  // Stored values end with their own CRC-32, and the CRC-32 of such bytes does not depend on their content.
   for await (const chunk of snapshot.chunks()) hash = crc32(chunk.toString('base64'), hash);
   snapshot.close();
   return hash;

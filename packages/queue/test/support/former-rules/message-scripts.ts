@@ -1,0 +1,204 @@
+// Scripts for the former rules of commands, messages, schedules and subscriptions.
+import { SCHEDULES_MAX, encodeCommand } from '@rrmq/queue';
+import type { ScheduleTiming } from '../../../src/views/schedule-view.ts';
+import { receiveOf } from '../script.ts';
+import type { LogScript, RuleScript } from './script-recorder.ts';
+
+const RETAINED = { retention: { maxMessages: 10 } } as const;
+
+function putSchedule(
+  t: LogScript,
+  name: string,
+  topic = 't',
+  timing: ScheduleTiming = { everyMs: 1000 },
+): void {
+  const message = { contentType: '', body: '' };
+  t.run({ kind: 'put-schedule', name, topic, timing, catchUp: true, message, nextAt: t.at + 1000 });
+}
+
+/** Acks a job of topic `t` with a unique follow-up message, whose dedup ID a ready job in topic `hub` holds. */
+function ackWithHeldFollowUp(t: LogScript): void {
+  const unique = { dedupId: 'd', job: { dedupUntil: 'finished' } } as const;
+  t.publishTo('hub', { text: 'holder', ...unique });
+  t.publish('job');
+  t.receive();
+  const message = { contentType: '', body: 'follow-up', ...unique };
+  t.ack('job', { publish: [{ topic: 'hub', message }] });
+}
+
+export const MESSAGE_SCRIPTS: readonly RuleScript[] = [
+  {
+    name: 'commands that the version does not know',
+    version: 5,
+    play(t) {
+      t.create('t');
+      const unknown = encodeCommand({ kind: 'advance' });
+      // The second byte is the number of the command.
+      unknown.writeUInt8(255, 1);
+      t.runBytes(unknown);
+      t.limitBudget({ steps: 1 });
+    },
+  },
+  {
+    name: 'a pop with an idempotency key',
+    version: 3,
+    play(t) {
+      t.create('t');
+      t.publish('one');
+      t.run({ kind: 'once', key: 'k', command: { kind: 'pop', topic: 't' } });
+    },
+  },
+  {
+    name: 'a paused schedule',
+    version: 5,
+    play(t) {
+      t.create('t');
+      putSchedule(t, 's');
+      t.run({ kind: 'pause-schedule', name: 's', paused: true, nextAt: undefined, version: 1 });
+      putSchedule(t, 's');
+    },
+  },
+  {
+    name: 'two long failure reasons',
+    version: 6,
+    play(t) {
+      t.create('t');
+      t.publish('one');
+      for (const length of [4096, 600]) {
+        t.receive();
+        t.nack('one', { delayMs: 0, reason: 'x'.repeat(length) });
+      }
+    },
+  },
+  {
+    name: 'a finished schedule at the limit on schedules',
+    version: 7,
+    play(t) {
+      t.create('t');
+      const dueAt = t.at + 1000;
+      putSchedule(t, 'once', 't', { at: dueAt });
+      const due = [{ name: 'once', version: 1, dueAt, isMissed: false, nextAt: undefined }];
+      t.pass(1000).run({ kind: 'advance-schedules', due });
+      for (let number = 0; number < SCHEDULES_MAX; number += 1) putSchedule(t, `s${number}`);
+    },
+  },
+  {
+    name: 'a failed first delivery',
+    version: 8,
+    play(t) {
+      t.create('t', RETAINED);
+      t.publish('job');
+      t.receive();
+      t.nack('job');
+    },
+  },
+  {
+    name: 'a receive with an idempotency key from a topic with retention',
+    version: 10,
+    play(t) {
+      t.create('t', RETAINED);
+      t.publish('job');
+      t.run({ kind: 'once', key: 'k', command: receiveOf() });
+    },
+  },
+  {
+    name: 'a schedule that changes its topic',
+    version: 11,
+    play(t) {
+      for (const topic of ['t', 'u']) {
+        t.create(topic);
+        putSchedule(t, 's', topic);
+      }
+    },
+  },
+  {
+    name: 'a completed job with a key and a dedup ID',
+    version: 11,
+    play(t) {
+      t.create('t', RETAINED);
+      t.publish({ text: 'job', key: 'k', dedupId: 'd' });
+      t.receive();
+      t.ack('job');
+    },
+  },
+  {
+    name: 'jobs that return with one dedup ID',
+    version: 12,
+    play(t) {
+      t.create('u');
+      t.create('t', { deadLetterTo: { topic: 'u', restartTtl: false }, dedupMs: 0, ...RETAINED });
+      for (const text of ['older', 'newer']) t.bury({ text, dedupId: 'd' });
+      t.run({ kind: 'start-move', topic: 'u' });
+      t.advance();
+      t.receive(2);
+      t.ack('newer');
+      t.publish({ text: 'duplicate', dedupId: 'd' });
+    },
+  },
+  {
+    name: 'a pattern with a dot in a name',
+    version: 12,
+    play(t) {
+      t.create('t');
+      t.create('u');
+      const options = { filter: [], whenFull: 'refuse', match: { body: { 'a.b': [1] } } } as const;
+      t.run({ kind: 'subscribe', topic: 'u', source: 't', ...options });
+      const messages = ['{"a.b":1}', '{"a":{"b":1}}'].map((body) => ({
+        contentType: 'application/json',
+        body,
+      }));
+      t.run({ kind: 'publish', topic: 't', producer: undefined, messages });
+    },
+  },
+  {
+    name: 'a jump of the clocks before an upgrade',
+    version: 12,
+    play(t) {
+      t.create('t');
+      t.clocks({ steppedMs: 86_400_000 });
+      t.run({ kind: 'raise-version', version: 13 });
+    },
+  },
+  {
+    name: 'a duplicate message',
+    version: 14,
+    play(t) {
+      t.create('t');
+      for (const text of ['first', 'second']) t.publish({ text, dedupId: 'd' });
+    },
+  },
+  {
+    name: 'a first retry delay above the cap of the topic',
+    version: 14,
+    play(t) {
+      t.create('t');
+      t.publish({ text: 'job', job: { initialMs: 100_000 } });
+      for (let failures = 0; failures < 2; failures += 1) {
+        t.pass(100_000).advance();
+        t.receive();
+        t.nack('job');
+      }
+    },
+  },
+  {
+    name: 'a unique follow-up message for a subscriber without copies',
+    version: 16,
+    play(t) {
+      for (const topic of ['t', 'hub', 'u']) t.create(topic);
+      const filter = [{ name: 'kind', values: ['other'] }];
+      t.run({ kind: 'subscribe', topic: 'u', source: 'hub', filter, whenFull: 'refuse' });
+      ackWithHeldFollowUp(t);
+    },
+  },
+  {
+    name: 'a unique follow-up message for a subscriber with some copies',
+    version: 22,
+    play(t) {
+      for (const topic of ['t', 'hub', 'u']) t.create(topic);
+      const filter = [{ name: 'kind', values: ['other'] }];
+      t.run({ kind: 'subscribe', topic: 'u', source: 'hub', filter, whenFull: 'refuse' });
+      t.publishTo('hub', { text: 'copied', attributes: [['kind', 'other']] });
+      ackWithHeldFollowUp(t);
+    },
+  },
+];
