@@ -104,6 +104,11 @@ const TESTS = {
     readsSources: true,
     start: (args) => node(REPLAYS, 'compare', ...args),
   },
+  'former-rules': {
+    description: 'Former queue rules whose removal the recorded logs must detect (see --help)',
+    readsSources: true,
+    start: (args) => node(REPLAYS, 'former-rules', ...args),
+  },
   bench: {
     description: 'A short run of the benchmark commands',
     start: () => jest('apps/bench/test/programs.test.ts', { RRMQ_TEST_LONG: '1' }),

@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util';
 import { VERSIONS, readLogs } from '../recordings.ts';
 import { findDifference, traceLog } from './log-trace.ts';
+import { parseCount, runProgram } from './program.ts';
 import { ROOT, buildQueue } from './queue-build.ts';
 
 const USAGE = `Usage: pnpm test:long compare [options]
@@ -17,17 +18,12 @@ Replays the recorded logs on two builds of the queue, and fails if their results
 /** A broken build usually differs in most logs, and a few of them are enough to find the cause. */
 const DIFFERENCES_MAX = 10;
 
-function parseCount(flag: string, text: string): number {
-  if (/^[1-9]\d*$/.test(text)) return Number(text);
-  throw new Error(`--${flag} must be a positive whole number, but it is "${text}".`);
-}
-
 function parseVersion(text: string): number {
   if (VERSIONS.includes(Number(text))) return Number(text);
   throw new Error(`Version "${text}" has no recorded logs. Choose from ${VERSIONS.join(', ')}.`);
 }
 
-async function compareBuilds(): Promise<boolean> {
+await runProgram(USAGE, async () => {
   const { values } = parseArgs({
     options: {
       base: { type: 'string', default: 'HEAD' },
@@ -35,13 +31,8 @@ async function compareBuilds(): Promise<boolean> {
       versions: { type: 'string' },
       sample: { type: 'string', default: '1' },
       checkpoints: { type: 'string', default: '4' },
-      help: { type: 'boolean' },
     },
   });
-  if (values.help === true) {
-    console.log(USAGE);
-    return true;
-  }
   const versions = values.versions?.split(',').map(parseVersion) ?? VERSIONS;
   const sample = parseCount('sample', values.sample);
   const checkpoints = parseCount('checkpoints', values.checkpoints);
@@ -64,11 +55,4 @@ async function compareBuilds(): Promise<boolean> {
     console.log(`After version ${version}, ${differences} of ${compared} logs differ.`);
   }
   return differences === 0;
-}
-
-try {
-  process.exitCode = (await compareBuilds()) ? 0 : 1;
-} catch (error) {
-  console.error(error instanceof Error ? error.message : error);
-  process.exitCode = 1;
-}
+});

@@ -1,0 +1,61 @@
+// Accounts for every former rule, with either the log that catches it or the reason why no log can.
+import { readFileSync } from 'node:fs';
+
+export const CATCHING_LOGS: URL = new URL('catching-logs.json', import.meta.url);
+
+/** Returns the title of a log that fails without each rule. `pnpm test:long former-rules --record` writes the list. */
+export const readCatchingLogs = (): Record<string, string> =>
+  JSON.parse(readFileSync(CATCHING_LOGS, 'utf8')) as Record<string, string>;
+
+/** The rules that can be disabled without changing the outcome of a log. */
+export const EXCEPTIONS: Readonly<Record<string, string>> = {
+  // These checks decide what the leader proposes, and a log already contains its commands.
+  'ScheduleRunner.#canReplan: replannedSchedules':
+    'It decides whether the leader proposes a `replan-schedules` command.',
+  'VersionRaiser.#check: recordedVersion':
+    'It decides whether the leader proposes a `raise-version` command.',
+  'WaitingReceives.#propose: batchRetries':
+    'It decides whether the leader sets `retryInBatch` in a `receive` command.',
+  'WaitingReceives.#propose: laneLeases':
+    'It decides whether the leader sets `lane` in a `receive` command.',
+  'leaseTerms: prefetchFlag': 'It decides how a new command asks for a prefetched lease.',
+  'prefetchReserveMs: prefetchFlag':
+    'It tells the code that proposes commands how much longer a prefetched lease lasts.',
+  'nextRelease: prefetchFlag':
+    'It decides when the leader proposes the release of prefetched messages.',
+  'reasonBytesMax: longReasons': 'It limits a reason before the reason becomes part of a command.',
+  'findPathProblem: patternPaths':
+    'It refuses a pattern before the pattern becomes part of a command.',
+  'freeCapacity: chargedCopies':
+    'It changes only `advances`, a local field of the result that estimates how many `advance` commands must follow.',
+  'deliversDuringReview: deliveryDuringKeyReview':
+    'The check in `deliverableIn` already prevents these deliveries. This one only changes how soon the leader proposes an `advance` command.',
+
+  // These checks do not change the replicated state.
+  'QueueMachine.protocolUsed: version comparison':
+    'It belongs to a getter of the read-only view, which no command uses.',
+  'emptyState: packedDedupIds':
+    'It selects the layout of local rows. Packed dedup IDs behave like others, and a snapshot unpacks them.',
+  'decodeMeta: version comparison':
+    'Without it, an old store would have its format number, at most 4, as its version. All versions below 5 have the same rules.',
+
+  // These checks are redundant with another.
+  'OutputWriter.open: jobOutput':
+    'It only saves a read. No job has an output without the feature, so the function returns `undefined` either way.',
+  'recordOutcome: stepProtocol':
+    'A step has no revision without the feature, so `DURABLE_ROW` drops the fields that this check would add.',
+  'findStoredTopic: portableSteps':
+    'It only saves a read. The function then calls `planHome`, which makes the same check and returns the same home.',
+
+  // These checks apply only to backups that no release writes, because a backup with the feature is refused as too new.
+  'JobRestorer.checker: skippedIds':
+    'It refuses a backup that has used flow numbers but never stored a flow, which only skipping IDs can cause.',
+  'JobRestorer.checker: heldTimers':
+    'It refuses a backup in which a step has a deadline but no timer, which only a held timer can cause.',
+  'JobRestorer.checker: durableSteps':
+    'It refuses a backup in which a waiting message is not a flow step, which only a suspended job can cause.',
+  'RecordRestorer.take: crashLimits':
+    'It refuses a backup that counts the crashes of a message, which only a crash limit can cause.',
+  'RecordRestorer.#pausedOf: pausedRestores':
+    'Without the feature, no command can ask for a paused restore, and no backup has a topic that a restore has paused.',
+};
