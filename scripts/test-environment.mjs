@@ -73,6 +73,9 @@ function chooseSetupFiles({ testPath, docblockPragmas }) {
  * `Math` or `Infinity` costs about 400 ns, and V8 cannot optimize around it.
  */
 export default class TestEnvironment extends NodeEnvironment {
+  /** All test files of a suite share one list of setup files. */
+  #removeSetupFiles;
+
   /** @param {ConstructorParameters<typeof NodeEnvironment>} args */
   constructor(...args) {
     // The base class has no option for this.
@@ -83,12 +86,16 @@ export default class TestEnvironment extends NodeEnvironment {
     const [{ globalConfig, projectConfig }, context] = args;
     // See `test-runner.mjs`. The processes that a test starts inherit the priority.
     if ('hasLowPriority' in globalConfig) setPriority(Math.min(getPriority(process.ppid) + 10, 19));
-    // The suite's test files share this list, so it may still have the setup files of the previous one.
-    projectConfig.setupFiles.splice(0, Infinity, ...chooseSetupFiles(context));
+    // Jest loads these files after it has captured the real timers for its own timeouts.
+    const setupFiles = projectConfig.setupFilesAfterEnv;
+    const { length } = setupFiles;
+    setupFiles.push(...chooseSetupFiles(context));
+    this.#removeSetupFiles = () => void setupFiles.splice(length);
   }
 
   /** @override */
   async teardown() {
+    this.#removeSetupFiles();
     Socket.prototype.setTimeout = setSocketTimeout;
     for (const server of servers) if (server.listening) server.close();
     servers.clear();

@@ -41,6 +41,12 @@ describe('the clock of the in-process tests', () => {
     expect(done).toHaveBeenCalledTimes(1);
   });
 
+  it("does not drive Jest's own timeout", () => {
+    const startMs = Date.now();
+    jest.advanceTimersByTime(86_400_000);
+    expect(Date.now() - startMs).toBe(86_400_000);
+  });
+
   it('rejects an aborted pause as Node.js does', async () => {
     const controller = new AbortController();
     const paused = pause(60_000, undefined, { signal: controller.signal });
