@@ -37,6 +37,7 @@ jobs:
             run: |
               RRMQ_SEED=$SEED RRMQ_MODEL_RUNS=100 pnpm jest packages/queue/test/model.test.ts
               pnpm test:long recordings
+              pnpm test:long former-rules
           - name: Generated requests
             run: |
               RRMQ_FUZZ_SEED=$SEED pnpm test:long requests
