@@ -55,7 +55,7 @@ describe('the former rules', () => {
     ["const f = () => !has(state, 'jobs');", 'f: jobs', "has(state, 'jobs')", true],
     ["class A { #m() { has(1, 'tags'); } }", 'A.#m: tags', "has(1, 'tags')", true],
     ['const f = () => v < FEATURES.jobs;', 'f: version comparison', 'v < FEATURES.jobs', false],
-    ['function f() { state.budget.deadBytes += a + b; }', 'f: budget write', 'a + b', 0],
+    ['function f() { state.budget.former?.countCopy(a + b); }', 'f: budget write', 'a + b', 0],
     ['function f() { budget.former?.countRead(size(a)); }', 'f: budget write', 'size(a)', 0],
   ])('are found in `%s`', (source, name, expression, disabledValue) => {
     const found = findRulesIn('file.ts', source).map((rule) => ({

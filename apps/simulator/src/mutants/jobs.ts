@@ -127,8 +127,8 @@ const BUGS: readonly Mutant[] = [
     needsRecordedLogs: true,
     patches: [
       {
-        file: 'queue/src/lifecycle/lease.ts',
-        find: 'if (ack !== undefined) return complete(state, topic, lease, ack);',
+        file: 'queue/src/compat/deferred-settlements.ts',
+        find: 'ack ?? ',
         replace: '',
       },
     ],
@@ -143,7 +143,7 @@ const BUGS: readonly Mutant[] = [
         replace: 'false',
       },
       {
-        file: 'queue/src/lifecycle/dead-letter.ts',
+        file: 'queue/src/compat/deferred-settlements.ts',
         find: "!has(state, 'finalOutcomes') && ",
         replace: '',
       },

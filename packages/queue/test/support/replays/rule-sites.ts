@@ -29,9 +29,6 @@ type Site = Pick<Rule, 'disabledValue' | 'endsAt'> & {
 
 type ReadText = (node: object) => string;
 
-/** This function writes to a budget of its own, which is a current rule. */
-const CURRENT_WRITE = 'advanceSchedules: budget write';
-
 const VERSION_CONSTANT = /\b(?:UNRECORDED_VERSION_MAX|VERSION_MAX|FEATURES)\b/;
 
 const isFeature = (name: string): name is Feature => Object.hasOwn(FEATURES, name);
@@ -45,10 +42,6 @@ const toBudgetWrite = (amount: object): Site => ({
 
 /** Recognizes `has(cluster, feature)`, a comparison with a version constant, and the amount of a budget write. */
 function toSite(node: Expression, read: ReadText): Site | undefined {
-  if (node.type === 'AssignmentExpression')
-    return /\bbudget\.(?:bytes|deadBytes)$/.test(read(node.left))
-      ? toBudgetWrite(node.right)
-      : undefined;
   if (node.type === 'CallExpression') {
     const callee = read(node.callee);
     const [first, second] = node.arguments.map(({ expression }) => expression);
@@ -122,5 +115,4 @@ export function readSources(): Map<string, string> {
 export const findRules = (sources: ReadonlyMap<string, string>): Rule[] =>
   [...sources]
     .filter(([, source]) => /features'|VERSION_MAX|budget\b/.test(source))
-    .flatMap(([file, source]) => findRulesIn(file, source))
-    .filter(({ name }) => name !== CURRENT_WRITE);
+    .flatMap(([file, source]) => findRulesIn(file, source));
