@@ -11,25 +11,14 @@ import { leaseEnd } from '../state/leases/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { TokenSigner } from '../message/lease-token.ts';
 
-/** Returns the fields of a `receive` command or an `extend` settlement that ask for a lease at a cluster version. */
-export function leaseTerms(
-  version: number,
+/** Returns the fields that ask for a lease without `prefetchFlag`. */
+export function formerLeaseTerms(
   leaseMs: number | undefined,
   isPrefetch: boolean,
-): { readonly leaseMs?: number; readonly prefetch?: true } {
-  if (has(version, 'prefetchFlag')) {
-    return {
-      ...(leaseMs === undefined ? {} : { leaseMs }),
-      ...(isPrefetch ? { prefetch: true } : {}),
-    };
-  }
+): { readonly leaseMs?: number } {
   if (leaseMs === undefined) return {};
   return { leaseMs: isPrefetch ? prefetchLeaseMs(leaseMs) : regularLeaseMs(leaseMs) };
 }
-
-/** Returns how much longer than requested the lease on a prefetched message lasts at a cluster version. */
-export const prefetchReserveMs = (version: number): number =>
-  has(version, 'prefetchFlag') ? 0 : PREFETCH_RESERVE_MS;
 
 /** Extra lease time for a prefetched message without `prefetchFlag`, during which the leader releases the message. */
 export const PREFETCH_RESERVE_MS = 5001;
@@ -58,7 +47,7 @@ const isPrefetchLease = (lengthMs: number, leaseMs: number): boolean =>
   lengthMs % 2 === 1 && lengthMs >= PREFETCH_RESERVE_MS + LEASE_MS_MIN && lengthMs !== leaseMs;
 
 /** Returns the earliest log time at which a prefetched message may need to be released. See `releaseAt`. */
-export function nextRelease(state: QueueState): number | undefined {
+export function nextFormerRelease(state: QueueState): number | undefined {
   const { allLeases, restore, steppedMs, version } = state;
   const { first } = allLeases.order;
   if (first === undefined || restore !== undefined || has(version, 'prefetchFlag'))
@@ -70,10 +59,7 @@ export function nextRelease(state: QueueState): number | undefined {
  * Returns messages that consumers had prefetched but not started processing by log time `at`, or `undefined` if there
  * are none. All returned messages are from the same topic.
  */
-export function findUnstartedMessages(
-  state: QueueState,
-  at: number,
-): UnstartedMessages | undefined {
+export function findFormerPrefetches(state: QueueState, at: number): UnstartedMessages | undefined {
   const { allLeases, slots, secret, gapMs, steppedMs } = state;
   const now = leaseTime({ at, steppedMs });
   const signer = secret && new TokenSigner(secret);

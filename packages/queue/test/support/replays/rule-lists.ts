@@ -21,7 +21,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   'leaseTerms: prefetchFlag': 'It decides how a new command asks for a prefetched lease.',
   'prefetchReserveMs: prefetchFlag':
     'It tells the code that proposes commands how much longer a prefetched lease lasts.',
-  'nextRelease: prefetchFlag':
+  'nextFormerRelease: prefetchFlag':
     'It decides when the leader proposes the release of prefetched messages.',
   'reasonBytesMax: longReasons': 'It limits a reason before the reason becomes part of a command.',
   'findPathProblem: patternPaths':
