@@ -231,6 +231,47 @@ describe('package layers', () => {
   });
 });
 
+describe("the queue's observations", () => {
+  const queue = 'packages/queue/src';
+  const isIn = (file: string, ...names: string[]): boolean =>
+    names.some((name) => file.startsWith(`${queue}/${name}`));
+  /** The folder table keeps these files from importing `queries`. */
+  const others = sources.filter(
+    (file) => isIn(file, '') && !isIn(file, 'observations/', 'queries/', 'queue-machine.ts'),
+  );
+
+  it('give no value to a rule, except for one that goes only into metrics', () => {
+    const observations = sources
+      .filter((file) => isIn(file, 'observations/'))
+      .map(read)
+      .join('');
+    const returnsNothing = (name: string): boolean =>
+      new RegExp(`^export function ${name}\\([^)]*\\): void \\{$`, 'm').test(observations);
+    const imported = others
+      .flatMap((file) => [...read(file).matchAll(/^import ([^;]*) from '[./]*observations\//gm)])
+      .flatMap(([, names = '']) => names.match(/\w+/g) ?? []);
+    // Capitalized names are types, constants and the classes that the state holds as `WriteOnly`.
+    const functions = new Set(imported.filter((name) => /^[a-z]/.test(name) && name !== 'type'));
+    expect([...functions].filter((name) => !returnsNothing(name))).toEqual([
+      'findReadyTimeForMetrics',
+    ]);
+  });
+
+  it('are held as WriteOnly by the replicated state', () => {
+    const classes = findAll(
+      /(?<=^export class )\w+/gm,
+      sources.filter((file) => isIn(file, 'observations/')),
+    )
+      .map((found) => found.split(': ')[1])
+      .join('|');
+    const readableField = new RegExp(
+      `: (?:${classes})\\b|^  (?:readonly )?#?\\w+ = new (?:${classes})\\b`,
+      'gm',
+    );
+    expect(findAll(readableField, others)).toEqual([]);
+  });
+});
+
 describe('the folder tables of the architecture page', () => {
   const found = read('docs/internals/architecture.md').matchAll(
     /^\| `(\S+\/src\S*)` .*\n.*\n((?:\|.*\n)+)/gm,

@@ -14,8 +14,7 @@ import {
   hasWorkflowSettings,
   settingsFeature,
 } from '../settings/topic-settings.ts';
-import { hasKeyedReady } from '../state/topics/sequence-search.ts';
-import type { Topic } from '../state/topics/topic.ts';
+import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { applyDeadRetention } from '../lifecycle/dead-retention.ts';

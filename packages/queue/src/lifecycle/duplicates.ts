@@ -2,7 +2,12 @@
 import { has } from '@rrmq/contract/features';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { CapacityRefusal, Repeated } from '../results/result.ts';
-import { type Holder, findLiveJob, findRerunWith, findUnique } from '../state/jobs/job-lookup.ts';
+import {
+  type Holder,
+  findLiveJob,
+  findRerunWith,
+  findUnique,
+} from '../state/jobs/dedup-holders.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { addTally } from '../state/topics/topic-record.ts';
 import type { Topic } from '../state/topics/topic.ts';

@@ -5,7 +5,7 @@ import { type JobFields, hasJobFields, needsJobRules } from '../message/job-fiel
 import { jobFieldsIn } from '../message/message-encoding.ts';
 import { type Message, type MessageMeta, metaOf } from '../message/message.ts';
 import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
-import type { Holder } from '../state/jobs/job-lookup.ts';
+import type { Holder } from '../state/jobs/dedup-holders.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, liveCount, stateOf } from '../state/topics/topic.ts';

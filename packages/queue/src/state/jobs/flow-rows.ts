@@ -464,7 +464,7 @@ export type FlowTask =
   /** Ends the steps whose topic was deleted and restarts held timers, in `flow` and all older flows. */
   | { readonly kind: 'scan'; readonly flow: number; readonly next: number };
 
-/** Work on the flow of a durable job. See `lifecycle/durable-tasks.ts`. */
+/** Work on the flow of a durable job. See `lifecycle/steps/durable-tasks.ts`. */
 export interface DurableTask {
   readonly kind: 'timer' | 'wake' | 'close' | 'redrive-children' | 'redrive-parent' | 'forget';
   readonly flow: number;

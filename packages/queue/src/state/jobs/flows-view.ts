@@ -1,4 +1,4 @@
-import type { DurableStep, Flow, FlowSnapshot, FlowStep, FlowsView } from '../../views/job-view.ts';
+import type { DurableStep, FlowSnapshot, FlowStep } from '../../views/job-view.ts';
 import { ensure } from '../../store/store-map.ts';
 import type { OutputPage, OutputPosition, OutputsView } from '../../views/output-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
@@ -7,58 +7,12 @@ import type { DurableRow } from './durable-rows.ts';
 import { hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 import { translateTopic } from './home-topic.ts';
-import { POSITION_END, Term } from './job-index.ts';
 import { readEvents } from './output-rows.ts';
-import { listForgotten } from './rerun-points.ts';
 import { findRunNowSignals } from './run-now-signals.ts';
 import { findPositions } from './step-revisions.ts';
 
 /** Wraps each read of the store, so that the caller can report corruption. */
 export type Read = <Value>(read: () => Value) => Value;
-
-export function flowsViewOf(state: QueueState, read: Read): FlowsView {
-  const { flows } = state;
-  const { running, completed, failed, cancelled } = flows.record;
-  return {
-    counts: { running, completed, failed, cancelled },
-    find(flow) {
-      const row = read(() => flows.find(flow));
-      return row && read(() => flows.describe(flow, row));
-    },
-    *before(flow): Generator<Flow> {
-      for (let end = flow; ;) {
-        const below = end;
-        const next = read(() => flows.before(below));
-        if (next === undefined) return;
-        yield next;
-        end = next.number;
-      }
-    },
-    snapshot: (flow) => read(() => snapshotFlow(state, flow)),
-    recent: (flow) => state.recentOutcomes.flow(flow, state.at),
-    *findBy(field, value, before = Infinity): Generator<Flow> {
-      const term = field === 'key' ? Term.key(value) : Term.flowDedupId('', value);
-      const numbers = state.jobIndex.find(flows.record.slot, term, Math.min(before, POSITION_END));
-      for (
-        let next = read(() => numbers.next());
-        next.done !== true;
-        next = read(() => numbers.next())
-      ) {
-        const flow = this.find(next.value);
-        if (flow?.identity?.[field] === value) yield flow;
-      }
-    },
-    topicsOf: (flow) => read(() => flows.topicsOf(flow)),
-    positions: (flow, afterRevision) => read(() => findChanged(state, flow, afterRevision)),
-    forgottenBy: (flow, topic, name) => read(() => listForgotten(state, flow, topic, name)),
-    step: (flow, position) => read(() => stepOf(state, { flow, position })),
-    result: (flow, position) => read(() => flows.result({ flow, position })),
-    unreadSignals: (flow) =>
-      (read(() => flows.inbox(flow))?.queues ?? [])
-        .map(({ name, unread }) => ({ name, count: unread.length }))
-        .filter(({ count }) => count > 0),
-  };
-}
 
 export const outputsViewOf = (state: QueueState, read: Read): OutputsView => ({
   find: (flow) => read(() => state.flows.output(flow)),
@@ -96,7 +50,7 @@ export function snapshotFlow(state: QueueState, flow: number): FlowSnapshot | un
 }
 
 /** Adds the steps that a run-now signal has made due, because the signal does not change their revision. */
-function findChanged({ flows }: QueueState, flow: number, afterRevision?: number): number[] {
+export function findChanged({ flows }: QueueState, flow: number, afterRevision?: number): number[] {
   const changed = findPositions(flows, flow, afterRevision);
   if (afterRevision === undefined || !flows.find(flow)?.phases?.kept) return changed;
   if (findRunNowSignals(flows, flow).revision <= afterRevision) return changed;

@@ -7,8 +7,7 @@ import { findRunNowSignals } from '../state/jobs/run-now-signals.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
 import { deliverableIn } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { hasKeyedReady } from '../state/topics/sequence-search.ts';
-import { type Topic, liveCount } from '../state/topics/topic.ts';
+import { type Topic, hasKeyedReady, liveCount } from '../state/topics/topic.ts';
 import type {
   BlockedKey,
   LongestWait,
@@ -16,7 +15,9 @@ import type {
   RefusingSubscriber,
 } from '../views/queue-view.ts';
 import { needsWorker } from '../observations/attempt-outcomes.ts';
-import { refusalOf } from './capacity.ts';
+import { refusalOf } from '../lifecycle/capacity.ts';
+import { findOldestReady } from './activity.ts';
+import { readable } from '../observations/write-only.ts';
 
 /** Number of messages in a sample. Each can cost a read from the disk. */
 export const SAMPLE_SIZE = 32;
@@ -48,9 +49,10 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
     blockedKey: (name, key) =>
       inTopic(name, (topic) => describeKey(topic, key ?? findLargestBlockedKey(topic))),
     retrying: (name) => inTopic(name, (topic) => sampleRetries(topic)[0]),
-    failures: (name) => state.topics.get(name)?.attemptCounts.read(),
-    failedSteps: (name) => state.topics.get(name)?.attemptCounts.failedSteps ?? 0,
-    deaths: (name, now) => state.topics.get(name)?.deathCounts.read(now),
+    failures: (name) => inTopic(name, ({ attemptCounts }) => readable(attemptCounts).read()),
+    failedSteps: (name) =>
+      inTopic(name, ({ attemptCounts }) => readable(attemptCounts).failedSteps) ?? 0,
+    deaths: (name, now) => inTopic(name, ({ deathCounts }) => readable(deathCounts).read(now)),
     longestWait: (name) => inTopic(name, findLongestWait),
     refusingSubscriber: (name) => inTopic(name, (topic) => findRefusingSubscriber(state, topic)),
   };
@@ -82,7 +84,7 @@ const keyAt = ({ live }: Topic, sequence: number): string | undefined =>
   live.find(sequence)?.readHead().key;
 
 function findLongestWait(topic: Topic): LongestWait | undefined {
-  const oldest = topic.ready.findOldest(topic);
+  const oldest = findOldestReady(topic);
   if (oldest === undefined) return undefined;
   const { sequence } = oldest;
   return { ...oldest, key: keyAt(topic, sequence), needsWorker: needsWorker(topic, sequence) };

@@ -1,23 +1,22 @@
 // Finds a job by the ID or the dedup ID that it was published with, wherever it is now.
-import { has } from '@rrmq/contract/features';
-import { ByteReader } from '../../bytes/byte-reader.ts';
-import type { JobFields, JobId, JobIdentity } from '../../message/job-fields.ts';
-import { headFieldsIn, jobFieldsIn } from '../../message/message-encoding.ts';
-import type { Removal } from '../../views/job-view.ts';
+import { ByteReader } from '../bytes/byte-reader.ts';
+import type { JobId, JobIdentity } from '../message/job-fields.ts';
+import type { Removal } from '../views/job-view.ts';
 import type {
   DeathReason,
   Ending,
   FoundJob,
   JobsView,
   PeekedMessage,
-} from '../../views/queue-view.ts';
-import { type QueueState, topicByNumber } from '../queue-state.ts';
-import { describeCompleted, peekMessage } from '../topics/peeking.ts';
-import type { Topic } from '../topics/topic.ts';
-import { readCompleted } from './completed-page.ts';
-import type { Read } from './flows-view.ts';
-import { Term, dedupTermsOf, identityOf } from './job-index.ts';
-import type { MessageRun } from '../../store/message-run.ts';
+} from '../views/queue-view.ts';
+import { type QueueState, topicByNumber } from '../state/queue-state.ts';
+import { describeCompleted, peekMessage } from './peeking.ts';
+import type { Topic } from '../state/topics/topic.ts';
+import { readCompleted } from '../state/jobs/completed-page.ts';
+import type { Read } from '../state/jobs/flows-view.ts';
+import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
+import { findRerunWith, findUnique } from '../state/jobs/dedup-holders.ts';
+import { readable } from '../observations/write-only.ts';
 
 /** Maximum number of index entries that a lookup checks. Only a hash collision makes it check more than one. */
 const CANDIDATES_MAX = 16;
@@ -26,7 +25,7 @@ export const jobsViewOf = (state: QueueState, read: Read): JobsView => ({
   find: (id) => read(() => findJob(state, id)),
   recent: (id) => findRecent(state, Term.id(id)),
   ending: (id) => read(() => findEnding(state, id)),
-  endedFlow: (id) => state.recentOutcomes.endedFlow(id),
+  endedFlow: (id) => readable(state.recentOutcomes).endedFlow(id),
   ownFlowOf({ topicNumber, sequence }) {
     const topic = topicByNumber(state, topicNumber);
     return topic && read(() => state.attempts.find(topic, sequence)?.ownFlow);
@@ -95,73 +94,12 @@ function findByDedupId(state: QueueState, name: string, dedupId: string): JobId 
   return sequence === 0 ? undefined : { topicNumber, sequence };
 }
 
-/** A live job that has a dedup ID. */
-export interface Holder {
-  /** The sequence that the job was published with. */
-  readonly original: number;
-  readonly run: MessageRun;
-  readonly job: JobFields | undefined;
-}
-
-/** Returns the newest live unique job with a dedup ID, other than the message with the sequence `ignored`. */
-export function findUnique(
-  state: QueueState,
-  topic: Topic,
-  dedupId: string,
-  ignored?: number,
-): Holder | undefined {
-  for (const sequence of state.jobIndex.findHolders(topic, dedupId)) {
-    if (sequence === ignored) continue;
-    const run = topic.live.get(sequence);
-    const fields = headFieldsIn(run.head(), sequence);
-    const identity = identityOf(topic.number, fields);
-    if (identity.dedupId === dedupId) return { original: identity.sequence, run, job: fields.job };
-  }
-  return undefined;
-}
-
-/** Returns the job that was published to a topic with the sequence `original`, if it is live in that topic. */
-export function findLiveJob(state: QueueState, topic: Topic, original: number): Holder | undefined {
-  const [rerun] = state.jobIndex.find(
-    topic.slot,
-    Term.id({ topicNumber: topic.number, sequence: original }),
-  );
-  const run =
-    topic.live.find(original) ?? (rerun === undefined ? undefined : topic.live.find(rerun));
-  if (run === undefined) return undefined;
-  const fields = headFieldsIn(run.head(), run.sequence);
-  const { topicNumber, sequence } = identityOf(topic.number, fields);
-  return topicNumber === topic.number && sequence === original
-    ? { original, run, job: fields.job }
-    : undefined;
-}
-
-/** Returns the original sequence of a job that was redriven or moved back into its topic, and so still reserves its dedup ID. */
-export function findRerunWith(
-  state: QueueState,
-  topic: Topic,
-  dedupId: string,
-): number | undefined {
-  if ((topic.index?.linkedThrough ?? 0) === 0) return undefined;
-  const term = Term.dedupId(topic.number, dedupId);
-  const [newest] = has(state, 'reservedReruns')
-    ? [state.jobIndex.findOpen(topic, term)]
-    : state.jobIndex.find(topic.slot, term);
-  if (newest === undefined || !state.jobIndex.isLinked(topic, newest)) return undefined;
-  const head = topic.live.find(newest)?.head();
-  const job = head === undefined ? topic.dead.find(newest)?.message.job : jobFieldsIn(head);
-  const original = job?.links?.original;
-  return original?.dedupId === dedupId && original.topicNumber === topic.number
-    ? original.sequence
-    : undefined;
-}
-
 function findEnding(state: QueueState, id: JobId): Ending | undefined {
   const topic = topicByNumber(state, id.topicNumber);
   // With retention, a completion without its result would mislead the caller.
   const isAcked = (): boolean | undefined =>
     topic?.settings.retention === undefined && topic?.settlements.hasAck(id.sequence);
-  return state.recentOutcomes.ending(id) ?? (isAcked() ? 'completed' : undefined);
+  return readable(state.recentOutcomes).ending(id) ?? (isAcked() ? 'completed' : undefined);
 }
 
 const DEATH_REASONS: Partial<Record<Removal, DeathReason>> = {
@@ -170,7 +108,7 @@ const DEATH_REASONS: Partial<Record<Removal, DeathReason>> = {
 };
 
 function findRecent({ recentOutcomes, at: now }: QueueState, term: string): FoundJob | undefined {
-  const job = recentOutcomes.job(term, now);
+  const job = readable(recentOutcomes).job(term, now);
   if (job === undefined) return undefined;
   const { record, end, ...location } = job;
   const stored = readCompleted(new ByteReader(record.bytes, record.start, record.end));

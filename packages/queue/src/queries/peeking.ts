@@ -1,26 +1,26 @@
-import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../../limits.ts';
-import { typedCostOf } from '../../message/job-fields.ts';
-import { type Message, type MessageState, metaOf } from '../../message/message.ts';
-import type { ObstaclesView, PeekPage, PeekRange, PeekedMessage } from '../../views/queue-view.ts';
-import type { FlowStep } from '../../views/job-view.ts';
-import type { MessageRun } from '../../store/message-run.ts';
-import type { CompletedMessage, PlacedMessage } from '../jobs/completed-page.ts';
-import { pendingStepsOf } from '../jobs/flow-rows.ts';
-import { Term } from '../jobs/job-index.ts';
-import { findRetryingStep } from '../jobs/open-steps.ts';
-import type { DeadLetter } from '../messages/dead-letter-table.ts';
-import { type DeliveryHistory, hasFailed } from '../../message/delivery-history.ts';
-import { leaseEnd } from '../leases/leases.ts';
-import type { QueueState } from '../queue-state.ts';
+import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
+import { typedCostOf } from '../message/job-fields.ts';
+import { type Message, type MessageState, metaOf } from '../message/message.ts';
+import type { ObstaclesView, PeekPage, PeekRange, PeekedMessage } from '../views/queue-view.ts';
+import type { FlowStep } from '../views/job-view.ts';
+import type { MessageRun } from '../store/message-run.ts';
+import type { CompletedMessage, PlacedMessage } from '../state/jobs/completed-page.ts';
+import { pendingStepsOf } from '../state/jobs/flow-rows.ts';
+import { Term } from '../state/jobs/job-index.ts';
+import { findRetryingStep } from '../state/jobs/open-steps.ts';
+import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
+import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
+import { leaseEnd } from '../state/leases/leases.ts';
+import type { QueueState } from '../state/queue-state.ts';
 import {
   type NextSequence,
   findLast,
-  hasKeyedReady,
   searchDelayed,
   searchLive,
   searchReady,
 } from './sequence-search.ts';
-import type { Topic } from './topic.ts';
+import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
+import { readable } from '../observations/write-only.ts';
 
 /** Returns whether a message waits for a retry, unlike one that was published with a delay. */
 export const isRetrying = (peeked: PeekedMessage): boolean =>
@@ -56,7 +56,7 @@ export function peekTopic(topic: Topic, range: PeekRange, state: QueueState): Pe
   function retryingStep(peeked: PeekedMessage): FlowStep | undefined {
     const step = findRetryingStep(state, peeked);
     work.probes += peeked.waitingFor ?? 0;
-    if (step === undefined) topic.delayed.index.lists['step-retrying'].delete(after);
+    if (step === undefined) readable(topic.delayed.index).lists['step-retrying'].delete(after);
     return step;
   }
   for (let examined = 0; examined < MESSAGES_PER_COMMAND_MAX; examined += 1) {

@@ -1,7 +1,8 @@
 // Finds the sequences of a topic's messages by state, in either direction.
-import type { PeekRange } from '../../views/queue-view.ts';
-import type { DelayKind } from '../../observations/delay-index.ts';
-import { type Topic, stateOf } from './topic.ts';
+import type { PeekRange } from '../views/queue-view.ts';
+import type { DelayKind } from '../observations/delay-index.ts';
+import { type Topic, hasKeyedReady, stateOf } from '../state/topics/topic.ts';
+import { readable } from '../observations/write-only.ts';
 
 /** Returns the first sequence of a set that is above `after`. A sequence above `through` may be left out. */
 export type NextSequence = (after: number, through: number) => number | undefined;
@@ -27,9 +28,6 @@ export const searchLive =
   (after, through) =>
     (live.find(after + 1) ?? live.first(after + 1, through))?.sequence;
 
-/** Returns whether a topic has ready messages with a key. They are not indexed by sequence, so only a scan finds them. */
-export const hasKeyedReady = ({ ready }: Topic): boolean => ready.keys.counts.count > 0;
-
 /** Finds ready messages, or all live messages if `hasKeyedReady`. */
 export function searchReady(topic: Topic, nextLive: NextSequence): NextSequence {
   if (hasKeyedReady(topic)) return nextLive;
@@ -51,7 +49,7 @@ export const isDelayedState = (state: PeekRange['state']): state is DelayedState
 
 /** Finds delayed or waiting messages. Until the index is complete, this finds those of every kind. */
 export function searchDelayed({ delayed }: Topic, state: DelayedState): NextSequence {
-  const { isComplete, lists } = delayed.index;
+  const { isComplete, lists } = readable(delayed.index);
   if (!isComplete) return (after) => delayed.after(after);
   if (state !== 'delayed') return (after) => lists[state].after(after);
   return (after) => {
