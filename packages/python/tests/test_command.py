@@ -235,7 +235,11 @@ def test_the_command(outcomes: dict[str, Future[None]], name: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["app:", "app.py", "app.py:start", "a:b --processes 0", "a:b --hard-timeout nan"]
+    "line",
+    [
+        *("app:", "app.py", "app.py:start", "a:b --processes 0", "a:b --hard-timeout nan"),
+        *(f"a:b --kill-after={each}" for each in ("0", "-1", "inf", "5s", "")),
+    ],
 )
 def test_the_command_refuses_bad_arguments(line: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit, match="2"):

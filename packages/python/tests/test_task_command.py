@@ -188,9 +188,11 @@ def test_windows_runs_one_process_and_refuses_the_options_of_the_supervisor(proj
     project.deploy("old")
     with project.working("shop") as worker:
         assert project.describe() == ["old", ["shop"], worker.pid]
-    command = [sys.executable, "-m", "rrmq", "shop", "--hard-timeout", "9"]
-    refused = subprocess.run(command, env=project.env, capture_output=True, text=True)
-    assert refused.returncode == 2 and "On Windows, the worker runs as one process" in refused.stderr
+    for flag in ("--hard-timeout", "--kill-after"):
+        command = [sys.executable, "-m", "rrmq", "shop", flag, "9"]
+        refused = subprocess.run(command, env=project.env, capture_output=True, text=True)
+        assert refused.returncode == 2
+        assert re.search(f"On Windows, the worker runs as one process, without .*{flag}", refused.stderr)
 
 
 def test_the_command_names_only_the_task_that_a_killed_process_was_running(project: Project) -> None:

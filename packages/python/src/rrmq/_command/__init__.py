@@ -59,6 +59,8 @@ def add_arguments(parser: argparse.ArgumentParser, *, needs_target: bool = True)
     add("--processes", type=_parse_count, default=1, metavar="N", help="Run N processes (default: 1).")
     text = "Kill a process whose handler runs for this long, and fail the job (default: no limit)."
     add("--hard-timeout", type=_parse_seconds, metavar="SECONDS", help=text)
+    text = "Kill a process whose handler runs this long after a timeout or a cancellation (default: never)."
+    add("--kill-after", type=_parse_seconds, metavar="SECONDS", help=text)
     text = "Replace a process after it has started N jobs (default: no limit)."
     add("--max-jobs", type=_parse_count, metavar="N", help=text)
     text = "The log level, unless the application configures logging (default: info)."
@@ -80,10 +82,11 @@ def find_conflict(options: argparse.Namespace) -> str | None:
             return "--queue and --concurrency do not apply to MODULE:FUNCTION."
     elif other := next((each for each in options.arguments if not _is_module(each)), None):
         return f"Expected the name of a module, such as myapp.tasks, but got {other!r}."
-    if os.name != "posix" and (options.processes > 1 or options.hard_timeout or options.max_jobs):
+    needs_supervisor = options.processes > 1 or options.hard_timeout or options.kill_after or options.max_jobs
+    if os.name != "posix" and needs_supervisor:
         return (
-            "On Windows, the worker runs as one process, without --processes, --hard-timeout and --max-jobs. "
-            "Use --concurrency, or start the command several times."
+            "On Windows, the worker runs as one process, without --processes, --hard-timeout, --kill-after "
+            "and --max-jobs. Use --concurrency, or start the command several times."
         )
     return None
 
@@ -100,6 +103,7 @@ def supervise(options: argparse.Namespace, setup: str | None = None) -> int:
         arguments=arguments,
         setup=setup,
         hard_timeout=options.hard_timeout,
+        kill_after=options.kill_after,
         max_jobs=options.max_jobs,
         log_level=getattr(logging, options.log_level.upper()),
         reload=options.reload,

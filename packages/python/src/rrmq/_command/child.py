@@ -22,6 +22,7 @@ from .._consuming.async_worker import AsyncWorker
 from .._consuming.consumer import Consumer, Observer
 from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
+from .._consuming.timeouts import TimeLimit
 from .._errors import RrmqError
 from .._handlers.reports import identify
 from .._messages.delivery import Delivery, suspect_ids
@@ -70,6 +71,7 @@ class Child(Observer):
         self._is_reloading = False
         self._settings = settings
         self.hard_timeout = settings.hard_timeout or self.hard_timeout
+        self.kill_after = settings.kill_after
         self._consumers: list[Consumer] = []
         self._consumers_with_companions: list[Consumer] = []
         # The slots in which earlier processes still run jobs, by topic.
@@ -103,7 +105,7 @@ class Child(Observer):
                 consumer.reserved_slots = share_slots([*self._consumers, consumer], self._busy)[-1]
                 self._consumers.append(consumer)
         self._consumers_with_companions.append(consumer)
-        client = describe_client(consumer.transport) if self._settings.hard_timeout else None
+        client = describe_client(consumer.transport) if self._settings.tracks_jobs else None
         self._send("worker", id(consumer), consumer.codec.name, client)
         if self._is_stopping:
             consumer.stop()
@@ -111,21 +113,22 @@ class Child(Observer):
             consumer.set_paused(True)
 
     def note_held(self, consumer: Consumer, deliveries: Iterable[Delivery]) -> None:
-        if self._settings.hard_timeout and (tokens := [each.token for each in deliveries]):
+        if self._settings.tracks_jobs and (tokens := [each.token for each in deliveries]):
             self._send("hold", id(consumer), tokens)
 
     def note_dropped(self, delivery: Delivery) -> None:
-        if self._settings.hard_timeout:
+        if self._settings.tracks_jobs:
             self._send("drop", delivery.token)
 
     def note_started(self, consumer: Consumer, delivery: Delivery, *, is_new: bool) -> None:
         if self._roster:
             self._roster.add(delivery, identify(delivery, consumer.codec.name))
-        if self._settings.hard_timeout:
+        if self._settings.tracks_jobs:
             about = (identify(delivery, consumer.codec.name), delivery.is_last_attempt)
             self._send(
                 "start", id(delivery), id(consumer), delivery.id, delivery.token, consumer.lease, *about
             )
+            self.note_limit(consumer, delivery)
         if is_new and next(self._started_jobs) == self._settings.max_jobs:
             log.info("The process has started %d jobs, and stops after them.", self._settings.max_jobs)
             self._is_retiring = True
@@ -134,14 +137,27 @@ class Child(Observer):
             submit(self._retire())
 
     def note_spared(self, delivery: Delivery) -> None:
-        if self._settings.hard_timeout:
+        if self._settings.tracks_jobs:
             self._send("spare", delivery.token)
 
     def note_ended(self, delivery: Delivery) -> None:
         if self._roster:
             self._roster.remove(delivery)
-        if self._settings.hard_timeout:
+        if self._settings.tracks_jobs:
             self._send("end", id(delivery))
+
+    def note_limit(self, consumer: Consumer, delivery: Delivery) -> None:
+        if self.kill_after and (limit := consumer.find_limit(delivery)):
+            self._send("limit", id(delivery), limit)
+
+    def note_overdue(
+        self, consumer: Consumer, delivery: Delivery, event: str, limit: TimeLimit | None
+    ) -> None:
+        label = identify(delivery, consumer.codec.name)
+        self._send("overdue", id(delivery), delivery.token, label, event, limit)
+
+    def note_returned(self, delivery: Delivery) -> None:
+        self._send("return", id(delivery))
 
     def run(self) -> int:
         """Runs the workers, and returns the exit code."""
@@ -273,9 +289,10 @@ class Child(Observer):
             raise TypeError(f"{text}, but it returned {started!r}.")
 
     async def _beat(self) -> None:
-        while limit := self._settings.hard_timeout:
+        limit = self._settings.hard_timeout
+        while self._settings.tracks_jobs:
             self._send("beat")
-            if signal.getsignal(signal.SIGALRM) is signal.SIG_DFL:
+            if limit and signal.getsignal(signal.SIGALRM) is signal.SIG_DFL:
                 # The default action of the alarm needs neither the GIL nor a living supervisor.
                 signal.alarm(min(math.ceil(limit) + ORPHAN_SECONDS, 2**31 - 1))
             await asyncio.sleep(BEAT_SECONDS)

@@ -15,6 +15,7 @@ from time import monotonic
 from typing import Any
 
 from . import reaper
+from .descendants import kill_descendants
 from .hard_timeout import JobTracker
 from .protocol import EXIT_SECONDS, Settings, to_line
 from .roster import Roster, create_roster_file
@@ -54,7 +55,8 @@ class ChildProcess:
     def __init__(self, settings: Settings, suspects: list[str], busy: Mapping[str, int]) -> None:
         self.has_worker = False
         self.is_killed = False
-        self.jobs = JobTracker(settings.hard_timeout or math.inf)
+        self.jobs = JobTracker(settings.hard_timeout or math.inf, settings.kill_after or math.inf)
+        self._kills_descendants = settings.kill_after is not None
         # The slots that the child still uses, once it has asked for a replacement.
         self.busy: Mapping[str, int] | None = None
         self._unread = b""
@@ -69,6 +71,8 @@ class ChildProcess:
             self._reaper = _start(
                 [sys.executable, "-I", "-S", reaper.__file__, str(self.popen.pid)], stdin=watched
             )
+        # The process groups whose members the supervisor may inherit.
+        self._groups = {self.popen.pid}
         asyncio.get_running_loop().add_reader(self._channel, self._read)
 
     def send(self, *message: object) -> None:
@@ -77,6 +81,8 @@ class ChildProcess:
 
     async def kill(self) -> None:
         self.is_killed = True
+        if self._kills_descendants:
+            self._groups |= kill_descendants(self.popen.pid)
         self._kill_group()
         while self.popen.poll() is None:
             await asyncio.sleep(TICK_SECONDS)
@@ -106,9 +112,10 @@ class ChildProcess:
 
     def _collect_orphans(self) -> None:
         """Removes the zombies that the supervisor inherits if it is process 1 of a container."""
-        with suppress(ChildProcessError):
-            while os.waitpid(-self.popen.pid, os.WNOHANG)[0]:
-                pass
+        for group in self._groups:
+            with suppress(ChildProcessError):
+                while os.waitpid(-group, os.WNOHANG)[0]:
+                    pass
 
     def _read(self) -> bool:
         """Returns whether the child had sent anything."""

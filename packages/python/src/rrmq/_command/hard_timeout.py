@@ -1,6 +1,7 @@
 """The supervisor's view of one child's jobs. It outlives the child, and works while the child is frozen."""
 
 import asyncio
+import math
 import ssl
 from collections.abc import Collection
 from contextlib import suppress
@@ -12,6 +13,7 @@ from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import to_ms
 from .._common.json import Json
 from .._common.log import log
+from .._consuming.timeouts import TimeLimit
 from .._errors import RrmqError
 from .._messages.codec import encode
 from .._platform.connector import create_ssl_context
@@ -20,6 +22,7 @@ from .protocol import BEAT_SECONDS, EXIT_SECONDS
 
 # A child that is silent for this long has a handler that holds the GIL or blocks the event loop.
 FROZEN_SECONDS = 3 * BEAT_SECONDS
+HARD_TIMEOUT_NAME = "the hard timeout"
 
 
 def describe_client(transport: Transport) -> Json:
@@ -59,19 +62,32 @@ class _Worker:
             await transport.close()
 
 
-@dataclass(frozen=True)
+@dataclass
 class Running:
-    worker: _Worker
     id: str
     token: str
     started_at: float
     label: str
     is_last_attempt: bool
+    # The limit that the supervisor enforces first, and its name in the log.
+    limit: TimeLimit
+    limit_name: str = HARD_TIMEOUT_NAME
+
+
+@dataclass(frozen=True)
+class Overdue:
+    """A handler that still runs although its job has timed out or was canceled."""
+
+    label: str
+    event: str
+    kill_at: float
 
 
 class JobTracker:
-    def __init__(self, limit: float) -> None:
-        self._limit = limit
+    def __init__(self, hard_timeout: float, kill_after: float) -> None:
+        reason = f"The handler exceeded the hard timeout of {hard_timeout:g} s, so its process was killed."
+        self._hard_limit = TimeLimit(hard_timeout, "nack", reason)
+        self._kill_after = kill_after
         self._workers: dict[int, _Worker] = {}
         # The leases by token, and the duration of those whose handler has started.
         self._held: dict[str, _Worker] = {}
@@ -80,6 +96,10 @@ class JobTracker:
         self._spared: set[str] = set()
         # The handlers that occupy a slot, oldest first.
         self._running: dict[int, Running] = {}
+        # The handlers in their grace period, oldest first.
+        self._overdue: dict[int, Overdue] = {}
+        # The leases of jobs that have exceeded a limit, until the cluster has counted that failure.
+        self._failed: dict[str, TimeLimit] = {}
         self._beat_at = self._extended_at = monotonic()
         self._extending: asyncio.Future[Any] | None = None
 
@@ -95,31 +115,50 @@ class JobTracker:
                 self._held.pop(token, None)
                 self._leases.pop(token, None)
                 self._spared.discard(token)
+                self._failed.pop(token, None)
             case ["spare", token] if token in self._held:
                 self._spared.add(token)
-            case ["start", key, worker, id, token, lease, *about]:
-                self._running[key] = Running(self._workers[worker], id, token, monotonic(), *about)
+            case ["start", key, _, id, token, lease, label, is_last]:
+                self._running[key] = Running(id, token, monotonic(), label, is_last, self._hard_limit)
                 if token in self._held:
                     self._leases[token] = lease
             case ["end", key]:
                 self._running.pop(key, None)
+            case ["limit", key, limit]:
+                self._set_limit(key, TimeLimit(*limit))
+            case ["overdue", key, token, label, event, limit]:
+                self._overdue[key] = Overdue(label, event, monotonic() + self._kill_after)
+                self._set_limit(key, None)
+                if limit and token in self._held:
+                    self._failed[token] = TimeLimit(*limit)
+            case ["return", key]:
+                self._overdue.pop(key, None)
+
+    def find_overdue(self) -> Overdue | None:
+        """Returns a handler whose grace period is over."""
+        oldest = next(iter(self._overdue.values()), None)
+        return oldest if oldest and monotonic() >= oldest.kill_at else None
 
     def find_culprits(self, suspects: Collection[str]) -> list[Running]:
-        """Returns the job that has exceeded the limit, or all the jobs that may have frozen the process."""
-        oldest = next(iter(self._running.values()), None)
-        if oldest is None or monotonic() - oldest.started_at < self._limit:
+        """Returns the job that has exceeded its limit, or all the jobs that may have frozen the process."""
+        now = monotonic()
+        late = (each for each in self._running.values() if now - each.started_at >= each.limit.seconds)
+        if (oldest := next(late, None)) is None:
             return []
         # The oldest handler may only be waiting for the one that has frozen the process.
-        return list(self._running.values()) if self._is_frozen and oldest.id not in suspects else [oldest]
+        if self._is_frozen and oldest.id not in suspects:
+            return [oldest, *(each for each in self._running.values() if each is not oldest)]
+        return [oldest]
 
     def is_fatal(self, culprit: Running) -> bool:
         """Returns whether a kill makes the job a dead letter. The job of a hook has no lease anymore."""
-        return culprit.is_last_attempt and culprit.token in self._held
+        is_final = culprit.is_last_attempt or culprit.limit.kind == "reject"
+        return is_final and culprit.token in self._held
 
     def keep_leases(self) -> None:
         """Extends the leases of a frozen child. Their expiry would count against each of its jobs."""
         is_idle = self._extending is None or self._extending.done()
-        if not (self._is_frozen and self._leases and is_idle):
+        if not (self._is_frozen and self._leases and is_idle and self._may_kill):
             return
         if monotonic() - self._extended_at > min(self._leases.values()) / 3:
             self._extended_at = monotonic()
@@ -136,17 +175,39 @@ class JobTracker:
             )
 
     async def settle(self, culprit: Running | None) -> None:
-        """Fails the culprit of a killed child, and releases its other jobs without counting a failure."""
+        """Fails a killed child's jobs that have exceeded a limit, and releases the others without a failure.
+
+        The child may have sent the same failure already, but the cluster counts only one for each lease.
+        """
+        if culprit:
+            self._failed.setdefault(culprit.token, culprit.limit)
         requests = []
-        if culprit and self._held.pop(culprit.token, None):
-            reason = f"The handler exceeded the hard timeout of {self._limit:g} s, so its process was killed."
-            requests.append(culprit.worker.post("settle", nack=[{"token": culprit.token, "reason": reason}]))
+        for token, limit in self._failed.items():
+            if worker := self._held.pop(token, None):
+                body: Json = {limit.kind: [{"token": token, "reason": limit.reason}]}
+                requests.append(worker.post("settle", **body))
         requests += (worker.post("settle", release=tokens) for worker, tokens in self._group(self._held))
         await asyncio.gather(*requests)
 
     @property
     def _is_frozen(self) -> bool:
         return monotonic() - self._beat_at > FROZEN_SECONDS
+
+    @property
+    def _may_kill(self) -> bool:
+        """Whether a limit will end a freeze. Otherwise, only expiring leases get the jobs out of it."""
+        limits = [self._hard_limit, *(each.limit for each in self._running.values())]
+        return bool(self._overdue) or any(each.seconds < math.inf for each in limits)
+
+    def _set_limit(self, key: int, timeout: TimeLimit | None) -> None:
+        """Enforces a job's own timeout if its handler holds the GIL, so that the child cannot report it."""
+        if not (job := self._running.get(key)):
+            return
+        job.limit, job.limit_name = self._hard_limit, HARD_TIMEOUT_NAME
+        if timeout and key not in self._overdue:
+            seconds = timeout.seconds + FROZEN_SECONDS + self._kill_after
+            if seconds < job.limit.seconds:
+                job.limit, job.limit_name = timeout._replace(seconds=seconds), "the job timeout"
 
     def _group(self, tokens: Collection[str]) -> list[tuple[_Worker, list[str]]]:
         """Splits tokens into requests."""

@@ -4,8 +4,11 @@ The supervisor sends `stop` with a timeout, `suspects` with the IDs of jobs that
 with the number of slots per topic that the child's predecessors still use.
 
 A child sends `worker` for each of its workers. After `--max-jobs`, it sends `retire` with its own busy slots
-to ask for a replacement, and again when they change. With a hard timeout, it also sends `beat` while it can
-run Python code, `hold` and `drop` for each lease, and `start` and `end` for each use of a slot.
+to ask for a replacement, and again when they change. If the supervisor tracks its jobs, it also sends `beat`
+while it can run Python code, `hold` and `drop` for each lease, and `start` and `end` for each use of a slot.
+
+With `--kill-after`, a child also sends `limit` after the `start` of a job that has a timeout, `overdue` when
+a job has timed out or was canceled, and `return` when the handler of that job has ended.
 """
 
 import logging
@@ -33,6 +36,12 @@ class Settings:
     max_jobs: int | None
     log_level: int
     reload: bool
+    kill_after: float | None = None
+
+    @property
+    def tracks_jobs(self) -> bool:
+        """Whether the supervisor may kill a child because of one job, and must then settle all of them."""
+        return bool(self.hard_timeout or self.kill_after)
 
 
 def to_line(*message: object) -> bytes:

@@ -10,7 +10,7 @@ from time import monotonic
 
 from .._common.log import log
 from .child_process import TICK_SECONDS, ChildProcess
-from .hard_timeout import Running
+from .hard_timeout import Overdue, Running
 from .protocol import EXIT_SECONDS, RELOADED, SETUP_FAILED, WORKER_REFUSED, Settings
 
 # The pause before a restart doubles with each crash, and starts again after a process has lived this long.
@@ -119,7 +119,9 @@ class Supervisor:
                     "Process %d is finishing its jobs. A second signal releases them.", process.popen.pid
                 )
                 process.send("stop", None)
-            if culprits := process.jobs.find_culprits(self._suspects):
+            if overdue := process.jobs.find_overdue():
+                await self._end_grace_period(process, overdue)
+            elif culprits := process.jobs.find_culprits(self._suspects):
                 await self._enforce_timeout(process, culprits)
             elif monotonic() >= self._kill_at:
                 await process.kill()
@@ -137,18 +139,23 @@ class Supervisor:
         await process.close()
         return code
 
+    async def _end_grace_period(self, process: ChildProcess, overdue: Overdue) -> None:
+        await process.kill()
+        text = "Job %s was still running %g s after it %s, so process %d was killed."
+        log.error(text, overdue.label, self._settings.kill_after, overdue.event, process.popen.pid)
+        await process.jobs.settle(None)
+
     async def _enforce_timeout(self, process: ChildProcess, culprits: list[Running]) -> None:
         await process.kill()
         names = ", ".join(each.label for each in culprits)
+        limit_name = culprits[0].limit_name
         if len(culprits) == 1:
             fate = " The job becomes a dead letter." if process.jobs.is_fatal(culprits[0]) else ""
-            text = "Job %s exceeded the hard timeout, so process %d was killed.%s"
-            log.error(text, names, process.popen.pid, fate)
+            text = "Job %s exceeded %s, so process %d was killed.%s"
+            log.error(text, names, limit_name, process.popen.pid, fate)
             return await process.jobs.settle(culprits[0])
-        text = (
-            "Process %d was frozen at the hard timeout and was killed. Each of these jobs will run alone: %s"
-        )
-        log.error(text, process.popen.pid, names)
+        text = "Process %d was frozen at %s and was killed. Each of these jobs will run alone: %s"
+        log.error(text, process.popen.pid, limit_name, names)
         ids = [each.id for each in culprits]
         self._suspects += ids
         for other in self._processes:

@@ -18,7 +18,12 @@ _TIME_LIMITS = "expire_in job_timeout soft_time_limit time_limit timeout"
 # A handler that ignores `job_timeout` would run beside its own retries.
 _TIME_ADVICE = (
     "To end a slow attempt, pass --hard-timeout to the worker command. Use job_timeout on the worker to "
-    "cancel an asyncio handler. With that option, a synchronous handler must check job.cancelled to stop."
+    "cancel an asyncio handler. With that option, a synchronous handler must check job.cancelled to stop, "
+    "unless you pass --kill-after to the command."
+)
+_TASK_TIME_ADVICE = (
+    "Use timeout. A synchronous task must check job.cancelled to stop, unless you pass --kill-after to the "
+    "worker command."
 )
 
 # The names of other queues, an option that the method must have, and the advice. The first match applies.
@@ -26,7 +31,7 @@ _ADVICE = (
     ("autoretry_for", "retry_on", "Use retry_on."),
     ("on_failure", "retry_on", "Use on_dead."),
     ("bind", "retry_on", "Read the job from the task, as in send_receipt.job."),
-    (_TIME_LIMITS, "retry_on", "Use timeout. A synchronous task must check job.cancelled to stop."),
+    (_TIME_LIMITS, "retry_on", _TASK_TIME_ADVICE),
     ("args data kwargs", "key", 'Pass the job\'s data as its body, such as {"user_id": 7}.'),
     (
         "job_id jobId task_id",

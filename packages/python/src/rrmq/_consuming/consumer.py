@@ -14,7 +14,7 @@ from .._common.durations import Duration, to_ms
 from .._common.log import log, log_safely
 from .._errors import RrmqError
 from .._handlers.failures import summarize
-from .._handlers.settlements import Settlement, make_settlement
+from .._handlers.settlements import CANCELED_CODES, Settlement, make_settlement
 from .._messages.codec import TopicCodec, encode, with_field
 from .._messages.delivery import Delivery
 from .._output.writer import OutputWriter
@@ -29,7 +29,7 @@ from .prefetch_size import WAITING_SECONDS_MAX
 from .receiver import Receiver
 from .settler import Settler
 from .slots import Slots
-from .timeouts import UNWIND_SECONDS, JobTimeout
+from .timeouts import UNWIND_SECONDS, JobTimeout, TimeLimit
 
 # A stopping worker lets its last poll finish or reach its next ping, which takes at most this long.
 POLL_SECONDS = 1.0
@@ -61,6 +61,7 @@ class Observer:
     """Learns which jobs a process holds and runs. The worker command overrides these methods."""
 
     hard_timeout: float = math.inf
+    kill_after: float | None = None
     # Whether the process exists only to run workers, so that blocking it holds up no application.
     owns_process = False
 
@@ -79,6 +80,17 @@ class Observer:
     def note_spared(self, delivery: Delivery) -> None: ...
 
     def note_ended(self, delivery: Delivery) -> None: ...
+
+    def note_limit(self, consumer: "Consumer", delivery: Delivery) -> None:
+        """Learns that a running job has got its own time limit."""
+
+    def note_overdue(
+        self, consumer: "Consumer", delivery: Delivery, event: str, limit: TimeLimit | None
+    ) -> None:
+        """Learns that a handler has `kill_after` seconds to end. `limit` is set if it has failed the job."""
+
+    def note_returned(self, delivery: Delivery) -> None:
+        """Learns that an overdue handler has ended. `note_ended` only says that its slot is not in use."""
 
 
 class Consumer:
@@ -143,7 +155,7 @@ class Consumer:
         job_timeout = _to_limit(options.get("job_timeout"))
         self._leases.set_job_timeout(min(job_timeout, self.observer.hard_timeout))
         self._longest_timeout = job_timeout
-        self._job_timeout = JobTimeout(codec.name, job_timeout, slots, self.decide)
+        self._job_timeout = JobTimeout(codec.name, job_timeout, slots, self.decide, self._note_late)
         self._settler = Settler(
             transport,
             codec.name,
@@ -219,6 +231,11 @@ class Consumer:
         # The leader knows one limit for each worker, and reports a job that exceeds it as stuck.
         self._longest_timeout = max(self._longest_timeout, seconds)
         self._leases.set_job_timeout(min(self._longest_timeout, self.observer.hard_timeout))
+        self.observer.note_limit(self, delivery)
+
+    def find_limit(self, delivery: Delivery) -> TimeLimit | None:
+        """Returns the time limit of a handler that has a slot. The call of a hook has neither."""
+        return self._job_timeout.find_limit(delivery) if delivery in self._slots.running else None
 
     def reserve_slots(self, count: int) -> None:
         """Leaves slots unused, because another process runs their jobs."""
@@ -267,6 +284,8 @@ class Consumer:
             self._slots.waiting.discard(delivery)
             self._slots.hung.discard(delivery)
             self.observer.note_ended(delivery)
+            if delivery.kill_at is not None:
+                self.observer.note_returned(delivery)
             self._slots.leave(delivery)
         self._wake()
 
@@ -344,9 +363,12 @@ class Consumer:
         reason = f"The worker could not run the job. {type(error).__name__}: {summarize(error)}"
         self.decide(make_settlement(delivery, "nack", reason=reason))
 
-    def abandon(self, delivery: Delivery) -> None:
-        """Interrupts a job whose lease has ended."""
+    def abandon(self, delivery: Delivery, code: str | None = None) -> None:
+        """Interrupts a job whose lease has ended. `code` is the cluster's reason, if it gave one."""
         with self._lock:
+            # A suspended job, which has no lease, can also be gone because another worker has completed it.
+            if code in CANCELED_CODES and delivery in self._leases.held:
+                self._schedule_kill(delivery, "was canceled", None)
             delivery.is_decided = True
             self.drop_lease(delivery)
         delivery.interrupt()
@@ -431,10 +453,24 @@ class Consumer:
             elif delivery in self._slots.running:
                 self.observer.note_started(self, delivery, is_new=False)
 
+    def _note_late(self, delivery: Delivery, limit: TimeLimit | None) -> None:
+        self._schedule_kill(delivery, "timed out", limit)
+
+    def _schedule_kill(self, delivery: Delivery, event: str, limit: TimeLimit | None) -> None:
+        """Starts the grace period of `--kill-after`, unless the handler has ended or already has one."""
+        if self.observer.kill_after is None:
+            return
+        with self._lock:
+            has_handler = delivery in self._slots.running or delivery in self._slots.waiting
+            if has_handler and delivery.kill_at is None:
+                delivery.kill_at = monotonic() + self.observer.kill_after
+                self.observer.note_overdue(self, delivery, event, limit)
+
     def _is_drained(self) -> bool:
+        now = monotonic()
         with self._lock:
             return all(
-                each.is_decided or each.is_interrupted
+                (each.is_decided or each.is_interrupted) and not each.awaits_kill(now)
                 for each in (*self._slots.running, *self._slots.waiting)
             )
 

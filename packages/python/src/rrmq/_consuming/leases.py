@@ -36,7 +36,7 @@ class Leases:
         topic: str,
         seconds: float,
         slots: Slots,
-        on_lost: Callable[[Delivery], None],
+        on_lost: Callable[[Delivery, str], None],
     ) -> None:
         """If `seconds` is infinite, leases have the duration that the topic sets."""
         if seconds < LEASE_MS_MIN / 1000:
@@ -122,7 +122,7 @@ class Leases:
             except RrmqError as error:
                 if error.code == "unknown-topic":
                     for each in due:
-                        self._on_lost(each)
+                        self._on_lost(each, error.code)
                 elif not error.retryable:
                     await asyncio.sleep(REFUSED_PAUSE_SECONDS)
 
@@ -199,5 +199,5 @@ class Leases:
             elif not each.is_decided:
                 if result["code"] == "lease-lost" and not each.is_revocable:
                     log.warning("Job %s in %r lost its lease and may run again.", each.id, self._topic)
-                self._on_lost(each)
+                self._on_lost(each, result["code"])
         return True

@@ -32,6 +32,7 @@ class WorkerOptions(TypedDict, total=False):
 
     A handler that ignores the timeout loses its slot after one second, and blocks neither later jobs nor a
     shutdown. Once a worker has 64 such handlers, it logs an error, and further ones keep their slots.
+    Under `rrmq-worker --kill-after`, the handler keeps its slot until it ends or its process is killed.
     """
     shutdown_timeout: Duration | None
     """The time after which a stopping worker releases its running jobs. By default, there is no limit."""

@@ -1,11 +1,13 @@
 """Enforces `job_timeout`, and frees the slots of handlers that ignore it."""
 
+import math
 from collections.abc import Callable
+from typing import NamedTuple
 
 from .._common.log import log
 from .._handlers.failures import is_rejection
 from .._handlers.reports import report_failure
-from .._handlers.settlements import Settlement, make_settlement
+from .._handlers.settlements import Kind, Settlement, make_settlement
 from .._messages.delivery import Delivery
 from .slots import Slots
 
@@ -15,18 +17,41 @@ UNWIND_SECONDS = 1.0
 HUNG_MAX = 64
 
 
+class TimeLimit(NamedTuple):
+    """How long a handler may run, and how its job is settled if it runs longer."""
+
+    seconds: float
+    kind: Kind
+    reason: str
+
+
 class JobTimeout:
     def __init__(
-        self, topic: str, seconds: float, slots: Slots, decide: Callable[[Settlement], None]
+        self,
+        topic: str,
+        seconds: float,
+        slots: Slots,
+        decide: Callable[[Settlement], None],
+        on_late: Callable[[Delivery, TimeLimit | None], None],
     ) -> None:
+        """`on_late` gets each interrupted handler that is past its limit, and the limit if that failed it."""
         self._topic = topic
         self._seconds = seconds
         self._slots = slots
         self._decide = decide
+        self._on_late = on_late
         self._is_clogged = False
 
     def _get_seconds(self, delivery: Delivery) -> float:
         return delivery.timeout or self._seconds
+
+    def find_limit(self, delivery: Delivery) -> TimeLimit | None:
+        seconds = self._get_seconds(delivery)
+        if seconds == math.inf:
+            return None
+        reason = f"The handler did not finish within the job timeout of {seconds:g} s."
+        is_final = is_rejection(TimeoutError(reason), delivery.retry_on)
+        return TimeLimit(seconds, "reject" if is_final else "nack", reason)
 
     def fail_late(self, now: float) -> None:
         with self._slots.lock:
@@ -35,13 +60,17 @@ class JobTimeout:
             has_started = not (delivery.awaits_turn or delivery.is_announcing)
             seconds = self._get_seconds(delivery)
             is_late = has_started and min(now, delivery.stalled_at) - delivery.started_at > seconds
-            if is_late and not delivery.is_decided:
-                error = TimeoutError(f"The handler did not finish within the job timeout of {seconds:g} s.")
-                is_final = is_rejection(error, delivery.retry_on)
-                self._decide(make_settlement(delivery, "reject" if is_final else "nack", reason=str(error)))
+            if is_late and not delivery.is_decided and (limit := self.find_limit(delivery)):
+                self._decide(make_settlement(delivery, limit.kind, reason=limit.reason))
+                self._on_late(delivery, limit)
                 # A slow report before the decision would give the handler time to complete the job.
-                report_failure(delivery, self._topic, error, is_final=is_final)
+                report_failure(
+                    delivery, self._topic, TimeoutError(limit.reason), is_final=limit.kind == "reject"
+                )
                 delivery.interrupt()
+            elif is_late and delivery.is_interrupted:
+                # The handler has lost its job in another way, but its time limit still applies.
+                self._on_late(delivery, None)
 
     def replace_hung(self, now: float) -> bool:
         """Returns whether any slot has become free."""
@@ -50,7 +79,10 @@ class JobTimeout:
             overdue = [
                 each
                 for each in slots.running
-                if each.is_interrupted and each.started_at + self._get_seconds(each) < cutoff
+                if each.is_interrupted
+                and each.started_at + self._get_seconds(each) < cutoff
+                # A job that took over the slot would be killed together with the handler.
+                and not each.awaits_kill(cutoff)
             ]
             replaced = overdue[: HUNG_MAX - len(slots.hung)]
             for delivery in replaced:
@@ -62,5 +94,5 @@ class JobTimeout:
         was_clogged, self._is_clogged = self._is_clogged, len(overdue) > len(replaced)
         if self._is_clogged and not was_clogged:
             text = "%d timed-out handlers in %r are still running, so further ones keep their slots. %s"
-            log.error(text, HUNG_MAX, self._topic, "Restart the process, or use rrmq-worker --hard-timeout.")
+            log.error(text, HUNG_MAX, self._topic, "Restart the process, or use rrmq-worker --kill-after.")
         return bool(replaced)

@@ -11,6 +11,8 @@ from .reports import report_failure
 # A node applies settlements and returns their results in this order.
 Kind = Literal["progress", "ack", "nack", "release", "reject"]
 LOST_CODES = ("lease-lost", "cancelled", "settled-otherwise", "invalid-token")
+# These codes say that a job was canceled or deleted, whereas a job that has lost its lease runs again.
+CANCELED_CODES = ("cancelled", "unknown-message", "unknown-topic")
 
 
 @dataclass(eq=False, slots=True)

@@ -81,6 +81,8 @@ class Delivery:
     is_decided: bool = False
     is_interrupted: bool = False
     on_interrupt: Callable[[], object] | None = None
+    # When the worker command kills the process, unless the handler has ended. See `--kill-after`.
+    kill_at: float | None = None
     # Tells the job's durable steps about an interruption, a free slot or a shutdown.
     on_change: Callable[[], object] | None = None
     # Whether a new step has reset the failure count, and whether the handler was told that no retry follows.
@@ -145,6 +147,9 @@ class Delivery:
     def has_failed(self) -> bool:
         """Whether anything has counted toward the limit that a crash counts toward."""
         return bool(self.fields.get("failures" if self.max_crashes is None else "crashes"))
+
+    def awaits_kill(self, now: float) -> bool:
+        return self.kill_at is not None and now < self.kill_at
 
     def decode(self) -> object:
         if isinstance(self.content, bytes) and self.fields.get("contentType", JSON_TYPE) == JSON_TYPE:

@@ -2,7 +2,7 @@
 
 from .._common.log import log
 from .._errors import Reject, RrmqError, Snooze
-from .._handlers.settlements import LOST_CODES
+from .._handlers.settlements import CANCELED_CODES, LOST_CODES
 from .._transport.transport import is_outage
 from .run_context import RunContext
 from .run_finisher import RunFinisher
@@ -16,8 +16,8 @@ def handle_error(run: RunContext, finisher: RunFinisher, error: Exception) -> No
     if isinstance(error, Snooze):
         return run.lifecycle.interrupt(error)
     code = error.code if isinstance(error, RrmqError) else None
-    if code in (*LOST_CODES, "unknown-message", "unknown-topic"):
-        return finisher.discard()
+    if code in (*LOST_CODES, *CANCELED_CODES):
+        return finisher.discard(code)
     log.error("Job %s in %r cannot continue: %s", run.delivery.id, run.host.consumer.codec.name, error)
     if run.lifecycle.state in (RunState.RESUMING, RunState.ENDED):
         # The run has no lease with which to settle the job.

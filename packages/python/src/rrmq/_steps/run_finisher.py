@@ -54,10 +54,10 @@ class RunFinisher:
         self._ledger.forget_errors()
         return decider
 
-    def discard(self) -> None:
-        """Unwinds the handler without settling the job."""
+    def discard(self, code: str | None = None) -> None:
+        """Unwinds the handler without settling the job. `code` is the cluster's reason, if it gave one."""
         if self._lifecycle.state is not RunState.ENDED:
-            self._consumer.abandon(self._delivery)
+            self._consumer.abandon(self._delivery, code)
             self.finish()
 
     def drain(self) -> None:

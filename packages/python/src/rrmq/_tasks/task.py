@@ -66,7 +66,10 @@ class TopicTaskOptions(TaskOptions, total=False):
     """The name of the task's jobs. The default is the function's path, such as "app.tasks.send_receipt"."""
     priority: int | None
     timeout: Duration | None
-    """Replaces the worker's `job_timeout`. It cancels an async task. Others must check `job.cancelled`."""
+    """Replaces the worker's `job_timeout`. It cancels an async task.
+
+    A regular function must check `job.cancelled`, unless the worker command runs with `--kill-after`.
+    """
     retry_on: type[BaseException] | Sequence[type[BaseException]] | None
     """The only exceptions to retry, besides `RetryLater`. With it, the default of `max_failures` is 4.
 
