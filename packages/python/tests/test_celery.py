@@ -31,6 +31,7 @@ EXPECTED: dict[str, object] = {
     "Delay a task": [[True], [True]],
     "Skip a task that is late": [600],
     "Cancel a waiting task": ["kept"],
+    "Cancel a running task": ["started"],
     "Prioritize a task": [None, 3, 6, 9],
     "Attach metadata": "acme",
     "Use your own ID": ["order-7", "order-7"],

@@ -109,6 +109,19 @@ def cancel(side: CelerySide) -> object:
     return side.read("cancel")
 
 
+@task()
+def send_mail(name: str) -> None:
+    send_mail_slowly(name)
+
+
+@row("Cancel a running task")
+def terminate(side: CelerySide) -> object:
+    result = send_mail.delay("terminate")
+    side.read("terminate", 1)
+    app.AsyncResult(result.id).revoke(terminate=True)
+    return side.read_after_exit("terminate")
+
+
 @row("Prioritize a task")
 def prioritize(side: CelerySide) -> object:
     for n in (9, 3, None, 6):
@@ -227,7 +240,7 @@ def exceed_limit() -> None:
 
 @row("Stop a slow task")
 def stop(side: CelerySide) -> object:
-    return get(exceed_limit.delay()), side.read("limit")
+    return get(exceed_limit.delay()), side.read_after_exit("limit")
 
 
 @task(soft_time_limit=2)

@@ -30,10 +30,11 @@ class RrmqSide(Stage):
         self.client.topics.ensure(f"celery-{name}", **{**self._settings, **settings})
         return self.client.topic(f"celery-{name}")
 
-    def work(self, flags: str) -> rrmq.Topic:
+    def work(self, flags: str, function: Callable[[str, str], rrmq.Worker] | None = None) -> rrmq.Topic:
         """Starts the worker command on a topic of its own. A short lease reveals a crash sooner."""
         tasks = self.open("".join(filter(str.isalnum, flags)), lease=3)
-        self.run(f"rrmq {__name__}:start {','.join(self.cluster.urls)} {tasks.name} {flags}")
+        target = f"{__name__}:{(function or start).__name__}"
+        self.run(f"rrmq {target} {','.join(self.cluster.urls)} {tasks.name} {flags}")
         return tasks
 
     def list_runs(self, schedule: rrmq.Schedule) -> list[datetime]:
@@ -56,6 +57,10 @@ def start(urls: str, topic: str) -> rrmq.Worker:
         "pid": lambda job: os.getpid(),
     }
     return rrmq.connect(urls).topic(topic).start(handlers, on_dead=clean_up if "timeout" in topic else None)
+
+
+def start_limited(urls: str, topic: str) -> rrmq.Worker:
+    return rrmq.connect(urls).topic(topic).start(lambda job: send_mail_slowly(job.body), job_timeout=2)
 
 
 def clean_up(dead: rrmq.DeadJob) -> None:
@@ -145,6 +150,15 @@ def cancel(side: RrmqSide) -> object:
     seen = record(tasks)
     get(tasks, receipts[1])
     return seen
+
+
+@row("Cancel a running task")
+def terminate(side: RrmqSide) -> object:
+    tasks = side.work("--kill-after 1")
+    receipt = tasks.publish("terminate", name="mail")
+    side.read("terminate", 1)
+    tasks.cancel(receipt.id)
+    return side.read_after_exit("terminate")
 
 
 @row("Prioritize a task")
@@ -242,8 +256,8 @@ def recover(side: RrmqSide) -> object:
 
 @row("Stop a slow task")
 def stop(side: RrmqSide) -> object:
-    tasks = side.work("--processes 2 --hard-timeout 2")
-    return get(tasks, tasks.publish("limit", name="mail")), side.read("limit")
+    tasks = side.work("--kill-after 0.5", start_limited)
+    return get(tasks, tasks.publish("limit", name="mail")), side.read_after_exit("limit")
 
 
 @row("Stop a slow task and clean up")

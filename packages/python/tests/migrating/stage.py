@@ -58,6 +58,7 @@ def meet(count: int) -> int:
 
 
 def send_mail_slowly(name: str) -> None:
+    note(f"{name}-process", os.getpid())
     note(name, "started")
     time.sleep(TIMEOUT)
     note(name, "sent")
@@ -73,6 +74,14 @@ def compare_gaps(times: list[float], *minimums: float) -> list[bool]:
     """Checks only lower bounds, because a busy machine can delay any job."""
     gaps = (later - earlier for earlier, later in pairwise(times))
     return [gap > 0.9 * minimum for gap, minimum in zip(gaps, minimums, strict=True)]
+
+
+def _exists(pid: int) -> bool:
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return False
+    return True
 
 
 class Stage:
@@ -96,6 +105,12 @@ class Stage:
         path.touch()
         until(lambda: path.read_text().count("\n") >= count)
         return [json.loads(line) for line in path.read_text().splitlines()]
+
+    def read_after_exit(self, name: str) -> list[Any]:
+        """Returns the notes of `send_mail_slowly`, once its process has ended."""
+        [pid] = self.read(f"{name}-process", 1)
+        until(lambda: not _exists(pid))
+        return self.read(name)
 
     def close(self) -> None:
         for process in self._processes.values():
