@@ -6,6 +6,7 @@ import { EventStreams } from './waiting/event-streams.ts';
 import { requestWith } from './transport/feature-support.ts';
 import { LeaderLocator } from './transport/leader-locator.ts';
 import { NodeTrust } from './transport/node-trust.ts';
+import type { AttemptResult, V1Success } from './transport/reply.ts';
 import { Waits } from './waiting/waits.ts';
 import { isHttpMocked } from './platform/network.ts';
 import { RetryingCaller } from './transport/retrying-caller.ts';
@@ -120,8 +121,8 @@ export class RrmqClient {
   ) {
     this.#urls = urls;
     this.#transport = ports.transport ?? new Transport(settings);
-    const trust = new NodeTrust(urls);
-    const leaders = new LeaderLocator(
+    const trust: NodeTrust = new NodeTrust(urls, (url) => this.#awaitFounding(url, trust, leaders));
+    const leaders: LeaderLocator = new LeaderLocator(
       urls,
       (url, timeoutMs) => this.#probe(url, timeoutMs),
       (url) => trust.has(url),
@@ -144,7 +145,7 @@ export class RrmqClient {
         network: settings.network,
       });
     const consumers = new Set<AsyncDisposable>();
-    const discoverMembers = (): void => void this.#discoverMembers(leaders);
+    const discoverMembers = (): void => void this.#discoverMembers(trust, leaders);
     const waits = new Waits(api, new EventStreams(api, caller, this.#transport));
     const topics = new TopicsClient(api);
     const { isolation = sharedIsolation } = ports;
@@ -287,15 +288,32 @@ export class RrmqClient {
    * Discovers the other members if the client knows only one node, so that the client can fail over later. Never
    * rejects.
    */
-  async #discoverMembers(leaders: LeaderLocator): Promise<void> {
+  async #discoverMembers(trust: NodeTrust, leaders: LeaderLocator): Promise<void> {
     const [url, ...others] = leaders.known;
     if (url === undefined || others.length > 0 || this.#hasDiscovered) return;
     this.#hasDiscovered = true;
-    const asked = await this.#api.pending.runUncounted({}, (scope) =>
+    const asked = await this.#askView(url);
+    if (asked.kind === 'failure') this.#hasDiscovered = !asked.error.retryable;
+    else if (asked.value.body.members.length > 1) {
+      trust.observeView(url, asked.value.body);
+      leaders.addMembers(url, asked.value.body);
+    }
+  }
+
+  /** Verifies the members again once the node at `url` has a founding. Never rejects. */
+  async #awaitFounding(url: string, trust: NodeTrust, leaders: LeaderLocator): Promise<void> {
+    const { closing } = this.#api.pending;
+    await trust.awaitFounding(url, () => this.#askView(url, { signal: closing }), closing);
+    if (!closing.aborted) leaders.verifyMembers();
+  }
+
+  #askView(
+    url: string,
+    options: CallOptions = {},
+  ): Promise<AttemptResult<V1Success<'getCluster'>>> {
+    return this.#api.pending.runUncounted(options, (scope) =>
       this.#api.ask(url, { name: 'getCluster' }, scope),
     );
-    if (asked.kind === 'success') leaders.addMembers(url, asked.value.body);
-    else this.#hasDiscovered = !asked.error.retryable;
   }
 
   async #report(url: string, scope: CallScope): Promise<NodeReport> {

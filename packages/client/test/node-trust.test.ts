@@ -1,9 +1,10 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { until } from '@rrmq/test-support/until';
 import { RrmqError } from '../src/common/error.ts';
 import { NodeTrust } from '../src/transport/node-trust.ts';
 import { failed } from '../src/transport/reply.ts';
-import { V1Node, json, viewOf } from './support/v1-node.ts';
+import { V1Node, json, problem, viewOf } from './support/v1-node.ts';
 
 const REFUSAL = { code: 'unauthorized', outcome: 'none', retryable: false, status: 401 } as const;
 
@@ -28,7 +29,7 @@ it.each([
 ])(
   'compares the foundings %s and %s of older nodes that need a token',
   async (own, its, isSame) => {
-    const trust = new NodeTrust(['http://given']);
+    const trust = new NodeTrust(['http://given'], () => Promise.resolve());
     const verified = trust.verify('http://learned', async (url, isAnonymous) => {
       if (isAnonymous) return failed(new RrmqError('The token is missing.', REFUSAL));
       const foundingId = url === 'http://given' ? own : its;
@@ -44,3 +45,109 @@ it.each([
     expect(trust.has('http://learned')).toBe(isSame);
   },
 );
+
+/** Starts the node that a client is given and a second member, both before their first election. */
+async function startNewCluster() {
+  const [given, learned] = await Promise.all([V1Node.start(), V1Node.start()]);
+  const urls = [given.url, learned.url];
+  const state = { isReady: false, isGivenUp: true };
+  for (const [index, node] of [given, learned].entries()) {
+    node.founding = 'none';
+    node.role = 'Follower';
+    node.script = ({ call }, response) => {
+      // The consumer gets no response, as on an empty topic.
+      if (call.includes('/orders')) return;
+      if (call !== 'GET /v1/cluster') return problem(response, 'forbidden');
+      const founding = node.founding !== 'none' && { foundingId: node.founding };
+      json(response, 200, { ...viewOf(urls, index + 1, 1), ready: state.isReady, ...founding });
+    };
+  }
+  let viewsReceived = 0;
+  const client = connect(given.url, {
+    onRequest: ({ call }) => void (viewsReceived += Number(call === 'getCluster')),
+  });
+  return {
+    given,
+    learned,
+    client,
+    /** Waits until the client has received a view that the given node sends after this call. */
+    async waitForView(): Promise<void> {
+      const sent = given.seen.filter(({ call }) => call === 'GET /v1/cluster').length;
+      await until('a view', () => viewsReceived > sent || undefined);
+    },
+    elect(own: string, its: string): void {
+      given.founding = own;
+      learned.founding = its;
+      given.role = 'Leader';
+      state.isReady = true;
+    },
+    async failOver(): Promise<void> {
+      learned.role = 'Leader';
+      state.isGivenUp = false;
+      await given[Symbol.asyncDispose]();
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      await client.close();
+      if (state.isGivenUp) await given[Symbol.asyncDispose]();
+      await learned[Symbol.asyncDispose]();
+    },
+  };
+}
+
+describe('a client that arrives before the first election', () => {
+  it.each([
+    ['fails over to another member', 'f00d', true],
+    ['does not fail over to another cluster', 'other', false],
+    ['does not fail over to a cluster without a founding', 'none', false],
+  ])('%s while its consumer is idle', async (_, founding, isSame) => {
+    await using cluster = await startNewCluster();
+    const { client, given, learned } = cluster;
+    const consumer = client
+      .topic('orders')
+      .consume(() => undefined, { onReceiveError: () => undefined });
+    consumer.done.catch(() => undefined);
+    await until('a receive', () => given.seen.find(({ call }) => call.includes('/orders')));
+    await until('a probe of the member', () => learned.credentials.length > 0 || undefined);
+    cluster.elect('f00d', founding);
+    await cluster.waitForView();
+
+    await cluster.failOver();
+    const deleted = client.topics.delete('emails', { timeoutMs: isSame ? 60_000 : 500 });
+    expect(await deleted.catch(({ status }: RrmqError) => status)).toBe(isSame ? 403 : undefined);
+    expect(learned.seen.length > 0).toBe(isSame);
+  });
+
+  it('accepts the status of another member right after the election', async () => {
+    await using cluster = await startNewCluster();
+    await cluster.client.status();
+    cluster.elect('f00d', 'f00d');
+    const asked = cluster.client.cluster.status({ from: cluster.learned.url, sameCluster: true });
+    await expect(asked).resolves.toMatchObject({ node: 2 });
+  });
+});
+
+describe('the wait for a founding', () => {
+  const url = 'http://given';
+  const view = viewOf([url], 1, 1);
+  const succeed = (body: typeof view) =>
+    ({ kind: 'success', value: { status: 200, url, body } }) as const;
+  const fail = (details: object) => failed(new RrmqError('It failed.', { ...REFUSAL, ...details }));
+  const lost = failed(
+    new RrmqError('It failed.', { code: 'unreachable', outcome: 'none', retryable: true }),
+  );
+
+  it.each([
+    ['a founding', succeed({ ...view, ready: false, foundingId: 'f00d' })],
+    ['a ready cluster that predates foundings', succeed(view)],
+    ['a refusal', fail({})],
+    ['a lost connection', lost],
+  ])('ends with %s', async (_, last) => {
+    const busy = fail({ code: 'no-leader', status: 503, retryable: true });
+    const results = [succeed({ ...view, ready: false }), busy, last, lost];
+    const trust = new NodeTrust([url], () => Promise.resolve());
+    trust.observeView(url, { ready: false });
+    const askView = () => Promise.resolve(results.shift() ?? lost);
+    await trust.awaitFounding(url, askView, new AbortController().signal);
+    expect(results).toEqual([lost]);
+  });
+});

@@ -165,8 +165,14 @@ export class LeaderLocator {
     for (const member of members) {
       if (this.#candidates.includes(member.url) || !this.#mayTry(member.url, url)) continue;
       remember(this.#discovered, member.url);
-      // The lease thread cannot check an address itself.
-      this.#probe(member.url, HINT_PROBE_MS).catch(() => undefined);
+    }
+    this.verifyMembers();
+  }
+
+  /** Probes the members that are not trusted yet, because the lease thread cannot check an address itself. */
+  verifyMembers(): void {
+    for (const url of this.#discovered) {
+      if (!this.#isTrusted(url)) this.#probe(url, HINT_PROBE_MS).catch(() => undefined);
     }
   }
 

@@ -2,9 +2,13 @@
  * Two installations can give their members the same names, so an address that a node advertises may
  * lead to another cluster. Only the founding ID tells them apart. The URLs that the user has given
  * are always trusted, and say which founding is current.
+ *
+ * A cluster gets its founding ID at its first election. The client must learn that ID while a given
+ * URL still responds, because it could not verify the other members afterward.
  */
-import { headers } from '@rrmq/contract';
+import { type ClusterView, headers } from '@rrmq/contract';
 import { RrmqError } from '../common/error.ts';
+import { delay } from '../platform/delay.ts';
 import type { AttemptResult, RawReply, V1Success } from './reply.ts';
 
 const FOUNDING = headers.founding.toLowerCase();
@@ -14,6 +18,12 @@ const NONE = 'none';
 
 /** Maximum number of nodes to remember. No cluster has this many. */
 const NODES_MAX = 256;
+
+/**
+ * The pause between requests to a node that waits for its founding. It grows slowly, so that it
+ * stays near a twentieth of the time waited. The maximum keeps a stuck cluster's load negligible.
+ */
+const PAUSE = { firstMs: 100, growth: 1.05, maxMs: 10_000 } as const;
 
 /** Requests a node's view of its cluster, without retries. */
 type AskView = (
@@ -25,6 +35,8 @@ interface Report {
   readonly founding: string;
   /** Whether the node sends the header. A node of an earlier release must be asked. */
   readonly hasHeader: boolean;
+  /** Whether the node may still get a founding. A cluster that predates founding IDs never does. */
+  readonly isPending: boolean;
 }
 
 export class NodeTrust {
@@ -32,9 +44,14 @@ export class NodeTrust {
   readonly #reports = new Map<string, Report>();
   /** The founding that a configured node has reported last. */
   #current: string | undefined;
+  /** The configured nodes for which `onPending` is running. */
+  readonly #awaited = new Set<string>();
+  readonly #onPending: (url: string) => Promise<void>;
 
-  constructor(configured: readonly string[]) {
+  /** `onPending` is called when a configured node has no founding yet. It must not reject. */
+  constructor(configured: readonly string[], onPending: (url: string) => Promise<void>) {
     this.#configured = configured;
+    this.#onPending = onPending;
   }
 
   isConfigured(url: string): boolean {
@@ -56,9 +73,37 @@ export class NodeTrust {
   /** Reads the founding from a response. */
   observe({ url, headers: fields }: RawReply, isProbe: boolean): void {
     const founding = fields[FOUNDING];
-    if (typeof founding === 'string') return this.#note(url, { founding, hasHeader: true });
+    if (typeof founding === 'string')
+      return this.#note(url, { founding, hasHeader: true, isPending: founding === NONE });
     const earlier = isProbe ? this.#reports.get(url) : undefined;
     if (earlier !== undefined) this.#reports.set(url, { ...earlier, hasHeader: false });
+  }
+
+  /** Reads the founding from a node's view of its cluster. */
+  observeView(url: string, { foundingId, ready }: Pick<ClusterView, 'foundingId' | 'ready'>): void {
+    this.#note(url, {
+      founding: foundingId ?? NONE,
+      hasHeader: this.#reports.get(url)?.hasHeader ?? false,
+      isPending: foundingId === undefined && !ready,
+    });
+  }
+
+  /**
+   * Asks a configured node until its founding is known. Ordinary responses do not carry the ID, and
+   * an idle consumer gets none. If the node stops responding, its next probe starts another wait.
+   */
+  async awaitFounding(url: string, askView: AskView, signal: AbortSignal): Promise<void> {
+    let pauseMs: number = PAUSE.firstMs;
+    while (this.#isPending(url)) {
+      await delay(pauseMs, { signal, ref: false });
+      if (signal.aborted) return;
+      try {
+        await this.#ask(url, askView);
+      } catch (error) {
+        if (!(error instanceof RrmqError) || error.status === undefined) return;
+      }
+      pauseMs = Math.min(pauseMs * PAUSE.growth, PAUSE.maxMs);
+    }
   }
 
   /** Rejects unless the node at `url` is trusted. That node must just have answered a probe. */
@@ -74,23 +119,31 @@ export class NodeTrust {
     const details = { code: 'unreachable', outcome: 'none', retryable: true, url } as const;
     const error = new RrmqError(text, details);
     const comparisons = this.#configured.map(async (each) => {
-      await this.#refresh(each, askView);
+      await (this.#isPending(each) ? this.#ask(each, askView) : this.#refresh(each, askView));
       if (!this.has(url)) throw error;
     });
     await Promise.any(comparisons).catch(() => Promise.reject(error));
   }
 
-  /** Asks a node that sends no header for its founding. It gets the token only if it needs one. */
+  #isPending(url: string): boolean {
+    return this.#reports.get(url)?.isPending === true;
+  }
+
+  /** Asks a node for its founding, unless it reports that in a header. */
   async #refresh(url: string, askView: AskView): Promise<void> {
-    if (this.#reports.get(url)?.hasHeader === true) return;
+    if (this.#reports.get(url)?.hasHeader !== true) await this.#ask(url, askView);
+  }
+
+  /** Asks a node for its founding. A learned address gets the token only if it needs one. */
+  async #ask(url: string, askView: AskView): Promise<void> {
     const isAnonymous = !this.isConfigured(url);
     let asked = await askView(url, isAnonymous);
     if (isAnonymous && asked.kind === 'failure' && asked.error.code === 'unauthorized')
       asked = await askView(url, false);
     if (asked.kind === 'failure' && (asked.error.retryable || asked.error.status === undefined))
       throw asked.error;
-    const founding = asked.kind === 'success' ? asked.value.body.foundingId : undefined;
-    this.#note(url, { founding: founding ?? NONE, hasHeader: false });
+    if (asked.kind === 'success') this.observeView(url, asked.value.body);
+    else this.#note(url, { founding: NONE, hasHeader: false, isPending: false });
   }
 
   #note(url: string, report: Report): void {
@@ -100,8 +153,11 @@ export class NodeTrust {
     this.#reports.set(url, report);
     const [oldest = url] = this.#reports.keys();
     if (this.#reports.size > NODES_MAX) this.#reports.delete(oldest);
+    if (!this.isConfigured(url)) return;
     // A node that rejoins with an empty disk has no founding yet.
-    const isNews = report.founding !== NONE || this.#current === undefined;
-    if (isNews && this.isConfigured(url)) this.#current = report.founding;
+    if (report.founding !== NONE || this.#current === undefined) this.#current = report.founding;
+    if (!report.isPending || this.#awaited.has(url)) return;
+    this.#awaited.add(url);
+    void this.#onPending(url).finally(() => this.#awaited.delete(url));
   }
 }
