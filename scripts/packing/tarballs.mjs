@@ -28,6 +28,12 @@ import { catalogRange, readPackages, root } from './workspace.mjs';
  * @property {ReadonlyMap<string, string>} [changes] The new contents of the files that the release commit will change.
  */
 
+/**
+ * @typedef {'import' | 'require'} Format
+ * @typedef {'default' | 'types'} Use
+ * @typedef {Record<'.' | './embedded', Record<Format, Record<Use, string>>>} Exports
+ */
+
 /** The packages that the root `rrmq` package bundles. */
 export const IN_RRMQ = [
   'rrmq-node',
@@ -38,13 +44,12 @@ export const IN_RRMQ = [
   '@rrmq/outbox',
 ];
 
-/** The entry points of the root `rrmq` package, and the modules that they re-export. */
-const RRMQ_ENTRIES = {
-  index: '@rrmq/client',
-  embedded: 'rrmq-node/embedded',
-  nestjs: '@rrmq/nestjs',
-  outbox: '@rrmq/outbox',
-};
+/** The entry points of the root `rrmq` package besides the SDK, and the package and export behind each. */
+const RRMQ_ENTRIES = /** @type {const} */ ([
+  ['embedded', 'rrmq-node', './embedded'],
+  ['nestjs', '@rrmq/nestjs', '.'],
+  ['outbox', '@rrmq/outbox', '.'],
+]);
 
 /** These are never bundled into a library, because `instanceof` fails on objects from a second copy. */
 const PEERS = ['@rrmq/raft', '@rrmq/queue', '@rrmq/http-server', '@rrmq/client'];
@@ -169,15 +174,35 @@ export function assemble(each, target, release) {
   for (const inner of carriedBy(each))
     bundlePackage(inner, join(target, 'dist/node_modules'), release);
   if (each.folder !== '.') return copyBuilt(each, target);
-  // Node.js does not allow an export target inside `node_modules`. The SDK's own export conditions, such as `browser`,
-  // apply when these files are resolved.
-  for (const [entry, source] of Object.entries(RRMQ_ENTRIES)) {
-    const file = join(target, 'dist', entry);
-    for (const ending of ['.js', '.d.ts', '.d.cts']) {
-      writeFileSync(file + ending, `export * from '${source}';\n`);
-    }
-    writeFileSync(`${file}.cjs`, `module.exports = require('${source}');\n`);
+  // The SDK is imported by name, so that its own export conditions, such as `browser`, apply.
+  writeEntry(join(target, 'dist/index'), () => '@rrmq/client');
+  // Yarn's Plug'n'Play resolves only the names of declared dependencies, so the others use paths.
+  for (const [entry, name, subpath] of RRMQ_ENTRIES) {
+    const folder = `./node_modules/${name}`;
+    const manifest = readFileSync(join(target, 'dist', folder, 'package.json'), 'utf8');
+    const { exports } = /** @type {{ exports: Exports }} */ (JSON.parse(manifest));
+    writeEntry(join(target, 'dist', entry), (format, use) => {
+      // TypeScript finds a declaration file by the name of its script.
+      const file = exports[subpath][format][use].replace(/\.d\.(c?)ts$/, '.$1js');
+      return `./${posix.join(folder, file)}`;
+    });
   }
+}
+
+/**
+ * Writes an entry point that re-exports a bundled module, because Node.js does not allow an export
+ * target inside `node_modules`.
+ * @param {string} file The path without an extension.
+ * @param {(format: Format, use: Use) => string} findSource
+ */
+function writeEntry(file, findSource) {
+  writeFileSync(`${file}.js`, `export * from '${findSource('import', 'default')}';\n`);
+  writeFileSync(`${file}.d.ts`, `export * from '${findSource('import', 'types')}';\n`);
+  writeFileSync(
+    `${file}.cjs`,
+    `module.exports = require('${findSource('require', 'default')}');\n`,
+  );
+  writeFileSync(`${file}.d.cts`, `export * from '${findSource('require', 'types')}';\n`);
 }
 
 /**

@@ -3,7 +3,7 @@ import { type FileHandle, link, open, rename, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { Failure } from './failure.ts';
 import { codeOf, reasonOf } from './io.ts';
-import { syncDirectory } from './platform.ts';
+import { syncDirectory, syncHandle } from './platform.ts';
 
 /** Backups and exports contain message bodies, so only the file's owner may read them. */
 const MODE = 0o600;
@@ -49,7 +49,7 @@ export class AtomicFile implements AsyncDisposable {
   /** Syncs the file and durably moves it to its final path. */
   async finish(): Promise<void> {
     try {
-      await this.#handle.sync();
+      await syncHandle(this.#handle);
       await this.#handle.close();
       await this.#moveIntoPlace();
       await syncDirectory(dirname(this.#path));

@@ -1,6 +1,11 @@
-// The ways in which Windows differs for the CLI.
+// The ways in which Windows and Yarn's Plug'n'Play differ for the CLI.
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { open } from 'node:fs/promises';
+import { fsync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import Module from 'node:module';
+import { basename } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { codeOf } from './io.ts';
 
 export const isWindows = (): boolean => process.platform === 'win32';
@@ -23,12 +28,31 @@ export function requestShutdown(child: ChildProcess, signal: NodeJS.Signals): vo
 /** Quotes a placeholder in a suggested command. `cmd.exe` does not understand single quotes. */
 export const quoteForShell = (word: string): string => (isWindows() ? `"${word}"` : `'${word}'`);
 
+/** Syncs through the descriptor, because Plug'n'Play has a `FileHandle` that cannot sync. */
+export const syncHandle = ({ fd }: FileHandle): Promise<void> => promisify(fsync)(fd);
+
 /** Makes a directory's entries durable. Windows refuses to sync a directory, and journals its entries instead. */
 export async function syncDirectory(path: string): Promise<void> {
   try {
-    await using directory = await open(path, 'r');
-    await directory.sync();
+    const directory = await open(path, 'r');
+    await syncHandle(directory).finally(() => directory.close());
   } catch (error) {
     if (codeOf(error) !== 'EPERM' && codeOf(error) !== 'EISDIR') throw error;
   }
+}
+
+/** Yarn adds this function to `node:module` under Plug'n'Play. */
+interface PnpModule {
+  findPnpApi?(file: string): { resolveRequest(request: 'pnpapi', issuer: null): string } | null;
+}
+
+/**
+ * Returns the flags with which a child process can load this package from Yarn's archives. They are
+ * needed only if Plug'n'Play was not loaded by `NODE_OPTIONS`, which is inherited.
+ */
+export function listPnpFlags(): string[] {
+  const api = (Module as PnpModule).findPnpApi?.(fileURLToPath(import.meta.url));
+  const file = api?.resolveRequest('pnpapi', null);
+  if (file === undefined || process.env['NODE_OPTIONS']?.includes(basename(file))) return [];
+  return ['--require', file];
 }

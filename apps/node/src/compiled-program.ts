@@ -75,7 +75,7 @@ export class CompiledProgram {
     // Several nodes may write the cache concurrently, so replace the file atomically.
     const unfinished = `${this.#file}-${randomUUID()}`;
     try {
-      await writeFile(unfinished, [this.#checksumOf(compiled), compiled]);
+      await writeFile(unfinished, Buffer.concat([this.#checksumOf(compiled), compiled]));
       await rename(unfinished, this.#file);
       await this.#removeOldest();
     } catch {

@@ -1,13 +1,12 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { type RrmqCommand, warnOfConnectionOptions } from '../command.ts';
 import { Failure } from '../failure.ts';
-import { reasonOf } from '../io.ts';
-import { isolateFromCtrlC, requestShutdown } from '../platform.ts';
+import { isolateFromCtrlC, listPnpFlags, requestShutdown } from '../platform.ts';
 import { exitsOnHangUp } from '../standard-streams.ts';
 import { parseInteger } from '../units.ts';
 
@@ -93,16 +92,28 @@ interface Manifest {
 }
 
 /**
- * Returns the V8 flags and script path needed to start `rrmq-node`. The CLI always runs `rrmq-node` as a child process
+ * Returns the flags and script path needed to start `rrmq-node`. The CLI always runs `rrmq-node` as a child process
  * instead of importing it.
  */
 export function nodeProgram(): readonly string[] {
-  try {
-    const manifest = fileURLToPath(import.meta.resolve('rrmq-node/package.json'));
-    const { bin, v8Flags } = JSON.parse(readFileSync(manifest, 'utf8')) as Manifest;
-    return [...v8Flags, join(dirname(manifest), bin['rrmq-node'])];
-  } catch (error) {
-    const what = `Cannot find the rrmq-node package: ${reasonOf(error)}.`;
-    throw new Failure(what, 'Install it with `npm install rrmq-node`.');
+  const folder = findServerPackage();
+  const { bin, v8Flags } = JSON.parse(
+    readFileSync(join(folder, 'package.json'), 'utf8'),
+  ) as Manifest;
+  return [...listPnpFlags(), ...v8Flags, join(folder, bin['rrmq-node'])];
+}
+
+/**
+ * Finds `rrmq-node` in the enclosing `node_modules` folders. The `rrmq` package bundles it there
+ * without declaring a dependency, so Plug'n'Play would refuse to resolve its name.
+ */
+function findServerPackage(): string {
+  const start = dirname(fileURLToPath(import.meta.url));
+  for (let parent = start; ; parent = dirname(parent)) {
+    const folder = join(parent, 'node_modules', 'rrmq-node');
+    if (existsSync(join(folder, 'package.json'))) return realpathSync(folder);
+    if (parent === dirname(parent)) break;
   }
+  const what = `The server is missing from the installation of RRMQ in ${start}.`;
+  throw new Failure(what, 'Install RRMQ again from the same source.');
 }

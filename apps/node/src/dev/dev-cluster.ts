@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { hideFromGit } from '@rrmq/raft/internal';
+import { listPnpFlags } from '../embedded/plug-and-play.ts';
 import { chooseHeapSettings } from '../process/heap-settings.ts';
 import { SHUTDOWN_MESSAGE } from '../process/lifetime.ts';
 import { type DevPlan, configText } from './dev-plan.ts';
@@ -72,7 +73,7 @@ export class DevNode {
     this.#log.on('error', () => undefined); // Ignore write errors. If the disk is full, the node itself reports a clearer error.
     const program = process.argv[1] ?? '';
     const { v8Flags, env } = chooseHeapSettings(memoryBytes);
-    this.#child = spawn(process.execPath, [...v8Flags, program, ...args], {
+    this.#child = spawn(process.execPath, [...listPnpFlags(), ...v8Flags, program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
       // Local nodes don't need extra CA certificates. Loading the certificates would more than double the startup time.

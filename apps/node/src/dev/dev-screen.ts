@@ -63,7 +63,8 @@ const DEFAULT_URL = 'http://127.0.0.1:7001';
 function findCli(): string {
   if (existsSync('node_modules/.bin/rrmq')) return 'npx rrmq';
   const inClone = fileURLToPath(new URL('../../cli/bin/rrmq.js', import.meta.url));
-  return existsSync(inClone) ? `node "${inClone}"` : 'rrmq';
+  if (existsSync(inClone)) return `node "${inClone}"`;
+  return 'pnp' in process.versions ? 'yarn rrmq' : 'rrmq';
 }
 
 /** Uses only the syntax that `cmd.exe` and PowerShell have in common. */

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { URL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { LocalClients } from './local-clients.ts';
+import { listPnpFlags } from './plug-and-play.ts';
 import {
   type ClientQuery,
   EmbeddedError,
@@ -32,7 +33,7 @@ export class NodeThread {
   constructor() {
     requireNodeJs();
     // The caller's flags, such as loaders and `--input-type`, are not meant for the node.
-    this.#worker = new Worker(threadFile(), { execArgv: [], name: 'rrmq' });
+    this.#worker = new Worker(threadFile(), { execArgv: listPnpFlags(), name: 'rrmq' });
     this.#worker.on('message', (message: FromNode) => this.#receive(message));
     this.#worker.on('error', (cause) => this.#fail(unexpected(String(cause), cause)));
     this.#worker.on('exit', (code) =>

@@ -29,8 +29,7 @@ export async function keepOriginals(directory: string, report: string): Promise<
 
 async function copyDurably(from: string, to: string): Promise<void> {
   await fs.copyFile(from, to);
-  const file = await fs.open(to, 'r+');
-  await file.sync().finally(async () => file.close());
+  await disk.syncFile(to);
 }
 
 /** Switches to the salvaged store and an empty log, and then removes the old files. */

@@ -7,7 +7,7 @@ import { startEmbedded } from '@rrmq/test-support/embedded';
 import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { readManifest } from '../../src/manifest.ts';
-import { InstalledProject, NPM_FLAGS } from '../support/installed-project.ts';
+import { InstalledProject, NPM_FLAGS, type RunningNode } from '../support/installed-project.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 const { version } = readManifest();
@@ -274,6 +274,72 @@ describe('the packed files', () => {
     using project = new InstalledProject();
     await project.install(packed('rrmq'), ...listPeers(10));
     expect(await startNest(project, 'rrmq/nestjs')).toContain('does not support NestJS 10');
+  });
+});
+
+describe("a Yarn project with Plug'n'Play", () => {
+  const project = new InstalledProject();
+  let yarn: string;
+
+  beforeAll(async () => {
+    const own = ['rrmq', '@rrmq/client'].map((name) => `${name}@file:${packed(name)}`);
+    yarn = await project.installWithYarn(...own, 'pg@8.23.1');
+  });
+
+  afterAll(() => project[Symbol.dispose]());
+
+  it('runs a local cluster, and saves, verifies and restores a backup', async () => {
+    await using source = await project.startNode(yarn, 'rrmq');
+    await using target = await project.startNode(yarn, 'rrmq-node');
+    const rrmq = async ({ url }: RunningNode, command: string): Promise<string> =>
+      project.run(yarn, 'rrmq', '--url', url, ...command.split(' '));
+    await rrmq(source, 'topic create orders');
+    await rrmq(source, 'publish orders first');
+    await rrmq(source, 'backup save orders.backup');
+    // If the trial restore cannot run, the command only warns.
+    const verify = '"$0" rrmq backup verify orders.backup 2>&1';
+    expect(await project.run('sh', '-c', verify, yarn)).not.toContain('warning:');
+    await rrmq(target, 'backup restore orders.backup');
+    await rrmq(target, 'peek orders --export orders.jsonl');
+    expect(readFileSync(project.folder.file('orders.jsonl'), 'utf8')).toContain('first');
+    expect(await (await fetch(`${source.url}/ui/`)).text()).toContain('main.js');
+  });
+
+  it('runs the embedded queue, however the program is started', async () => {
+    const useQueue = `
+      startEmbedded({ dataDir: process.argv[2] }).then(async (queue) => {
+        const client = connect(queue.url);
+        await client.topics.put('letters', {});
+        await client.topic('letters').publish('hello');
+        console.log((await client.topics.get('letters')).stats.ready);
+        await client.close();
+        await queue.close();
+      });`;
+    writeFileSync(
+      project.folder.file('main.mjs'),
+      `import { connect } from '@rrmq/client';
+       import { startEmbedded } from 'rrmq/embedded';${useQueue}`,
+    );
+    writeFileSync(
+      project.folder.file('main.cjs'),
+      `const { connect } = require('@rrmq/client');
+       const { startEmbedded } = require('rrmq/embedded');${useQueue}`,
+    );
+    expect(await project.run(yarn, 'node', 'main.mjs')).toBe('1\n');
+    expect(await project.run(yarn, 'node', 'main.mjs', 'data')).toBe('1\n');
+    const flags = ['--require', './.pnp.cjs'];
+    expect(await project.run(process.execPath, ...flags, 'main.cjs', 'data')).toBe('2\n');
+  });
+
+  it('has the outbox and its command', async () => {
+    expect(await project.run(yarn, 'rrmq-outbox', '--print-sql')).toContain('rrmq_outbox');
+    const printed = await project.run(
+      yarn,
+      'node',
+      '--print',
+      "typeof require('rrmq/outbox').enqueue",
+    );
+    expect(printed).toBe('function\n');
   });
 });
 

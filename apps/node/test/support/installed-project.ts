@@ -16,6 +16,8 @@ export interface RunningNode extends AsyncDisposable {
 /** An empty npm project in a temporary directory. Disposing of it deletes the directory. */
 export class InstalledProject {
   readonly folder = new TempFolder();
+  /** Additional variables for the project's commands. */
+  readonly env: Record<string, string> = {};
 
   constructor() {
     writeFileSync(this.folder.file('package.json'), '{"private":true,"type":"module"}');
@@ -28,6 +30,21 @@ export class InstalledProject {
 
   async install(...args: readonly string[]): Promise<void> {
     await this.run('npm', 'install', ...NPM_FLAGS, ...args);
+  }
+
+  /** Installs packages with Yarn's defaults, and returns the command that runs Yarn. */
+  async installWithYarn(...packages: readonly string[]): Promise<string> {
+    await this.install('--prefix', 'tools', '@yarnpkg/cli-dist@4.19.0');
+    const yarn = this.folder.file('tools/node_modules/.bin/yarn');
+    writeFileSync(this.folder.file('yarn.lock'), '');
+    Object.assign(this.env, {
+      YARN_ENABLE_TELEMETRY: '0',
+      YARN_ENABLE_IMMUTABLE_INSTALLS: '0',
+      YARN_GLOBAL_FOLDER: this.folder.file('yarn'),
+      YARN_NPM_REGISTRY_SERVER: (await this.run('npm', 'config', 'get', 'registry')).trim(),
+    });
+    await this.run(yarn, 'add', ...packages);
+    return yarn;
   }
 
   /** Runs an ES module in the project. */
@@ -43,10 +60,10 @@ export class InstalledProject {
   }
 
   /** Starts a single-node cluster with `<program> dev`, and resolves once it has a leader. */
-  async startNode(program: string): Promise<RunningNode> {
+  async startNode(program: string, ...before: readonly string[]): Promise<RunningNode> {
     const port = await freePortRow(1, 100);
     const url = `http://127.0.0.1:${port}`;
-    const args = ['dev', '--nodes', '1', '--base-port', String(port)];
+    const args = [...before, 'dev', '--nodes', '1', '--base-port', String(port)];
     const child = spawn(program, args, { ...this.#options, stdio: 'ignore' });
     const exited = once(child, 'exit');
     const stop = async (): Promise<void> => {
@@ -72,7 +89,7 @@ export class InstalledProject {
   get #options(): { cwd: string; env: NodeJS.ProcessEnv } {
     const isOfRepository = /^(?:npm_package_|npm_config_local_prefix|NODE_PATH|RRMQ_)/;
     const env = Object.entries(process.env).filter(([name]) => !isOfRepository.test(name));
-    return { cwd: this.folder.path, env: Object.fromEntries(env) };
+    return { cwd: this.folder.path, env: { ...Object.fromEntries(env), ...this.env } };
   }
 
   [Symbol.dispose](): void {

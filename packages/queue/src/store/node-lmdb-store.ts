@@ -1,6 +1,8 @@
+import { createWriteStream } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { constants } from 'node:os';
 import * as path from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isDiskFull } from '@rrmq/raft';
 import { type RootDatabase, type Transaction, open } from 'lmdb';
@@ -167,7 +169,8 @@ export class LmdbStore implements StoreFile {
     const trial = `${this.#file}-trial`;
     try {
       const pieces = Array.from({ length: Math.ceil(neededBytes / PIECE.length) }, () => PIECE);
-      await fs.writeFile(trial, pieces, { flush: true });
+      // Under Yarn's Plug'n'Play, `writeFile` accepts no list.
+      await pipeline(pieces, createWriteStream(trial, { flush: true }));
       return false;
     } catch (error) {
       return isDiskFull(error);

@@ -76,7 +76,7 @@ export class NodeStoreHost implements StoreHost {
     this.#openFiles.add(file);
     await this.#removeUnused();
     // A killed process may have left data that is visible but not yet on disk.
-    await syncFile(file);
+    await disk.syncFile(file);
     await disk.syncDirectory(this.#directory);
     const files = { createCopy: async () => createCopy(file, beforeLargeRead), rest, turn };
     this.#compactor = new StoreCompactor(new LmdbStore(file, lmdb), files);
@@ -124,7 +124,7 @@ export class NodeStoreHost implements StoreHost {
       store,
       keep: async () => {
         await store.close();
-        await syncFile(file);
+        await disk.syncFile(file);
         await fs.rename(file, kept);
         await remove(file);
         await disk.syncDirectory(this.#directory);
@@ -193,7 +193,7 @@ async function createCopy(file: string, beforeLargeRead?: () => void): Promise<F
     return {
       file: copy,
       rename: async () => {
-        await syncFile(temporary);
+        await disk.syncFile(temporary);
         // A lock file holds no data. LMDB resets it when a process opens the store.
         await fs.rename(`${temporary}-lock`, `${file}-lock`);
         await fs.rename(temporary, file);
@@ -235,15 +235,6 @@ async function free(
 async function remove(file: string): Promise<void> {
   await fs.rm(file, { force: true });
   await fs.rm(`${file}-lock`, { force: true });
-}
-
-async function syncFile(file: string): Promise<void> {
-  const handle = await fs.open(file, 'r+');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 async function exists(file: string): Promise<boolean> {

@@ -84,12 +84,13 @@ export class NodeDisk implements Disk {
   async syncDirectory(directory: string): Promise<void> {
     // Windows cannot open a directory to sync it, and journals directory entries anyway.
     if (process.platform === 'win32') return;
-    const descriptor = await openWithRetry(directory, 'r');
-    try {
-      await promisified<void>((callback) => fs.fsync(descriptor, callback));
-    } finally {
-      await promisified<void>((callback) => fs.close(descriptor, callback));
-    }
+    await openAndSync(directory, 'r');
+  }
+
+  /** Makes a file that other code has written durable. */
+  async syncFile(file: string): Promise<void> {
+    // Windows syncs only a descriptor with write access.
+    await openAndSync(file, 'r+');
   }
 
   async freeBytes(directory: string): Promise<number> {
@@ -126,6 +127,16 @@ export class NodeDisk implements Disk {
 
   async lock(directory: string): Promise<DirectoryLock | undefined> {
     return lockDirectory(directory);
+  }
+}
+
+/** Syncs through a descriptor, because Yarn's Plug'n'Play has a `FileHandle` that cannot sync. */
+async function openAndSync(file: string, flags: string): Promise<void> {
+  const descriptor = await openWithRetry(file, flags);
+  try {
+    await promisified<void>((callback) => fs.fsync(descriptor, callback));
+  } finally {
+    await promisified<void>((callback) => fs.close(descriptor, callback));
   }
 }
 
