@@ -16,7 +16,7 @@ if (unsupported !== undefined) {
   void run(() => program.saveCache());
 } else {
   process.stderr.write(
-    `rrmq-node: The server does not run on ${runtime}.\nInstall Node.js, and run the same command with npx, as in "npx rrmq dev". Your application can still use the SDK on ${runtime}.\n`,
+    `rrmq-node: The server does not run on ${runtime}.\nInstall Node.js, and run the same command with it. Your application can still use the SDK on ${runtime}.\n`,
   );
   process.exitCode = ExitCode.usage;
 }

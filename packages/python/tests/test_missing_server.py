@@ -10,7 +10,7 @@ from cluster import ROOT, TIMEOUT, find_free_ports
 import rrmq
 from rrmq._platform.connector import ConnectFailed, Connector
 
-ADVICE = 'run `rrmq dev`. `pip install "rrmq[server]"`'
+ADVICE = "run `rrmq dev`. The Python guide says how to install that command."
 
 
 @pytest.mark.parametrize(
@@ -45,4 +45,4 @@ def test_without_the_extra_only_the_tests_that_use_the_fixture_fail(tmp_path: Pa
     command = [sys.executable, "-m", "pytest", "-o", f"pythonpath={ROOT / 'packages/python/src'}"]
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=TIMEOUT).stdout
     assert "1 passed, 1 error" in output
-    assert 'ImportError: A temporary server needs the rrmq-server package. Run: pip install "rrmq[' in output
+    assert "ImportError: A temporary server needs the SDK's `server` extra." in output

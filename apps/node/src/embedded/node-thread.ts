@@ -123,7 +123,7 @@ function unexpected(reason: string, cause?: unknown): Problem {
 function requireNodeJs(): void {
   const runtime = findUnsupportedRuntime();
   if (runtime === undefined) return;
-  const message = `The embedded queue does not run on ${runtime}. Run this program with Node.js, or start a server on Node.js with "npx rrmq dev" and connect to it with the SDK.`;
+  const message = `The embedded queue does not run on ${runtime}. Run this program with Node.js, or start a server on Node.js with "rrmq dev" and connect to it with the SDK.`;
   throw new EmbeddedError({ code: 'failed', message });
 }
 

@@ -207,7 +207,7 @@ const LOCAL_URL = /^http:\/\/(?:localhost|127\.0\.0\.1|\[::1\]):/;
 
 function withHint(reason: string, { code, cause, url = '' }: RrmqErrorDetails): string {
   if (code === 'unreachable' && LOCAL_URL.test(url))
-    return `${asSentence(reason)} Check the URLs, or start a local cluster with \`npx rrmq dev\`.`;
+    return `${asSentence(reason)} Check the URLs, or start a local cluster with \`rrmq dev\`.`;
   const hint = certificateHints[codeOf(cause) ?? ''] ?? hints[code];
   return hint === undefined ? reason : `${asSentence(reason)} ${hint}`;
 }

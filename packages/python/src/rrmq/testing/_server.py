@@ -19,7 +19,7 @@ def temporary_server() -> Iterator[str]:
         from rrmq_server import build_temporary_server_command
     except ImportError as error:
         raise ImportError(
-            'A temporary server needs the rrmq-server package. Run: pip install "rrmq[server]"'
+            "A temporary server needs the SDK's `server` extra. The Python guide says how to install it."
         ) from error
 
     command = build_temporary_server_command()
