@@ -22,7 +22,9 @@ export function addBenchCommands(program: RrmqCommand): void {
     .option('--base-port <port>', 'Port of the first node', parseInteger(1, 65_000), 7501)
     .details(`
 Starts a temporary cluster on this machine and removes it afterward. Existing
-clusters are not affected.
+clusters are not affected. Of the server's variables, the nodes apply only
+RRMQ_HEARTBEAT_MS, RRMQ_ELECTION_TIMEOUT_MS, RRMQ_MEMORY_BYTES and
+RRMQ_RESERVE_BYTES.
 
 Examples:
   $ rrmq bench failover

@@ -10,6 +10,20 @@ import { nodeProgram } from '../dev.ts';
 /** Offset from a node's client port to its peer port. */
 const PEER_OFFSET = 100;
 
+/**
+ * The server variables that tune a measurement. Others, such as a backup location or a webhook, are
+ * meant for a real server.
+ */
+const TUNING_VARIABLES: ReadonlySet<string> = new Set([
+  'RRMQ_HEARTBEAT_MS',
+  'RRMQ_ELECTION_TIMEOUT_MS',
+  'RRMQ_MEMORY_BYTES',
+  'RRMQ_RESERVE_BYTES',
+]);
+
+const isInherited = (variable: string): boolean =>
+  !variable.startsWith('RRMQ_') || TUNING_VARIABLES.has(variable);
+
 /** A disposable cluster on this machine. Its data is kept in a temporary directory that `end` removes. */
 export class LocalNodes {
   readonly urls: readonly string[];
@@ -36,6 +50,7 @@ export class LocalNodes {
     this.#nodes[index] = spawn(process.execPath, args, {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
       cwd: this.#directory,
+      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => isInherited(name))),
       ...isolateFromCtrlC(),
     });
   }
