@@ -41,7 +41,8 @@ export function addDevCommand(program: RrmqCommand): void {
       parseInteger(2 ** 27, 2 ** 49),
     )
     .details(`
-The cluster runs until you press Ctrl-C.
+The cluster runs until you press Ctrl-C. It lists the server's RRMQ_* variables
+that it finds in the environment, and says which of them it applies.
 
 Examples:
   $ rrmq dev                         # three nodes on ports 7001 to 7003

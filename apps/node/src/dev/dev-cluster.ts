@@ -15,6 +15,7 @@ import { hideFromGit } from '@rrmq/raft/internal';
 import { listPnpFlags } from '../embedded/plug-and-play.ts';
 import { chooseHeapSettings } from '../process/heap-settings.ts';
 import { SHUTDOWN_MESSAGE } from '../process/lifetime.ts';
+import { SECRET_FILES_FILE } from '../storage/secret-files.ts';
 import { type DevPlan, configText } from './dev-plan.ts';
 
 /** Number of output lines to show when a node dies. */
@@ -41,6 +42,8 @@ interface DevNodeOptions {
   /** Command-line arguments for the node. */
   readonly args: readonly string[];
   readonly memoryBytes: number;
+  /** Environment variables that the node must not inherit. */
+  readonly ignored: readonly string[];
   /** File that receives the node's output. Overwritten on each run. */
   readonly logFile: string;
   readonly onLine: (node: DevNode, line: LogLine) => void;
@@ -64,7 +67,7 @@ export class DevNode {
   readonly #onLine: DevNodeOptions['onLine'];
   readonly #tail: string[] = [];
 
-  constructor({ id, url, args, memoryBytes, logFile, onLine }: DevNodeOptions) {
+  constructor({ id, url, args, memoryBytes, ignored, logFile, onLine }: DevNodeOptions) {
     this.id = id;
     this.url = url;
     this.logFile = logFile;
@@ -73,11 +76,13 @@ export class DevNode {
     this.#log.on('error', () => undefined); // Ignore write errors. If the disk is full, the node itself reports a clearer error.
     const program = process.argv[1] ?? '';
     const { v8Flags, env } = chooseHeapSettings(memoryBytes);
+    // A node treats an empty variable as unset.
+    const cleared = Object.fromEntries(ignored.map((name) => [name, '']));
     this.#child = spawn(process.execPath, [...listPnpFlags(), ...v8Flags, program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
       // Local nodes don't need extra CA certificates. Loading the certificates would more than double the startup time.
-      env: { ...env, NODE_EXTRA_CA_CERTS: '', RRMQ_MEMORY_BYTES: String(memoryBytes) },
+      env: { ...env, ...cleared, NODE_EXTRA_CA_CERTS: '', RRMQ_MEMORY_BYTES: String(memoryBytes) },
     });
     this.exited = this.#watchExit();
     this.#read(this.#child.stdout);
@@ -185,6 +190,8 @@ export class DevCluster {
       const directory = dataDirectory(plan, index);
       // Earlier releases reserved 64 MiB per node.
       rmSync(join(directory, 'ballast'), { force: true });
+      // A node would otherwise keep using, or demand, the secrets of an earlier environment.
+      rmSync(join(directory, SECRET_FILES_FILE), { force: true });
       return new DevNode({
         id,
         url: `http://${ip}:${port}`,
@@ -198,6 +205,7 @@ export class DevCluster {
           '--disposable',
         ],
         memoryBytes: plan.memoryBytes,
+        ignored: plan.variables.ignored,
         logFile: `${directory}.log`,
         onLine: (node, line) => this.#handleLogLine(node, line),
       });

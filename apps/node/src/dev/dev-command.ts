@@ -20,6 +20,7 @@ import {
   earlierDataLine,
   tableOf,
   exampleLines,
+  variableLines,
 } from './dev-screen.ts';
 import { checkCluster, listTopics } from './self-check.ts';
 
@@ -55,7 +56,10 @@ class DevRun {
     this.#plan = plan;
     this.#screen = screen;
     this.#hadData = hasData(plan);
-    screen.print(`Starting ${countOf(plan)} with data in ${shortPath(plan.folder)} …`);
+    screen.print(
+      ...variableLines(plan),
+      `Starting ${countOf(plan)} with data in ${shortPath(plan.folder)} …`,
+    );
     this.#cluster = new DevCluster(plan, {
       onLeader: (node) => this.#onLeader(node),
       onWarning: (node, { text }) => screen.printError(`node ${node.id}: ${text}`),

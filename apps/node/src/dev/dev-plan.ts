@@ -4,6 +4,7 @@ import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { requireFreePort } from '../network/ports.ts';
 import { SMALL_BUDGET_BYTES } from '../settings/memory-budget.ts';
 import { findSetting } from '../settings/settings.ts';
+import { type DevVariables, classifyVariables } from './dev-variables.ts';
 
 /**
  * Maximum size of a local cluster. More nodes are not useful on one machine. The count must also stay below
@@ -32,6 +33,7 @@ export interface DevPlan {
   readonly folder: string;
   /** The memory budget of each node. */
   readonly memoryBytes: number;
+  readonly variables: DevVariables;
 }
 
 /**
@@ -46,7 +48,10 @@ export function planDevCluster(flags: DevFlags): DevPlan {
   const sources = { environment: process.env, file: {}, filePath: 'no file', isTerminal: false };
   const memoryBytes =
     findSetting('memoryBytes', { ...sources, flags: { ...flags } }) ?? SMALL_BUDGET_BYTES;
-  return { addresses: addressesFrom(basePort, count), dataDir: flags.dataDir, folder, memoryBytes };
+  const hasMemoryFlag = flags.memoryBytes !== undefined;
+  const variables = classifyVariables(process.env, { nodeCount: count, hasMemoryFlag });
+  const addresses = addressesFrom(basePort, count);
+  return { addresses, dataDir: flags.dataDir, folder, memoryBytes, variables };
 }
 
 /** Returns the addresses of `count` local nodes on consecutive ports, starting at `basePort`. */

@@ -92,6 +92,20 @@ function posixLines(url: string, topic: string): string[] {
   ];
 }
 
+/** Names the server variables in the environment. The lines omit the values, which may be secret. */
+export function variableLines({ variables: { applied, ignored } }: DevPlan): string[] {
+  const lines = [];
+  if (applied.length > 0)
+    lines.push(
+      `Applying these server variables from the environment: ${applied.join(', ')}. Unset any that are meant for another server.`,
+    );
+  if (ignored.length > 0)
+    lines.push(
+      `Ignoring these server variables, which do not apply to this cluster: ${ignored.join(', ')}.`,
+    );
+  return lines;
+}
+
 export function checkLine(): string {
   return 'Self-check passed: published and consumed a job on a temporary topic.';
 }

@@ -249,13 +249,15 @@ const schemas = {
   tlsCa: pathSchema,
 } as const;
 
-type SettingName = keyof typeof schemas;
+export type SettingName = keyof typeof schemas;
 
 /**
  * Secrets may only come from an environment variable or a dedicated file, because flags and the config file may be
  * visible to other users.
  */
-type SecretName = 'clusterSecret' | 'adminToken';
+const SECRET_NAMES = ['clusterSecret', 'adminToken'] as const;
+
+type SecretName = (typeof SECRET_NAMES)[number];
 
 /**
  * Resolves each setting from its flag, environment variable, config file key or default, in that order.
@@ -304,6 +306,12 @@ export function resolveSettings(sources: SettingSources): Settings {
 /** Returns the config file keys that are not known settings. */
 export function unknownKeys(file: Readonly<Record<string, unknown>>): string[] {
   return Object.keys(file).filter((key) => !Object.hasOwn(schemas, key));
+}
+
+/** Returns the names of the environment variables that set a setting or a secret. */
+export function listGivenVariables(environment: SettingSources['environment']): string[] {
+  const variables = [...Object.keys(schemas), ...SECRET_NAMES].map(environmentName);
+  return variables.filter((variable) => (environment[variable] ?? '') !== '');
 }
 
 /** Converts a setting name to its flag: `dataDir` becomes `--data-dir`. */

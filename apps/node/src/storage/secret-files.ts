@@ -17,7 +17,7 @@ import {
 } from '../settings/settings.ts';
 
 /** File in the data directory that records the paths of the secret and TLS files. Their contents are never stored. */
-const SECRET_FILES_FILE = 'secret-files.json';
+export const SECRET_FILES_FILE = 'secret-files.json';
 
 const path = z.string().min(1).exactOptional();
 

@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { freePortRow } from '@rrmq/test-support/free-ports';
-import { Program } from '@rrmq/test-support/program';
+import { Program, THIS_RELEASE } from '@rrmq/test-support/program';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { until } from '@rrmq/test-support/until';
 
@@ -41,8 +41,8 @@ describe('rrmq-node dev', () => {
   it('accepts a restore when it is new', async () => {
     using from = new TempFolder();
     using to = new TempFolder();
-    await using source = await startDev(from, await freePortRow(1, 100), '--nodes', '1');
-    await using target = await startDev(to, await freePortRow(1, 100), '--nodes', '1');
+    await using source = await startDev(from, await freePortRow(1, 100), ['--nodes', '1']);
+    await using target = await startDev(to, await freePortRow(1, 100), ['--nodes', '1']);
     const urlOf = ({ stdout }: Program): string => /http:\S+/.exec(stdout)?.[0] ?? '';
     await using saver = connect(urlOf(source));
     await using restorer = connect(urlOf(target));
@@ -90,6 +90,74 @@ describe('rrmq-node dev', () => {
     expect(await dev.exited).toEqual({ code: 1, signal: null });
   });
 
+  it('names the variables of a real server without their values, and ignores those that cannot apply', async () => {
+    using folder = new TempFolder();
+    using backups = new TempFolder();
+    const secret = 'secret-'.repeat(4);
+    const applied = {
+      RRMQ_ADMIN_TOKEN: `admin-${secret}`,
+      RRMQ_ALERT_URL: `http://127.0.0.1:${await freePortRow(1, 100)}/${secret}`,
+      RRMQ_BACKUP_TO: backups.path,
+      RRMQ_CLUSTER_SECRET: `cluster-${secret}`,
+    };
+    const ignored = {
+      RRMQ_ADVERTISE: '127.0.0.2',
+      RRMQ_DATA_DIR: folder.file('production'),
+      RRMQ_DROP_AFTER_MS: '60000',
+      RRMQ_EXPECT: '3',
+      RRMQ_FORCE_BOOTSTRAP: 'true',
+      RRMQ_JOIN_ONLY: 'true',
+      RRMQ_LOG_FORMAT: 'journal',
+      RRMQ_LOG_LEVEL: 'warn',
+      RRMQ_PEERS: '127.0.0.2,127.0.0.3',
+      RRMQ_RESTORE_FROM: folder.file('missing.backup'),
+      RRMQ_TLS_CA: 'ca.pem',
+      RRMQ_TLS_CERT: 'cert.pem',
+      RRMQ_TLS_KEY: 'key.pem',
+    };
+    const env = { ...applied, ...ignored, RRMQ_HOST_NAMES: '', RRMQ_TOKEN: secret };
+    await using dev = await startDev(folder, await freePortRow(2, 100), ['--nodes', '2'], env);
+    const [first = '', second = ''] = dev.stdout.split('\n');
+    expect([first.split(' ')[0], first.match(/RRMQ_\w+/g)]).toEqual([
+      'Applying',
+      Object.keys(applied),
+    ]);
+    expect([second.split(' ')[0], second.match(/RRMQ_\w+/g)]).toEqual([
+      'Ignoring',
+      Object.keys(ignored),
+    ]);
+    await until('a backup', () =>
+      readdirSync(backups.path).find((name) => name.endsWith('.backup')),
+    );
+    expect(dev.stdout + dev.stderr).not.toContain(secret);
+  });
+
+  it.each([
+    ['debug', 'Applying'],
+    ['silent', 'Ignoring'],
+  ])('starts at the log level %s', async (level, verb) => {
+    using folder = new TempFolder();
+    const env = { RRMQ_LOG_LEVEL: level };
+    await using dev = await startDev(folder, await freePortRow(1, 100), ['--nodes', '1'], env);
+    expect(dev.stdout).toMatch(new RegExp(`^${verb} .*RRMQ_LOG_LEVEL`));
+  });
+
+  it('forgets the secrets of an earlier environment', async () => {
+    using folder = new TempFolder();
+    const port = await freePortRow(1, 100);
+    writeFileSync(folder.file('token'), 'a'.repeat(32), { mode: 0o600 });
+    const secrets = { RRMQ_ADMIN_TOKEN_FILE: 'token', RRMQ_CLUSTER_SECRET: 'b'.repeat(32) };
+    for (const [env, status] of [
+      [secrets, 401],
+      [{}, 200],
+    ] as const) {
+      await using dev = await startDev(folder, port, ['--nodes', '1'], env);
+      expect((await fetch(`http://127.0.0.1:${port}/v1/tokens`)).status).toBe(status);
+      dev.signal('SIGINT');
+      await dev.exited;
+    }
+  });
+
   it('rejects an invalid node count', async () => {
     using folder = new TempFolder();
     await using dev = new Program(['dev', '--nodes', '0'], { cwd: folder.path });
@@ -98,14 +166,30 @@ describe('rrmq-node dev', () => {
   });
 });
 
+it('rrmq bench failover ignores the variables of a real server', async () => {
+  using backups = new TempFolder();
+  const args = [
+    'bench',
+    'failover',
+    '--rounds',
+    '1',
+    '--base-port',
+    String(await freePortRow(3, 100)),
+  ];
+  const env = { ...process.env, RRMQ_BACKUP_TO: backups.path, RRMQ_PEERS: '127.0.0.2' };
+  await run(process.execPath, [`${THIS_RELEASE}apps/cli/bin/rrmq.js`, ...args], { env });
+  expect(readdirSync(backups.path)).toEqual([]);
+});
+
 /** Starts a dev cluster and waits until it has printed its startup screen. */
 async function startDev(
   folder: TempFolder,
   basePort: number,
-  ...flags: string[]
+  flags: readonly string[] = [],
+  env: Readonly<Record<string, string>> = {},
 ): Promise<Program> {
   const args = ['dev', '--base-port', String(basePort), ...flags];
-  const dev = new Program(args, { cwd: folder.path, detached: true });
+  const dev = new Program(args, { cwd: folder.path, env, detached: true });
   await until('the cluster is up', () => {
     if (!dev.isRunning) throw new Error(`ended: ${dev.stderr}`);
     return dev.stdout.includes('Press Ctrl-C to stop the cluster.');
