@@ -1,21 +1,56 @@
 """Calls whose producer and worker run different releases of the application or of the SDK."""
 
 import json
-from dataclasses import make_dataclass
+from collections import namedtuple
+from dataclasses import dataclass, make_dataclass
+from datetime import datetime, timedelta, timezone
 from enum import Enum
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any, Literal
 
 import pytest
 from cluster import TIMEOUT, until
-from pydantic import create_model
+from pydantic import AfterValidator, BaseModel, Field, FutureDatetime, create_model
+from pydantic_core import PydanticCustomError
 from released_calls import VALUES, describe
 
 import rrmq
 from rrmq._tasks.task import declared
+from rrmq.testing import eager
 
 OldPlan = Enum("OldPlan", "PRO")
 NewPlan = Enum("NewPlan", "PRO TEAM")
+Pair = namedtuple("Pair", "left right")
+
+
+class Cat(BaseModel):
+    kind: Literal["cat"] = "cat"
+
+
+class Dog(BaseModel):
+    kind: Literal["dog"] = "dog"
+
+
+class Fox(BaseModel):
+    kind: Literal["fox"] = "fox"
+
+
+class Refund(BaseModel):
+    id: int = Field(gt=100)
+    reason: str
+
+
+def wrap(kind: Any) -> Any:
+    return create_model("Order", field=(kind, ...))
+
+
+def upgrade(old: Any, new: Any, value: object) -> tuple[type, object]:
+    """Returns a model with the old type of a field, and an instance that has the new type."""
+    return wrap(old), wrap(new)(field=value)
+
+
+def create_sale(plan: type) -> Any:
+    return create_model("Sale", id=(int, ...), plan=(plan, ...))
 
 
 def deploy(topic: rrmq.Topic, kind: type, **options: Any) -> rrmq.Task[..., object]:
@@ -40,6 +75,19 @@ def short_snoozes(monkeypatch: pytest.MonkeyPatch) -> None:
         (OldPlan, NewPlan.TEAM),
         (make_dataclass("Order", ["id"]), make_dataclass("Order", ["id", "note"])(1, None)),
         (create_model("User", __config__={"extra": "forbid"}), create_model("User", age=(int, 0))(age=1)),
+        (make_dataclass("Order", ["id", "note"]), make_dataclass("Order", ["id"])(1)),
+        (namedtuple("Pair", "left"), Pair(1, 2)),
+        (make_dataclass("Pair", ["left", "right"]), Pair(1, 2)),
+        (Cat | Dog, Fox()),
+        (Refund, create_model("Credit", id=(int, 1), reason=(str, ""))()),
+        (wrap(int), create_model("Order", other=(int, 1))()),
+        upgrade(list[OldPlan], list[NewPlan], [NewPlan.PRO, NewPlan.TEAM]),
+        upgrade(Literal["a"], Literal["a", "b"], "b"),
+        upgrade(int, int | None, None),
+        upgrade(int, str, "A-1"),
+        upgrade(int, float, 1.5),
+        upgrade(Annotated[Cat | Dog, Field(discriminator="kind")], Fox, {}),
+        upgrade(create_sale(OldPlan) | Refund, create_sale(NewPlan), {"id": 1, "plan": NewPlan.TEAM}),
     ],
 )
 def test_a_call_waits_for_a_worker_that_can_restore_it(
@@ -52,6 +100,105 @@ def test_a_call_waits_for_a_worker_that_can_restore_it(
     deploy(jobs, type(value))
     rrmq.start_tasks()
     assert jobs.wait_for(id, timeout=TIMEOUT) == repr(value)
+
+
+# While this list has an error, the validators below raise it.
+refusals: list[Exception] = []
+
+
+def check(value: object) -> object:
+    if refusals:
+        raise refusals[0]
+    return value
+
+
+@dataclass
+class Coupon:
+    code: str
+
+    def __post_init__(self) -> None:
+        check(self.code)
+
+
+Checked = Annotated[str, AfterValidator(check)]
+
+
+class Voucher(BaseModel):
+    code: Checked
+
+
+@pytest.mark.parametrize(
+    ("value", "error"),
+    [
+        (Coupon("a"), ValueError("It has expired.")),
+        (Coupon("a"), TypeError("It has expired.")),
+        (Voucher(code="a"), ValueError("It has expired.")),
+        (Voucher(code="a"), LookupError("It has expired.")),
+        (Voucher(code="a"), PydanticCustomError("coupon_type", "It has expired.")),
+        (wrap(Checked | Literal[0])(field="a"), ValueError("It has expired.")),
+        (wrap(list[Voucher | Refund])(field=[{"code": "a"}]), ValueError("It has expired.")),
+    ],
+)
+def test_a_value_that_a_validator_refuses_dies_at_once(
+    jobs: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, value: object, error: Exception
+) -> None:
+    id = deploy(jobs, type(value)).enqueue(value).id
+    monkeypatch.setitem(globals(), "refusals", [error])
+    rrmq.start_tasks()
+    with pytest.raises(rrmq.JobFailed, match="not a valid call") as failure:
+        jobs.wait_for(id, timeout=TIMEOUT)
+    assert "It has expired" in failure.value.reason
+
+
+def test_an_expired_call_frees_its_key_and_its_id_for_the_correction(jobs: rrmq.Topic) -> None:
+    kind = wrap(FutureDatetime | Literal["never"])
+    task = deploy(jobs, kind, key="ann", dedup_id="ann")
+    expires = datetime.now(timezone.utc) + timedelta(seconds=1)
+    id = task.enqueue(kind(field=expires)).id
+    until(lambda: datetime.now(timezone.utc) > expires)
+    rrmq.start_tasks()
+    with pytest.raises(rrmq.JobFailed, match="not a valid call"):
+        jobs.wait_for(id, timeout=TIMEOUT)
+    assert jobs.wait_for(task.enqueue(kind(field="never")).id, timeout=TIMEOUT) == "Order(field='never')"
+
+
+def test_on_dead_does_not_wait_for_a_value_that_has_expired_since_the_failure(
+    jobs: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    dead: list[rrmq.DeadCall] = []
+
+    @jobs.task(on_dead=dead.append)
+    def redeem(coupon: Coupon) -> None:
+        monkeypatch.setitem(globals(), "refusals", [ValueError("It has expired.")])
+        raise OSError("The shop is down.")
+
+    redeem.enqueue(Coupon("a"))
+    rrmq.start_tasks()
+    assert until(lambda: dead)[0].args == ({"code": "a"},)
+
+
+@pytest.mark.parametrize(
+    ("name", "args", "types", "reason"),
+    [
+        ("record", [1, 2, 3], "{}", "positional arguments"),
+        ("record", [2], '{"at":{"args":{"at":{"0":{"type":"OldPlan"}}}}}', "not a valid call"),
+        ("unknown", [], "{}", "has no task"),
+        ("moved", [], "{}", "If the task has moved"),
+    ],
+)
+def test_nothing_waits_for_a_deploy_in_an_eager_test(
+    offline: rrmq.Topic, client: rrmq.Client, name: str, args: list[int], types: str, reason: str
+) -> None:
+    deploy(offline, OldPlan, name="record")
+    client.topic("other").task(name="moved")(check)
+
+    @offline.task
+    def parent() -> None:
+        call = rrmq.Message({"args": args}, name=name, attributes={"rrmq-types": types})
+        parent.job.call_many("children", offline, [call])
+
+    with eager(), pytest.raises(Exception, match=reason):
+        parent.enqueue()
 
 
 def test_a_call_waits_for_a_worker_with_its_new_parameter(

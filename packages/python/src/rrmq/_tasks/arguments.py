@@ -24,6 +24,7 @@ from .._common.schema import ValueChanged, get_schema
 from .annotations import Classes, list_argument_classes, list_field_classes, name_argument
 from .calls import Declaration
 from .fields_set import apply_corrections, find_corrections, pack_corrections, unpack_corrections
+from .mismatches import ShapeMismatch, construct, load_model
 
 TYPES_ATTRIBUTE = "rrmq-types"
 # This leaves a quarter of the space for attributes to the application and to tracing.
@@ -221,9 +222,7 @@ def _restore(form: Any, shape: Json, classes: Classes) -> Any:
         return form
     name = shape.get("type")
     if "zone" in shape:
-        from zoneinfo import ZoneInfo
-
-        return time.fromisoformat(form).replace(tzinfo=ZoneInfo(shape["zone"]))
+        return _restore_time(form, shape["zone"])
     if name in _STANDARD:
         return _STANDARD[name][2](form)
     if name and name not in _COLLECTIONS:
@@ -240,27 +239,55 @@ def _restore(form: Any, shape: Json, classes: Classes) -> Any:
     return form
 
 
+def _restore_time(form: str, zone: str) -> time:
+    from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+    try:
+        return time.fromisoformat(form).replace(tzinfo=ZoneInfo(zone))
+    except ZoneInfoNotFoundError as error:
+        raise ShapeMismatch(f"The time zone database has no zone {zone!r}") from error
+
+
 def _restore_custom(form: Any, shape: Json, classes: Classes) -> object:
-    custom: list[Any] = [each for each in classes if _is_custom(each)]
-    # If the annotation leaves no choice, a deploy may rename the class.
-    matches = [each for each in custom if shape["type"] in (each.__name__, _to_full_name(each))] or custom
-    if len(matches) != 1:
-        raise TypeError(f"The annotation does not name the class {shape['type']}")
-    [kind] = matches
-    if issubclass(kind, Enum):
-        members = [each for each in kind if _dump_member(each) == form]
+    custom = [each for each in classes if _is_custom(each)]
+    matches = [each for each in custom if shape["type"] in (each.__name__, _to_full_name(each))]
+    if len(matches) == 1:
+        return _restore_instance(matches[0], form, shape, classes)
+    text = f"The annotation does not name the class {shape['type']}"
+    if len(custom) != 1:
+        raise ShapeMismatch(text)
+    # If the annotation leaves no choice, a deploy may have renamed the class.
+    try:
+        return _restore_instance(custom[0], form, shape, classes)
+    except Exception as error:
+        raise ShapeMismatch(text) from error
+
+
+def _restore_member(kind: type[Enum], form: object) -> Enum:
+    members = [each for each in kind if _dump_member(each) == form]
+    try:
         return members[0] if members else kind(form)
+    except Exception as error:  # An enum's `_missing_` method can raise any exception.
+        raise ShapeMismatch(f"{kind.__name__} has no member {form!r}") from error
+
+
+def _restore_instance(kind: Any, form: Any, shape: Json, classes: Classes) -> object:
+    if issubclass(kind, Enum):
+        return _restore_member(kind, form)
     if _is_model(kind):
-        return get_schema(kind).load(form)
+        return load_model(kind, form)
+    if not issubclass(type(form), list if _is_named_tuple(kind) else dict):
+        raise ShapeMismatch(f"The call has another kind of class under the name {kind.__name__}")
 
     def restore_field(key: int | str, field: str) -> object:
         return _restore(form[key], _select(shape, key), _enter_field(kind, field, classes))
 
     if _is_named_tuple(kind):
-        return kind(*(restore_field(at, kind._fields[at]) for at in range(len(form))))
+        items = [restore_field(at, field) for at, field in enumerate(kind._fields[: len(form)])]
+        return construct(kind, [*items, *form[len(items) :]], {})
     fields = {key: restore_field(key, key) for key in form}
     late = {each.name for each in dataclasses.fields(kind) if not each.init} & fields.keys()
-    value = kind(**{key: each for key, each in fields.items() if key not in late})
+    value = construct(kind, (), {key: each for key, each in fields.items() if key not in late})
     for key in late:
         object.__setattr__(value, key, fields[key])
     return value
@@ -330,7 +357,10 @@ def parse_shape(attributes: Mapping[str, str]) -> Json:
 
 
 def load_arguments(task: Declaration, body: Json, shape: Json) -> tuple[list[Any], Json]:
-    """Returns the arguments of a parsed body. The application's classes can raise any exception."""
+    """Returns the arguments of a parsed body.
+
+    Raises `ShapeMismatch` if they need other classes. The application's validators can raise any exception.
+    """
     if not shape:
         return body["args"], body["kwargs"]
     corrections = unpack_corrections(shape.get("fieldsSet", {}))

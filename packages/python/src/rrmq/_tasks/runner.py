@@ -12,12 +12,14 @@ from .._consuming.middleware import check_handler
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Job
 from .._errors import Reject
+from .._handlers.failures import summarize
 from .._handlers.returned import require_finished
 from .._messages.delivery import current_delivery
 from .arguments import load_arguments, parse_shape
 from .async_options import adapt_options, call_hook
 from .calls import parse_body
 from .loops import TaskLoop
+from .mismatches import ShapeMismatch
 from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE
 from .rules import DeadCall
 from .running import (
@@ -41,7 +43,7 @@ def find_task(topic: str, name: str) -> AnyTask | None:
     return found if issubclass(type(found), BaseTask) and found._topic.name == topic else None
 
 
-def _check_moved(job: Job[Any], name: str) -> None:
+def _check_moved(job: Job[Any], name: str, seconds: float) -> None:
     """Explains how to move the calls of a task that now has another topic."""
     topics = [each for each in list(declared) if find_task(each, name)]
     if not topics:
@@ -53,8 +55,8 @@ def _check_moved(job: Job[Any], name: str) -> None:
         + shlex.join([*command, topics[0] if len(topics) == 1 else "TOPIC"])
     )
     # This worker cannot tell whether its own release is the old or the new one.
-    wait = f"waits for another worker, and becomes a dead letter when it is {UNKNOWN_TASK_SECONDS} s old"
-    snooze_during_deploy(job._delivery, UNKNOWN_TASK_SECONDS, f"Job {job.id} {wait}. {text}")
+    wait = f"waits for another worker, and becomes a dead letter when it is {seconds} s old"
+    snooze_during_deploy(job._delivery, seconds, f"Job {job.id} {wait}. {text}")
     raise Reject(text)
 
 
@@ -62,33 +64,27 @@ def _is_for_other_function(task: AnyTask, attributes: Mapping[str, str]) -> bool
     return bool(task._hidden_name) and attributes.get(FUNCTION_ATTRIBUTE) not in (None, task._hidden_name)
 
 
-def _load_call(task: AnyTask, job: Job[Any]) -> tuple[list[Any], Json]:
-    text = f"{INVALID_CALL_TEXT} of {job.name}."
+def _load_call(task: AnyTask, job: Job[Any], seconds: float) -> tuple[list[Any], Json]:
     try:
-        body = parse_body(job.body)
-        shape = parse_shape(job.attributes)
+        return load_arguments(task._declaration, parse_body(job.body), parse_shape(job.attributes))
     except Exception as error:
-        raise Reject(text) from error
-    try:
-        return load_arguments(task._declaration, body, shape)
-    except Exception as error:
-        snooze_unfit_call(job, UNKNOWN_TASK_SECONDS, error)
-        raise Reject(text) from error
+        if isinstance(error, ShapeMismatch):
+            snooze_unfit_call(job, seconds, summarize(error))
+        raise Reject(f"{INVALID_CALL_TEXT} of {job.name}.") from error
 
 
-def _to_dead_call(task: AnyTask, job: DeadJob) -> DeadCall:
+def _to_dead_call(task: AnyTask, job: DeadJob, seconds: float) -> DeadCall:
     args, kwargs = [], {}
-    shape = None
     try:
         body = parse_body(job.body)
         args, kwargs = body["args"], body["kwargs"]
-        shape = parse_shape(job.attributes)
-        args, kwargs = load_arguments(task._declaration, body, shape)
-    except Exception:
-        # A call that has died of its arguments has already waited for a deploy.
-        if shape and INVALID_CALL_TEXT not in job.reason and (copy := current_delivery.get()):
+        args, kwargs = load_arguments(task._declaration, body, parse_shape(job.attributes))
+    except Exception as error:
+        # A call that has died of its arguments is invalid, or has already waited for a deploy.
+        may_wait = isinstance(error, ShapeMismatch) and INVALID_CALL_TEXT not in job.reason
+        if may_wait and (copy := current_delivery.get()):
             warning = f"The dead letter {job.id} waits for a worker that can restore its arguments."
-            snooze_during_deploy(copy, UNKNOWN_TASK_SECONDS, warning)
+            snooze_during_deploy(copy, seconds, warning)
     return DeadCall(**vars(job), args=tuple(args), kwargs=kwargs)
 
 
@@ -102,17 +98,22 @@ class Runner:
         if any(each._rules.on_dead for each in declared.get(topic, {}).values()):
             self.options["on_dead"] = self._handle_dead
 
+    @property
+    def _deploy_seconds(self) -> float:
+        """A call that needs other code waits for another worker until it is this old."""
+        return UNKNOWN_TASK_SECONDS
+
     def find(self, name: str) -> AnyTask | None:
         return find_task(self._topic, name)
 
     def handle(self, job: Job[Any]) -> object:
         task = self._require_task(job)
-        args, kwargs = _load_call(task, job)
+        args, kwargs = _load_call(task, job, self._deploy_seconds)
         job._delivery.retry_on = task._rules.retry_on
         if task._rules.timeout:
             job._consumer.set_timeout(job._delivery, task._rules.timeout)
         current_job.set(job)
-        value = call_task(job, UNKNOWN_TASK_SECONDS, task.func, args, kwargs)
+        value = call_task(job, self._deploy_seconds, task.func, args, kwargs)
         if not inspect.isawaitable(value):
             try:
                 return value
@@ -127,8 +128,8 @@ class Runner:
 
     def _require_task(self, job: Job[Any]) -> AnyTask:
         if job.name is not None and not self.find(job.name):
-            _check_moved(job, job.name)
-        task = require_task(job, self.find, UNKNOWN_TASK_SECONDS, "a module that the worker loads")
+            _check_moved(job, job.name, self._deploy_seconds)
+        task = require_task(job, self.find, self._deploy_seconds, "a module that the worker loads")
         if _is_for_other_function(task, job.attributes):
             text = f"The call is for {job.attributes[FUNCTION_ATTRIBUTE]}, but this worker has"
             raise Reject(f"{text} {task._hidden_name} under the name {job.name!r}. {NAMING_ADVICE}")
@@ -139,9 +140,10 @@ class Runner:
         # A call that has died because its task was unknown has already waited for a deploy.
         if task is None and job.name and copy and UNKNOWN_TASK_TEXT not in job.reason:
             warning = f"The dead letter {job.id} waits for a worker that knows the task {job.name!r}."
-            snooze_during_deploy(copy, UNKNOWN_TASK_SECONDS, warning)
+            snooze_during_deploy(copy, self._deploy_seconds, warning)
         if task and task._rules.on_dead and not _is_for_other_function(task, job.attributes):
-            outcome = call_hook(task._rules.on_dead, self._loop, _to_dead_call(task, job))
+            call = _to_dead_call(task, job, self._deploy_seconds)
+            outcome = call_hook(task._rules.on_dead, self._loop, call)
             if isinstance(require_finished(outcome, "The hook on_dead"), BaseException):
                 return outcome
         return self._on_dead(job) if self._on_dead else None

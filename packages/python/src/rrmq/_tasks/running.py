@@ -10,15 +10,14 @@ from inspect import getattr_static
 from threading import current_thread, main_thread
 from typing import Any, TypeVar
 
-from .._common.call_shapes import read_signature
 from .._common.durations import parse_timestamp
 from .._common.log import log
 from .._consuming.async_worker import AsyncJob
 from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
-from .._handlers.failures import summarize
 from .._messages.delivery import Delivery
 from .loops import post
+from .mismatches import find_mismatch
 
 T = TypeVar("T")
 
@@ -39,7 +38,8 @@ def find_attribute(name: str) -> object:
 def snooze_during_deploy(delivery: Delivery, seconds: float, warning: str) -> None:
     """Leaves a job to a worker with other code, until the job is `seconds` old."""
     age = (datetime.now(timezone.utc) - parse_timestamp(delivery.fields["publishedAt"])).total_seconds()
-    if age < seconds:
+    # The clock of the cluster may be ahead.
+    if max(age, 0) < seconds:
         log.warning("%s", warning)
         raise Snooze(min(max(age / 4, SNOOZE_SECONDS_MIN), SNOOZE_SECONDS_MAX))
 
@@ -56,10 +56,10 @@ def require_task(job: Job[Any], find: Callable[[str], T | None], seconds: float,
     raise LookupError(text)
 
 
-def snooze_unfit_call(job: Job[Any], seconds: float, error: Exception) -> None:
+def snooze_unfit_call(job: Job[Any], seconds: float, mismatch: str) -> None:
     """Leaves a call to a worker whose task has the parameters and the classes that its arguments need."""
     text = f"Job {job.id} in {job.topic!r} waits for a worker whose task {job.name!r} accepts its arguments."
-    snooze_during_deploy(job._delivery, seconds, f"{text} {type(error).__name__}: {summarize(error)}")
+    snooze_during_deploy(job._delivery, seconds, f"{text} The difference is: {mismatch}")
 
 
 def call_task(
@@ -69,10 +69,7 @@ def call_task(
     try:
         return function(*args, **kwargs)
     except TypeError:
-        # Reading the signature for every job would cost more than a quick task.
-        try:
-            read_signature(function, follow_wrapped=False).bind(*args, **kwargs)
-        except TypeError as mismatch:
+        if mismatch := find_mismatch(function, args, kwargs):
             snooze_unfit_call(job, seconds, mismatch)
         raise
 

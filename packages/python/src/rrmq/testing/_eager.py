@@ -64,6 +64,10 @@ class _Runner(Runner):
         super().__init__(topic, loop, options)
         self._task = task
 
+    @property
+    def _deploy_seconds(self) -> float:
+        return 0  # No other worker can come in a test.
+
     def find(self, name: str) -> AnyTask | None:
         is_own = (self._topic, name) == (self._task._topic.name, self._task.name)
         return self._task if is_own else super().find(name)
