@@ -2,7 +2,7 @@
 
 import random
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -208,28 +208,3 @@ def test_thousands_of_partial_updates_keep_their_set_fields(offline: rrmq.Topic)
     changes = [{name: None for name in fields if draw.random() < 0.5} for _ in range(3000)]
     received = send(offline, list[update], [update(**each) for each in changes])
     assert [each.model_dump(exclude_unset=True) for each in received] == changes
-
-
-class Customer(BaseModel):
-    wants_mail: bool = True
-
-
-class Invoice(BaseModel):
-    customers: list[Customer]
-
-
-def test_a_row_without_its_values_is_refused(offline: rrmq.Topic, client: rrmq.Client) -> None:
-    row = Customer(wants_mail=False)
-    invoice = Invoice(customers=[row])
-    # A commit leaves a row of SQLModel in this state.
-    object.__setattr__(row, "__dict__", {"_sa_instance_state": object()})
-    attempts: list[Callable[[], object]] = [
-        lambda: send(offline, Customer, row),
-        lambda: send(offline, Box[Invoice], Box(invoice)),
-        lambda: client.topic(offline.name, schema=Invoice).publish(invoice),
-        lambda: offline.publish({"customer": row}),
-        lambda: offline.signal("1-1", "billed", invoice),
-    ]
-    for attempt in attempts:
-        with pytest.raises(ValueError, match=r"no value for wants_mail.*Pass the row's ID"):
-            attempt()

@@ -199,7 +199,8 @@ class Client:
         - Validation does not reverse a serializer.
         - An excluded field or a private attribute has been changed.
         - A subclass or a union member would arrive as another type. Use a discriminated union instead.
-        - A field has no value, as in a SQLModel row after its commit.
+        - A field has no value, as in a SQLModel row after its commit. Without a schema, the columns that are
+          not loaded are omitted instead, unless the whole row has expired.
         - A number is NaN or infinite.
 
         This check also covers child jobs, follow-up messages, and every model in a signal or in a body

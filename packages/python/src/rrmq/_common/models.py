@@ -39,6 +39,13 @@ def list_missing_fields(value: object) -> list[str]:
     return [name for name in get_field_infos(value) or () if name not in vars(value)]
 
 
+def is_expired_row(model: object) -> bool:
+    """Returns whether SQLAlchemy has expired a whole row, which may have been assigned values since."""
+    state = getattr(model, "_sa_instance_state", None)
+    # The flag stays false if the columns were expired by name.
+    return state is not None and (not get_fields(model) or state.expired)
+
+
 def walk_models(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
     """Yields the Pydantic models in a value, each with a path of field names, such as ".lines.product".
 

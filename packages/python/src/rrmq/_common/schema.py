@@ -17,6 +17,7 @@ from .models import (
     find_ignored_field,
     get_field_infos,
     get_fields,
+    is_expired_row,
     list_missing_fields,
     restore_input,
     walk_models,
@@ -68,7 +69,7 @@ def to_json(value: object, *, is_for_display: bool = False) -> bytes:
 def _check_complete(model: object) -> None:
     if missing := list_missing_fields(model):
         raise ValueChanged(
-            f"{type(model).__name__} has no value for {', '.join(missing)}. A database row loses its values "
+            f"{type(model).__name__} has no value for {', '.join(missing)}. A database row can lose values "
             "when its session commits. Pass the row's ID instead, and load the row in the worker."
         )
 
@@ -90,8 +91,8 @@ def check_payload(value: Any) -> None:
         value = (get_fields(value) or {}).values()
     elif not isinstance(value, list | tuple):
         for _, model in walk_models(value):
-            # Unlike a row of SQLAlchemy, a model that an API client has built may be partial on purpose.
-            if hasattr(model, "_sa_instance_state"):
+            # Without a schema, a model may be partial, as a row is whose `updated_at` is not loaded.
+            if is_expired_row(model):
                 _check_complete(model)
         return
     for item in value:
