@@ -64,23 +64,46 @@ async def test_a_suspension_reaches_finally_only_when_the_run_is_discarded(
     assert (message["state"], message["failures"]) == ("ready", 0)
 
 
+@pytest.mark.parametrize("anyio_backend", [("asyncio", {"use_uvloop": each}) for each in (False, True)])
 @pytest.mark.parametrize("load", ["idle", "busy", "preempted"])
 async def test_a_winner_that_is_nested_in_tasks_is_not_overtaken(
-    async_topic: rrmq.AsyncTopic, load: str
+    async_topic: rrmq.AsyncTopic, monkeypatch: pytest.MonkeyPatch, load: str
 ) -> None:
     async def nest(job: rrmq.AsyncJob, depth: int) -> Any:
         value = await (asyncio.create_task(nest(job, depth - 1)) if depth else job.wait_for_signal("first"))
         if load == "busy":
             time.sleep(0.003)
-        elif load == "preempted" and depth in (25, 20, 15):
-            time.sleep(0.002)  # The thread loses the CPU for as long as the SDK pauses.
+        elif load == "preempted" and depth in range(4, 28, 4):
+            time.sleep(0.01)  # The thread loses the CPU for longer than the SDK pauses.
         return value
 
+    if load == "preempted":
+        # The pause then seems neither late nor busy, whatever the load on this machine.
+        for clock in ("monotonic", "thread_time"):
+            monkeypatch.setattr(f"rrmq._steps.tasks.{clock}", lambda: 0)
     id = (await async_topic.publish(1)).id
     for name in ("first", "second"):
         await async_topic.signal(id, name, name)
     async_topic.start(lambda job: race(job.wait_for_signal("second"), nest(job, 4 if load == "busy" else 30)))
     assert await async_topic.wait_for(id, timeout=TIMEOUT) == "first"
+
+
+async def test_a_loop_with_slow_turns_makes_few_of_them_between_results(async_topic: rrmq.AsyncTopic) -> None:
+    async def handle(job: rrmq.AsyncJob) -> int:
+        first, second = (asyncio.ensure_future(job.wait_for_signal(name)) for name in ("first", "second"))
+        await first
+        turns = 0
+        while not second.done():
+            time.sleep(0.01)
+            await asyncio.sleep(0)
+            turns += 1
+        return turns
+
+    id = (await async_topic.publish(1)).id
+    for name in ("first", "second"):
+        await async_topic.signal(id, name, name)
+    async_topic.start(handle)
+    assert await async_topic.wait_for(id, timeout=TIMEOUT) < 100
 
 
 async def test_a_wait_that_timed_out_in_asyncio_times_out_on_resume(

@@ -41,16 +41,6 @@ def is_io_thread() -> bool:
     return hasattr(_thread, "is_io")
 
 
-def has_queued_callbacks(loop: asyncio.AbstractEventLoop) -> bool:
-    """Returns whether the current turn of the running `loop` has scheduled work for the next one.
-
-    asyncio has no public API for its queue. For a loop that hides it, such as uvloop, the result is false.
-    """
-    queue = getattr(loop, "_ready", None)
-    # New callbacks come after the timers that are due in the current turn.
-    return bool(queue and not isinstance(queue[-1], asyncio.TimerHandle))
-
-
 def io_loop() -> asyncio.AbstractEventLoop:
     pid = os.getpid()
     if pid not in _loops:

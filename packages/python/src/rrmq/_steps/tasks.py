@@ -18,7 +18,7 @@ from .._handlers.returned import resolve
 from .._handlers.step_errors import load_error
 from .._messages.codec import encode
 from .._messages.delivery import Delivery
-from .._platform.loop import await_on, has_queued_callbacks
+from .._platform.loop import await_on
 from .caller import Attempt, Caller, Children, Inbox, Work
 from .calls import Call, Finished, Outcome, Race, RaceFailure, Reply, Start
 from .host import StepHost
@@ -28,6 +28,11 @@ from .race_winner import Winner, dump_race_error, read_winner
 # The time that a handler's tasks get to react to a result. A busy event loop gets several such pauses.
 PAUSE_SECONDS = 0.002
 PAUSES_MAX = 10
+# Before the pause, the loop makes this many turns, because time can pass while a preempted thread makes none.
+# A result needs about two turns for each task that it passes through.
+TURNS = 100
+# Other tasks can make every turn slow, which would otherwise delay each result a hundredfold.
+TURNS_SECONDS_MAX = 0.03
 
 
 class RaceResult(NamedTuple):
@@ -83,7 +88,7 @@ class TaskCaller(Caller):
         super().__init__(host, delivery, fail)
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
-        self._schedule(partial(self._wait_for_quiet, on_end, PAUSES_MAX))
+        self._schedule(partial(self._pass_turns, on_end, TURNS, TURNS_SECONDS_MAX))
 
     async def step(self, name: str, policy: StepPolicy | None, function: object, run: Work) -> Any:
         replies, inbox = self._create_inbox()
@@ -290,14 +295,26 @@ class TaskCaller(Caller):
         with suppress(RuntimeError):  # The loop is closed, so its worker is stopping.
             self._loop.call_soon_threadsafe(callback)
 
+    def _pass_turns(self, on_end: Callable[[], None], turns_left: int, seconds_left: float) -> None:
+        started_at = monotonic()
+
+        def end_turn() -> None:
+            # One preemption, however long, must not use up the time of all turns.
+            spent = min(monotonic() - started_at, PAUSE_SECONDS)
+            self._pass_turns(on_end, turns_left - 1, seconds_left - spent)
+
+        if turns_left > 0 and seconds_left > 0:
+            self._loop.call_soon(end_turn)
+        else:
+            self._wait_for_quiet(on_end, PAUSES_MAX)
+
     def _wait_for_quiet(self, on_end: Callable[[], None], pauses_left: int) -> None:
         started_at, cpu_before = monotonic(), thread_time()
 
         def check() -> None:
             is_late = monotonic() - started_at > 2 * PAUSE_SECONDS
             was_busy = is_late or thread_time() - cpu_before > PAUSE_SECONDS / 2
-            # A thread that was preempted for the whole pause is neither late nor busy.
-            if pauses_left > 1 and (was_busy or has_queued_callbacks(self._loop)):
+            if pauses_left > 1 and was_busy:
                 self._wait_for_quiet(on_end, pauses_left - 1)
             else:
                 self._post(on_end)
