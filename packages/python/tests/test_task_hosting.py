@@ -1,12 +1,17 @@
 """Tasks inside a web application, which has its own threads, event loop and life cycle."""
 
 import asyncio
+import inspect
+import pickle
 from collections.abc import Callable, Iterator
+from importlib import import_module
 from pathlib import Path
 from typing import Any
+from unittest.mock import create_autospec, patch
 
 import pytest
 from asgiref.sync import async_to_sync
+from blinker import Signal
 from cluster import TIMEOUT, Cluster, until
 from starlette.background import BackgroundTask
 
@@ -34,6 +39,18 @@ async def gather(*calls: Any) -> Any:
     return await asyncio.gather(*calls)
 
 
+async def emit_with_blinker(callback: Any) -> None:
+    signal = Signal()
+    signal.connect(callback)
+    await signal.send_async(7)
+
+
+async def emit_with_socketio(callback: Any) -> None:
+    client = import_module("socketio").AsyncClient(handle_sigint=False)
+    client.on("order", callback)
+    await client._handle_eio_message('2["order",7]')
+
+
 FORMS: dict[str, Callable[[Any], Any]] = {
     "a plain call": lambda enqueue: enqueue(7).id,
     "await": lambda enqueue: asyncio.run(await_call(lambda: enqueue(7))).id,
@@ -43,6 +60,8 @@ FORMS: dict[str, Callable[[Any], Any]] = {
     "threadsafe": lambda enqueue: asyncio.run_coroutine_threadsafe(enqueue(7), get_shared_loop()).result().id,
     "async_to_sync": lambda enqueue: async_to_sync(enqueue)(7).id,
     "BackgroundTask": lambda enqueue: asyncio.run(BackgroundTask(enqueue, 7)()),
+    "Blinker": lambda enqueue: asyncio.run(emit_with_blinker(enqueue)),
+    "python-socketio": lambda enqueue: asyncio.run(emit_with_socketio(enqueue)),
 }
 
 
@@ -57,6 +76,38 @@ def test_each_form_of_enqueue_publishes_once(
     assert [each.args for each in calls] == [(7,)]
     FORMS[form](task.enqueue)
     assert [each.body["args"] for each in jobs.peek()] == [[7]]
+
+
+@pytest.mark.parametrize("emit", [emit_with_blinker, emit_with_socketio])
+def test_a_dispatcher_awaits_the_direct_call_of_an_async_task(offline: rrmq.Topic, emit: Any) -> None:
+    orders: list[int] = []
+
+    @offline.task
+    async def record(order: int) -> None:
+        orders.append(order)
+
+    asyncio.run(emit(record))
+    assert orders == [7]
+
+
+def test_enqueue_can_be_mocked_and_inspected_like_an_async_method(
+    async_jobs: rrmq.AsyncTopic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    task = async_jobs.task(ship)
+    for mock in (create_autospec(task), create_autospec(rrmq.AsyncTask, instance=True)):
+        asyncio.run(mock.enqueue())
+        mock.enqueue.assert_awaited_once_with()
+    with patch.object(rrmq.AsyncTask, "enqueue", autospec=True) as enqueue:
+        asyncio.run(task.enqueue(7))
+    enqueue.assert_awaited_once_with(task, 7)
+    with patch.object(task, "enqueue") as enqueue:
+        asyncio.run(task.enqueue(7))
+    enqueue.assert_awaited_once_with(7)
+    assert inspect.iscoroutinefunction(task.using(delay=1).enqueue)
+    assert list(inspect.signature(task.enqueue).parameters) == ["args", "kwargs"]
+    assert list(inspect.signature(task).parameters) == ["order"]
+    monkeypatch.setitem(globals(), "ship", task)
+    assert pickle.loads(pickle.dumps(task.enqueue)) == task.enqueue
 
 
 def test_a_regular_task_records_and_returns_receipts(async_jobs: rrmq.AsyncTopic, jobs: rrmq.Topic) -> None:

@@ -1,8 +1,6 @@
 """The tasks that `topic.task` declares."""
 
-import asyncio
 import inspect
-import sys
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextvars import ContextVar
 from functools import update_wrapper
@@ -27,6 +25,7 @@ from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
 from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
+from .async_marks import async_method, mark_async
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .loops import find_running_loop
 from .options import TaskOptions, check_identifiers, parse_options, resolve_options
@@ -86,14 +85,6 @@ class NoJob(RuntimeError, AttributeError):
     """As an `AttributeError`, it lets `mock.create_autospec` and other tools inspect a task."""
 
 
-def _mark_async(task: Any) -> None:
-    """Lets frameworks see that a direct call must be awaited, as FastAPI's `BackgroundTasks` needs."""
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(task)
-    else:
-        task._is_coroutine = vars(asyncio.coroutines)["_is_coroutine"]
-
-
 class BaseTask(TaskRef[P], Generic[P, R]):
     """The logic that `Task` and `AsyncTask` share."""
 
@@ -106,7 +97,7 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         check_identifiers(options, function)
         update_wrapper(self, function, updated=())
         if inspect.iscoroutinefunction(function):
-            _mark_async(self)
+            mark_async(self, function)
         self.func: Callable[P, R] = function
         self.name: str = options.pop("name")
         self._topic = topic
@@ -248,6 +239,7 @@ class Task(BaseTask[P, R]):
 class AsyncTask(BaseTask[P, R]):
     """Works like `Task`, but async code must await `enqueue`. Declare one with `AsyncTopic.task`."""
 
+    @async_method
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, Receipt]:
         """Works like `aenqueue` on an event loop.
 
@@ -262,5 +254,3 @@ class AsyncTask(BaseTask[P, R]):
         else:
             receipt = block_on(self._publish(self._topic._transport, message))
         return AwaitableReceipt(**vars(receipt))
-
-    _mark_async(enqueue)
