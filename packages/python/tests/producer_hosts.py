@@ -27,9 +27,18 @@ topic = client.topic(TOPIC)
 async_topic = rrmq.connect_async(URLS).topic(TOPIC)
 
 
+@async_topic.task(name="ship")
+async def ship(order: int) -> None: ...
+
+
+# A type checker would expect these calls to be awaited.
+enqueue: Any = ship.enqueue
+
+
 def use_every_call() -> None:
     topic.signal(topic.publish(1).id, "go")
     topic.publish_many([2])
+    enqueue(4)
     with suppress(rrmq.RrmqError):
         topic.publish_and_wait(3, timeout=0.01)
 
@@ -39,12 +48,26 @@ def use_greenlets() -> None:
     # The greenlet that waits must not block the others.
     waiting = gevent.spawn(topic.wait_for, topic.publish(0).id)
     gevent.joinall([gevent.spawn(topic.publish, each) for each in range(100)], raise_error=True)
+    assert all(gevent.spawn(enqueue, each).get().id for each in range(5))
     gevent.get_hub().threadpool.apply(topic.publish, (0,))
     assert not waiting.ready()
     waiting.kill()
     use_every_call()
     client.close()
     assert asyncio._get_running_loop() is None
+
+
+def gevent_beside_a_loop() -> None:
+    async def view() -> None:
+        await ship.enqueue(0)
+        # These greenlets see the running loop, which is not theirs.
+        greenlets = [gevent.spawn(enqueue, each) for each in range(5)]
+        while not all(each.ready() for each in greenlets):
+            await asyncio.sleep(0.01)
+
+    patch()
+    gevent: Any = importlib.import_module("gevent")
+    asyncio.run(view())
 
 
 def gevent_before_import() -> None:

@@ -10,12 +10,13 @@ from cluster import TIMEOUT, Cluster
 FOLDER = Path(__file__).parent
 # The number of messages that each program publishes.
 PROGRAMS = {
-    "gevent_before_import": 105,
-    "gevent_after_use": 106,
-    "gevent_without_threads": 105,
-    "no_thread": 3,
-    "after_main_thread": 4,
-    "at_exit": 3,
+    "gevent_before_import": 111,
+    "gevent_after_use": 112,
+    "gevent_without_threads": 111,
+    "gevent_beside_a_loop": 6,
+    "no_thread": 4,
+    "after_main_thread": 5,
+    "at_exit": 4,
     "several_loops_and_exit": 3,
     "fork_during_requests": 5,
 }

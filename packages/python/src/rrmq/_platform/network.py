@@ -44,6 +44,11 @@ def is_timeout(error: BaseException) -> bool:
     return isinstance(error.__cause__ if isinstance(error, ConnectFailed) else error, TimeoutError)
 
 
+def has_green_sockets() -> bool:
+    """Returns whether gevent or eventlet has patched the process, so that I/O switches between greenlets."""
+    return socket.socket.__module__.startswith(("gevent", "eventlet"))
+
+
 class _Pool:
     """The connections of one process. It needs no lock, because a caller removes the one that it uses."""
 
@@ -160,8 +165,7 @@ class BlockingNetwork:
     def pool(self) -> _BlockingPool:
         # A forked child must neither use nor close its parent's connections. A green socket works only in the
         # native thread that created it, and a socket from before the monkey patch would block all greenlets.
-        is_green = socket.socket.__module__.startswith(("gevent", "eventlet"))
-        key = (os.getpid(), threading.get_native_id() if is_green else 0)
+        key = (os.getpid(), threading.get_native_id() if has_green_sockets() else 0)
         return self._pools.get(key) or self._pools.setdefault(key, _BlockingPool(self._connector))
 
     def _clip(self, seconds: float) -> float:

@@ -19,8 +19,8 @@ from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
-from .._platform.loop import await_on, block_on
-from .._platform.network import run_blocking
+from .._platform.loop import await_on
+from .._platform.network import has_green_sockets, run_blocking
 from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
 from .._transport.transport import Transport
@@ -244,13 +244,14 @@ class AsyncTask(BaseTask[P, R]):
         """Works like `aenqueue` on an event loop.
 
         In any other thread, such as that of a regular view or task, it publishes the call at once. It then
-        returns a receipt, which can also be awaited.
+        returns a receipt, which can also be awaited. Under gevent, it always does so.
         """
-        if find_running_loop():
+        # Greenlets share a thread, so the loop of any one of them appears to be running in all.
+        if find_running_loop() and not has_green_sockets():
             return self.aenqueue(*args, **kwargs)
         message = self._encode(args, kwargs)
         if interceptor := interceptors[-1]:
             receipt = interceptor.enqueue(self, message)
         else:
-            receipt = block_on(self._publish(self._topic._transport, message))
+            receipt = run_blocking(self._publish(self._topic._transport.to_blocking(), message))
         return AwaitableReceipt(**vars(receipt))

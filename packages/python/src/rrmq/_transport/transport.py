@@ -138,6 +138,7 @@ class Transport:
         needs_tls = any(each.scheme == "https" for each in self._nodes.addresses)
         self._connector = Connector(options.get("ssl_context"), needs_tls=needs_tls)
         self.network: Network = LoopNetwork(self._connector)
+        self._blocking_network = BlockingNetwork(self._connector)
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
         if token := (options.get("token") or "").strip():
@@ -153,7 +154,7 @@ class Transport:
 
     def to_blocking(self) -> "Transport":
         """Returns a transport for `run_blocking`, which shares this one's knowledge of the cluster."""
-        return self._with_network(BlockingNetwork(self._connector))
+        return self._with_network(self._blocking_network)
 
     def _with_network(self, network: Network) -> "Transport":
         transport = copy.copy(self)
@@ -166,6 +167,7 @@ class Transport:
 
     async def close(self) -> None:
         self._connector.is_closed = True
+        await self._blocking_network.close()
         await self.network.close()
 
     def reopen(self) -> None:
