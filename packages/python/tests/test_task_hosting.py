@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 import pickle
+import threading
 from collections.abc import Callable, Iterator
 from importlib import import_module
 from pathlib import Path
@@ -16,6 +17,7 @@ from cluster import TIMEOUT, Cluster, until
 from starlette.background import BackgroundTask
 
 import rrmq
+from rrmq._admin.topics import create_if_missing
 from rrmq._tasks.loops import get_shared_loop
 from rrmq.testing import eager, redirect_tasks
 
@@ -175,3 +177,44 @@ async def test_a_lifespan_that_closes_its_client_can_run_again(cluster: Cluster,
     assert jobs.count() == 2
     with pytest.raises(rrmq.RrmqError, match="closed"):
         await task.aenqueue(0)
+
+
+@pytest.mark.anyio
+async def test_no_request_overtakes_a_setup_that_continues_in_the_background(
+    cluster: Cluster,
+    client: rrmq.Client,
+    jobs: rrmq.Topic,
+    target: rrmq.Topic,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    @rrmq.periodic(every=3600)
+    def report() -> None: ...
+
+    is_back = threading.Event()
+
+    async def create_after_outage(*args: Any) -> None:
+        if not is_back.is_set():
+            raise rrmq.RrmqError("The cluster has no leader.", "unreachable", retryable=True)
+        await create_if_missing(*args)
+
+    monkeypatch.setattr("rrmq._tasks.workers.create_if_missing", create_after_outage)
+    async with rrmq.connect_async(cluster.urls) as own:
+        topic = own.topic(jobs.name)
+        topic.task(report)
+        rrmq.start_tasks()
+        requests = asyncio.gather(
+            own.schedules.list(topic),
+            own.topics.ensure(topic, max_failures=2),
+            own.topics.ensure(target.name, copy_dead_to=topic),
+            topic.publish(delay=3600),
+            topic.count(),
+            asyncio.to_thread(client.schedules.put, jobs.name, jobs, every=3600),
+        )
+        target.publish(1)
+        with rrmq.connect(cluster.urls, timeout=0.2) as hasty, pytest.raises(rrmq.RrmqError) as failure:
+            hasty.topics.get(jobs)
+        assert (failure.value.code, failure.value.outcome) == ("unreachable", "none")
+        is_back.set()
+        schedules, *_ = await requests
+        assert any("report" in each.name for each in schedules)
+        assert client.topics.get(jobs).settings["retention"]

@@ -44,7 +44,7 @@ from .shutdown import blocking_for, stop_all, wait_for_any
 
 P = ParamSpec("P")
 T = TypeVar("T")
-SetUp = Callable[[Consumer], Awaitable[None]]
+SetUp = Callable[[], Awaitable[None]]
 
 # Each waiting handler keeps its thread, and with it any thread-local database connection.
 WAITING_DEFAULT = 64
@@ -238,7 +238,7 @@ def handle(
 async def _prepare(set_up: SetUp | None, dead_hook: DeadHook | None, consumer: Consumer) -> None:
     """Lets a consumer receive jobs. It never returns, because that would stop the consumer."""
     if set_up:
-        await set_up(consumer)
+        await set_up()
     if dead_hook:
         await dead_hook.run(consumer)
     else:

@@ -20,6 +20,8 @@ from .._errors import RrmqError
 from .._messages.codec import TopicCodec
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
+from .._transport.setups import Setup, pending_setups
+from .._transport.transport import topic_path
 from .calls import TOPIC_DEFAULTS
 from .loops import TaskLoop, find_running_loop
 from .runner import Runner, find_task
@@ -34,6 +36,7 @@ BLOCKING_SECONDS_MAX = 4
 def _prepare(topic: BaseTopic[Any, Any], timeout: float = math.inf) -> None:
     sender = topic._transport.to_blocking()
     sender.timeout = min(sender.timeout, timeout)
+    sender.waits_for_setups = False
     tasks = [Schedulable(each._declaration, each._to_message) for each in declared[topic.name].values()]
 
     def find_function(name: str) -> object:
@@ -63,9 +66,9 @@ def _prepare_now(topics: list[BaseTopic[Any, Any]]) -> list[BaseTopic[Any, Any]]
     return []
 
 
-async def _prepare_later(topic: BaseTopic[Any, Any], consumer: Consumer) -> None:
-    outcome: Future[None] = Future()
-    outcome.set_running_or_notify_cancel()
+def _prepare_later(topic: BaseTopic[Any, Any], consumer: Consumer, outcome: Future[None]) -> None:
+    """Finishes the setup in the background. Until then, the requests that could overtake it wait."""
+    setup = Setup(topic.name, topic_path(topic.name), topic._transport.urls)
 
     def attempt() -> None:
         if not consumer.is_stopping:
@@ -76,18 +79,25 @@ async def _prepare_later(topic: BaseTopic[Any, Any], consumer: Consumer) -> None
             outcome.set_result(outlast_outage(attempt))
         except Exception as error:
             outcome.set_exception(error)
+        finally:
+            pending_setups.remove(setup)
 
+    pending_setups.add(setup)
     # Python would wait for the thread of an executor at exit.
     threading.Thread(target=run, name="rrmq-setup", daemon=True).start()
-    await asyncio.wrap_future(outcome)
 
 
 def _start(topic: BaseTopic[Any, Any], options: WorkerOptions, *, is_prepared: bool) -> Worker:
     # The topic's schemas do not describe the calls of tasks.
     plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
     runner = Runner(topic.name, TaskLoop(find_running_loop()), options)
-    set_up = None if is_prepared else partial(_prepare_later, topic)
-    return Worker(plain, runner.handle, runner.options, set_up=set_up)
+    if is_prepared:
+        return Worker(plain, runner.handle, runner.options)
+    outcome: Future[None] = Future()
+    outcome.set_running_or_notify_cancel()
+    worker = Worker(plain, runner.handle, runner.options, set_up=lambda: asyncio.wrap_future(outcome))
+    _prepare_later(topic, worker._consumer, outcome)
+    return worker
 
 
 def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
@@ -95,7 +105,8 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
 
     It first creates the missing topics, and stores the schedules of the periodic tasks. During an outage, it
     waits for the cluster. On an application's event loop, it returns after a few seconds instead, and the
-    workers finish that setup later. If it then fails, the worker logs the error and stops.
+    workers finish that setup later. Meanwhile, the requests of this process that may need it wait, up to
+    their timeout. If the setup then fails, the worker logs the error and stops.
 
     Async tasks, middleware and hooks run on the event loop that is running now. If there is none, or once it
     has closed, they share a loop in a background thread. Regular functions run in the worker's threads.

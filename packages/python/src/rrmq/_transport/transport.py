@@ -22,6 +22,7 @@ from .._platform.connector import ConnectFailed, Connector
 from .._platform.http import Feed, OnInterim, Request, Response
 from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeout
 from .nodes import Nodes
+from .setups import check_setups
 
 T = TypeVar("T")
 
@@ -139,6 +140,8 @@ class Transport:
         self._connector = Connector(options.get("ssl_context"), needs_tls=needs_tls)
         self.network: Network = LoopNetwork(self._connector)
         self._blocking_network = BlockingNetwork(self._connector)
+        # This is false in the copy that performs a setup.
+        self.waits_for_setups = True
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
         if token := (options.get("token") or "").strip():
@@ -222,6 +225,9 @@ class Transport:
             if once and outcome == "none":
                 headers["Idempotency-Key"] = str(uuid.uuid4())
             try:
+                if self.waits_for_setups and not urgent:
+                    self._check_open()
+                    check_setups(self.urls, path)
                 async with nullcontext() if urgent else self.network.take_turn(is_wait=wait > 0):
                     remaining = timeout if wait else deadline - monotonic()
                     if remaining <= 0:
