@@ -27,6 +27,7 @@ from postgres import Postgres, start_postgres
 import rrmq
 from rrmq._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from rrmq.django import get_async_client, get_client, publish_on_commit
+from rrmq.testing import eager
 
 DATABASES: dict[str, dict[str, object]] = {
     "default": {},
@@ -215,6 +216,67 @@ def test_a_worker_in_an_async_test_case_leaves_its_transaction_open(topic: rrmq.
     # Django's `TestCase` runs an async test method in this way.
     with transaction.atomic():
         assert async_to_sync(test)() == query("default", "SELECT txid_current()")
+
+
+async def await_enqueue(task: Any, *args: object) -> None:
+    await task.enqueue(*args)
+
+
+async def pass_on(_job: object, call_next: Any) -> object:
+    return await call_next()
+
+
+ENQUEUES: dict[str, Callable[..., object]] = {
+    "a plain call": lambda task, *args: task.enqueue(*args),
+    "async_to_sync": lambda task, *args: async_to_sync(task.enqueue)(*args),
+    "await": lambda task, *args: async_to_sync(await_enqueue)(task, *args),
+}
+
+
+@pytest.mark.parametrize("middleware", [[], [pass_on]])
+@pytest.mark.parametrize("form", ENQUEUES)
+def test_an_eager_async_task_and_its_calls_stay_in_the_transaction_of_the_test(
+    offline: rrmq.Topic, form: str, middleware: list[Any]
+) -> None:
+    seen: list[int] = []
+
+    @rrmq.connect_async(offline._transport.urls).topic(offline.name).task
+    async def record(depth: int) -> None:
+        seen.append(await asyncio.create_task(sync_to_async(query)("default", "SELECT txid_current()")))
+        if depth:
+            await record.enqueue(depth - 1)
+            # A receiver of Django's `post_save` signal enqueues from such a function.
+            await sync_to_async(ENQUEUES[form])(record, depth - 1)
+
+    with transaction.atomic(), eager(middleware=middleware):
+        ENQUEUES[form](record, 2)
+        assert seen == [query("default", "SELECT txid_current()")] * 7
+
+
+def test_eager_tasks_keep_their_loop_and_leave_asgiref_as_it_was(offline: rrmq.Topic) -> None:
+    loops: list[object] = []
+    ended, outliving = threading.Event(), []
+
+    async def note_loop() -> None:
+        await sync_to_async(query)("default")
+        loops.append(asyncio.get_running_loop())
+
+    async def outlive() -> None:
+        await asyncio.to_thread(ended.wait, TIMEOUT)
+        await sync_to_async(int)()
+
+    @offline.task
+    async def record() -> None:
+        await note_loop()
+        outliving.append(asyncio.create_task(outlive()))
+
+    with transaction.atomic(), eager():
+        record.enqueue()
+        record.enqueue()
+        async_to_sync(note_loop)()
+    ended.set()
+    assert loops[0] is loops[1] is not loops[2]
+    until(lambda: all(each.done() and each.result() is None for each in outliving))
 
 
 @pytest.mark.anyio

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import contextmanager
 from contextvars import Context, ContextVar
 from dataclasses import dataclass, field, replace
@@ -23,7 +23,7 @@ from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
 from .._tasks.task import AnyTask, declared
-from ._activity import WatchedLoop
+from ._caller_thread import CallerLoop, find_executor
 from ._calls import TaskCall
 from ._capture import Recorder
 from ._cluster import Topic
@@ -50,6 +50,9 @@ class _Chain:
     # The loops that await a call, and those whose threads are blocked in one.
     awaiting: tuple[Loop, ...] = ()
     blocked: tuple[Loop, ...] = ()
+    # Whether the latest call came from an event loop, and where that caller's `sync_to_async` calls run.
+    is_async: bool = False
+    executor: Executor | None = None
     # As in a cluster, a failed call does not fail the task that has enqueued it.
     errors: list[BaseException] = field(default_factory=list)
 
@@ -96,16 +99,16 @@ class _Eager(Recorder):
 
     def enqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
-        chain = _current_chain.get(_Chain())
+        chain = replace(_current_chain.get(_Chain()), is_async=False, executor=None)
         if loop := find_running_loop():
-            chain = replace(chain, blocked=(*chain.blocked, loop))
+            chain = replace(chain, blocked=(*chain.blocked, loop), is_async=True, executor=find_executor())
         return copy_for_threads().run(self._run, task, message, self._record(task, message), chain)
 
     async def aenqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
         loop, call = asyncio.get_running_loop(), self._record(task, message)
         chain = _current_chain.get(_Chain())
-        chain = replace(chain, awaiting=(*chain.awaiting, loop))
+        chain = replace(chain, awaiting=(*chain.awaiting, loop), is_async=True, executor=find_executor())
         # Nested calls could exhaust the loop's own executor.
         thread = ThreadPoolExecutor(1)
         running = thread.submit(copy_for_threads().run, lambda: self._run(task, message, call, chain))
@@ -144,7 +147,8 @@ class _Eager(Recorder):
         own, started, context = self._started.get(name, (None, {}, self._context))
         free = (each for each in (own, *chain.awaiting) if each and each not in chain.blocked)
         running = next((each for each in free if each.is_running()), None)
-        loop = WatchedLoop(running or get_shared_loop(len(chain.blocked)))
+        running = running or get_shared_loop(len(chain.blocked))
+        loop = CallerLoop(running, chain.executor, is_caller_async=chain.is_async)
         given: Any = {
             key: each for key, each in self._options.items() if key in WorkerOptions.__annotations__
         }
@@ -168,7 +172,8 @@ def eager(*, propagate: bool = True, **options: Unpack[EagerOptions]) -> Iterato
 
     `start_tasks` returns idle workers, whose options and event loop apply to the calls. Without that loop, an
     async task runs on the loop that awaits the call, or else on a background loop. A regular task runs in the
-    caller's thread, unless the call is awaited.
+    caller's thread, unless the call is awaited. The `sync_to_async` calls of an async task run where those of
+    its caller would, so they share the transaction of Django's `TestCase`.
     """
     check_options(options, EagerOptions.__annotations__)
     with _Eager(options, propagates=propagate).intercepting() as calls:

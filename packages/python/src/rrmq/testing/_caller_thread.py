@@ -1,0 +1,82 @@
+"""Runs the `sync_to_async` calls of an eager task in the thread in which its caller would run them.
+
+Django's connections belong to a thread, so only the test's thread is inside the transaction of a `TestCase`.
+`async_to_sync` would keep that thread too, but it would move the task to a new event loop, where the
+application's connection pools do not work. asgiref has no public API for this in all supported releases.
+"""
+
+import sys
+from collections.abc import Callable
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from functools import partial
+from typing import Any, TypeVar
+
+from .._tasks.loops import Loop, Work, _current_call
+from ._activity import WatchedLoop
+
+T = TypeVar("T")
+
+
+def _find_asgiref() -> Any:
+    return sys.modules.get("asgiref.sync")
+
+
+def find_executor() -> Executor | None:
+    """Returns the executor of the thread that waits for the calling asyncio task, if asgiref knows one."""
+    asgiref = _find_asgiref()
+    return getattr(asgiref.AsyncToSync.executors, "current", None) if asgiref else None
+
+
+def _call(outcome: Future[T], function: Callable[[], T]) -> None:
+    if not outcome.set_running_or_notify_cancel():
+        return
+    # asgiref notes the task's loop in the thread, and would run the test's later `async_to_sync` calls there.
+    state = vars(_find_asgiref().SyncToAsync.threadlocal)
+    before = state.copy()
+    try:
+        outcome.set_result(function())
+    except BaseException as error:
+        outcome.set_exception(error)
+    finally:
+        state.clear()
+        state.update(before)
+
+
+class _JobThread(Executor):
+    """Uses the job's thread while that waits for the task. Create it in the task."""
+
+    def __init__(self) -> None:
+        self._call = _current_call.get()
+        self._afterward = ThreadPoolExecutor(1)
+
+    def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+        if self._call.has_returned:
+            # The task has started another asyncio task, which outlives it.
+            return self._afterward.submit(function, *args, **kwargs)
+        outcome: Future[T] = Future()
+        self._call.inbox.put(partial(_call, outcome, partial(function, *args, **kwargs)))
+        return outcome
+
+
+class CallerLoop(WatchedLoop):
+    """A regular caller lends the task its own thread. An async caller passes on its `executor`, if any."""
+
+    def __init__(self, loop: Loop, executor: Executor | None, *, is_caller_async: bool) -> None:
+        super().__init__(loop)
+        self._executor = executor
+        self._is_caller_async = is_caller_async
+
+    def run(self, work: Work) -> Any:
+        if not _find_asgiref() or (self._is_caller_async and not self._executor):
+            return super().run(work)
+
+        async def run_with_executor() -> object:
+            # A task shares its context with an async middleware.
+            executors, before = _find_asgiref().AsyncToSync.executors, find_executor()
+            executors.current = self._executor or _JobThread()
+            try:
+                return await work()
+            finally:
+                executors.current = before
+
+        return super().run(run_with_executor)
