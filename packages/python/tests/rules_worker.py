@@ -552,7 +552,7 @@ def start_worker(client: Any, number: int, setup: Json) -> Worker:
     worker = Worker(number, setup, threading if is_threaded else asyncio)
     application = Application(client, worker, is_threaded)
     for each in setup["consumers"]:
-        topic = client.topic(worker.prefix + each["topic"])
+        topic = client.topic(worker.prefix + each["topic"], schema=type(None) if "schema" in each else None)
         worker.consumers.append(
             topic.start(application.create_handler(each), **application.create_options(each))
         )

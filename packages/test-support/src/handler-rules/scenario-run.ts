@@ -142,6 +142,7 @@ export class ScenarioRun {
     const {
       handler,
       handlers,
+      schema,
       hooks,
       options,
       process,
@@ -156,7 +157,7 @@ export class ScenarioRun {
     let current: unknown = 'the setup';
     try {
       await this.#createTopics();
-      const start = { start: { handler, handlers, hooks, options, process, release } };
+      const start = { start: { handler, handlers, schema, hooks, options, process, release } };
       for (const action of splitDeploys([
         { publish: 'job', key, message },
         ...before,

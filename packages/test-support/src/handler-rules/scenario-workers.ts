@@ -131,10 +131,11 @@ export class ScenarioWorkers implements Disposable {
       ([, { consumed }]) => consumed ?? true,
     );
     const consumers = [['main', this.#spec] as const, ...others].map(
-      ([topic, { handler, handlers, hooks, options }]: readonly [string, WorkerSpec]) => ({
+      ([topic, { handler, handlers, schema, hooks, options }]: readonly [string, WorkerSpec]) => ({
         topic,
         handler,
         handlers,
+        schema,
         hooks,
         options: { ...lease, ...options },
       }),

@@ -56,6 +56,8 @@ const worker = z
     handler: program,
     /** Replaces `handler` with one handler for each job name. */
     handlers: z.record(name, program),
+    /** Gives the topic a schema that refuses every body except `null`. */
+    schema: z.literal('null'),
     hooks,
     options,
     /** Gives the worker its own process and short leases, so that it can be killed, frozen or metered. */

@@ -97,6 +97,13 @@ const NUMBER: StandardSchema<unknown, number> = {
   },
 };
 
+const NULL: StandardSchema<Program | null, Program | null> = {
+  '~standard': {
+    version: 1,
+    validate: (value) => (value === null ? { value } : { issues: [{ message: 'Expected null.' }] }),
+  },
+};
+
 class Outage extends Error {
   override readonly name = 'Outage';
 }
@@ -201,7 +208,10 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
     onError: () => undefined,
     onReceiveError: () => undefined,
   };
-  const topic = client.topic<Program | null>(worker.prefix + setup.topic);
+  const topic = client.topic<Program | null>(
+    worker.prefix + setup.topic,
+    setup.schema && { schema: NULL },
+  );
   if (handlers === undefined) return topic.consume(toHandler(handler), options);
   const named = Object.entries(handlers).map(([name, each]) => [name, toHandler(each)] as const);
   return topic.consume(Object.fromEntries(named), options);
