@@ -60,6 +60,11 @@ def use_greenlets() -> None:
 def gevent_beside_a_loop() -> None:
     async def view() -> None:
         await ship.enqueue(0)
+        await ship.aenqueue(0)
+        try:
+            await async_topic.publish(0)
+        except RuntimeError as error:
+            assert "rrmq.connect()" in str(error)
         # These greenlets see the running loop, which is not theirs.
         greenlets = [gevent.spawn(enqueue, each) for each in range(5)]
         while not all(each.ready() for each in greenlets):

@@ -13,7 +13,7 @@ PROGRAMS = {
     "gevent_before_import": 111,
     "gevent_after_use": 112,
     "gevent_without_threads": 111,
-    "gevent_beside_a_loop": 6,
+    "gevent_beside_a_loop": 7,
     "no_thread": 4,
     "after_main_thread": 5,
     "at_exit": 4,

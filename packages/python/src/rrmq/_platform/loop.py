@@ -9,6 +9,8 @@ from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from .process import has_green_threads
+
 T = TypeVar("T")
 
 # Linux can deliver a signal to any thread, which does not wake the main thread. Only the main thread runs
@@ -82,6 +84,12 @@ def block_on(work: Coroutine[Any, Any, T]) -> T:
 async def await_on(work: Coroutine[Any, Any, T]) -> T:
     """Runs `work` on the background loop and awaits it from the caller's loop."""
     # `wrap_future(submit(work))` would add a third future, with locks, to each call.
+    if not has_loop() and has_green_threads():
+        work.close()
+        raise RuntimeError(
+            "The SDK cannot start its event loop beside yours in a process that gevent has patched. "
+            "Make this request with a client from rrmq.connect()."
+        )
     caller, loop = asyncio.get_running_loop(), io_loop()
     ended = asyncio.Event()
     task: asyncio.Task[T]

@@ -9,9 +9,14 @@ from contextlib import contextmanager, suppress
 from typing import NoReturn
 
 
-def require_real_threads() -> None:
+def has_green_threads() -> bool:
+    """Returns whether gevent runs each new thread as a greenlet, which cannot have its own event loop."""
     monkey = sys.modules.get("gevent.monkey")
-    if monkey and monkey.is_module_patched("threading"):
+    return bool(monkey and monkey.is_module_patched("threading"))
+
+
+def require_real_threads() -> None:
+    if has_green_threads():
         raise RuntimeError(
             "A worker cannot run in a process that gevent has patched, because a busy handler would keep it "
             "from extending its leases. Run the worker in a separate process, for example with rrmq-worker."

@@ -21,6 +21,7 @@ from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
 from .._platform.loop import await_on
 from .._platform.network import has_green_sockets, run_blocking
+from .._platform.process import has_green_threads
 from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
 from .._transport.transport import Transport
@@ -170,11 +171,16 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         return task
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
-        """Works like `Task.enqueue`, without blocking the event loop."""
+        """Works like `Task.enqueue`, without blocking the event loop unless gevent has patched threads."""
         message = self._encode(args, kwargs)
         if interceptor := interceptors[-1]:
             return await interceptor.aenqueue(self, message)
+        if has_green_threads():
+            return self._publish_blocking(message)
         return await await_on(self._publish(self._topic._transport, message))
+
+    def _publish_blocking(self, message: bytes) -> Receipt:
+        return run_blocking(self._publish(self._topic._transport.to_blocking(), message))
 
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
         body, types = dump_arguments(self._declaration, args, kwargs)
@@ -253,5 +259,5 @@ class AsyncTask(BaseTask[P, R]):
         if interceptor := interceptors[-1]:
             receipt = interceptor.enqueue(self, message)
         else:
-            receipt = run_blocking(self._publish(self._topic._transport.to_blocking(), message))
+            receipt = self._publish_blocking(message)
         return AwaitableReceipt(**vars(receipt))
