@@ -233,8 +233,8 @@ describe('package layers', () => {
 
 describe("the queue's observations", () => {
   const queue = 'packages/queue/src';
-  const isIn = (file: string, ...names: string[]): boolean =>
-    names.some((name) => file.startsWith(`${queue}/${name}`));
+  const isIn = (file: string, ...paths: string[]): boolean =>
+    paths.some((path) => file.startsWith(`${queue}/${path}`));
   /** The folder table keeps these files from importing `queries`. */
   const others = sources.filter(
     (file) => isIn(file, '') && !isIn(file, 'observations/', 'queries/', 'queue-machine.ts'),
@@ -249,7 +249,7 @@ describe("the queue's observations", () => {
       new RegExp(`^export function ${name}\\([^)]*\\): void \\{$`, 'm').test(observations);
     const imported = others
       .flatMap((file) => [...read(file).matchAll(/^import ([^;]*) from '[./]*observations\//gm)])
-      .flatMap(([, names = '']) => names.match(/\w+/g) ?? []);
+      .flatMap(([, clause = '']) => clause.match(/\w+/g) ?? []);
     // Capitalized names are types, constants and the classes that the state holds as `WriteOnly`.
     const functions = new Set(imported.filter((name) => /^[a-z]/.test(name) && name !== 'type'));
     expect([...functions].filter((name) => !returnsNothing(name))).toEqual([

@@ -118,7 +118,9 @@ describe('a consumer', () => {
     using _ = jest
       .spyOn(performance, 'now')
       .mockImplementation(() => now() + 6 * Math.floor(started / 250));
-    const bodies = await consumeAll(only, 10_000, () => void started++);
+    const bodies = await consumeAll(only, 10_000, () => {
+      started += 1;
+    });
     expect(bodies.toSorted((a, b) => Number(a) - Number(b))).toEqual(inOrder);
     expect(seen.acked.size).toBe(MESSAGES);
     expect(seen.askedAtOnce).toBeLessThanOrEqual(WINDOW);

@@ -30,7 +30,7 @@ function enqueue(...sizes: number[]) {
 }
 
 describe('large transfers', () => {
-  afterEach(() => void jest.clearAllTimers());
+  afterEach(() => jest.clearAllTimers());
 
   it('start in order as far as they fit, and alone if they exceed the limit', () => {
     const { started, end } = enqueue(4, 4, 20, 1);

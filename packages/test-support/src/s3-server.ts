@@ -73,7 +73,7 @@ export class S3Server implements AsyncDisposable {
     this.#process = { child, exited: once(child, 'exit') };
     const isReady = async (): Promise<boolean> =>
       (await fetch(`${this.url}/healthz`)).ok && this.put('ready', 'yes');
-    await until('SeaweedFS starts', async () => await isReady().catch(() => false));
+    await until('SeaweedFS starts', () => isReady().catch(() => false));
   }
 
   /** Stores an object without the S3 API, and resolves to whether that has worked. */

@@ -65,7 +65,8 @@ const IDLE_TIMER = Object.getOwnPropertySymbols(new Socket()).find(
 assert(IDLE_TIMER, 'This version of Node.js keeps the idle timer of a socket elsewhere.');
 
 const clearIdleTimer = function (this: Socket): void {
-  clearTimeout(Reflect.get(this, IDLE_TIMER) ?? undefined);
+  const timer = Reflect.get(this, IDLE_TIMER) as NodeJS.Timeout | null;
+  clearTimeout(timer ?? undefined);
 };
 
 // With real idle timeouts, a request would time out while a scripted node waits on this clock. Node.js offers no other
@@ -76,7 +77,8 @@ Socket.prototype.setTimeout = function setIdleTimeout(this: Socket, ms, callback
   this.off('close', clearIdleTimer).on('close', clearIdleTimer);
   if (callback !== undefined) this[ms === 0 ? 'off' : 'once']('timeout', callback);
   const expire = (): void => {
-    if (!this.destroyed) Reflect.apply(Reflect.get(this, '_onTimeout'), this, []);
+    const onTimeout = Reflect.get(this, '_onTimeout') as () => void;
+    if (!this.destroyed) onTimeout.call(this);
   };
   return Object.assign(this, {
     timeout: ms,

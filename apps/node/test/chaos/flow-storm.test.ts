@@ -70,7 +70,7 @@ describe(`kill -9 of leaders and workers during ${FLOWS} flows (seed ${SEED})`, 
         await Promise.all([publish(round), strike(cluster, pool, random)]);
       for (const id of ids) {
         const isFinished = async () => (await client.flows.get(id)).state !== 'running';
-        await until(`${id} to finish`, async () => await isFinished());
+        await until(`${id} to finish`, isFinished);
       }
 
       const states: string[] = [];

@@ -41,7 +41,7 @@ export class DamagedServer {
   /** Stops the server once its log ends with an idle frame or a clean shutdown. */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     const isIdle = async () => (await DamagedLog.scan(new NodeDisk(), this.directory)).isEndKnown;
-    if (signal === 'SIGKILL') await until('an idle log', async () => await isIdle());
+    if (signal === 'SIGKILL') await until('an idle log', isIdle);
     this.cluster.node(0).signal(signal);
     await this.cluster.node(0).exited;
   }

@@ -90,7 +90,7 @@ export class Prometheus {
     return ((await response.json()) as { data: Data }).data;
   }
 
-  async #isReady(): Promise<true | undefined> {
+  async #isReady(): Promise<boolean> {
     if (this.#child.exitCode !== null) throw new Error(`Prometheus exited: ${this.#log}`);
     const response = await fetch(`${this.#url}/-/ready`).catch(() => undefined);
     await response?.arrayBuffer();

@@ -114,7 +114,7 @@ export class RunningProxy {
     await until(`caddy removes ${nodeUrl}`, () => countFailures() >= 3);
   }
 
-  async #serves(): Promise<true | undefined> {
+  async #serves(): Promise<boolean> {
     if (this.#child.exitCode !== null) throw new Error(`${this.name} ended: ${this.#log}`);
     const answer = await fetch(`${this.url}/readyz`).catch(() => undefined);
     await answer?.arrayBuffer();

@@ -39,7 +39,7 @@ export async function waitUntil(
   what: string,
   holds: () => boolean | Promise<boolean>,
 ): Promise<void> {
-  await until(what, async () => await holds());
+  await until(what, holds);
 }
 
 export abstract class Side<Options = never> implements AsyncDisposable {
