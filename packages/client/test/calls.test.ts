@@ -163,7 +163,7 @@ describe('a failed call', () => {
     expect(error.url).toBe(cluster.urls[0]);
     const text = `No node is reachable (3 tried). Cannot connect to ${cluster.urls[0]}: connect`;
     expect(error.message.slice(0, text.length)).toBe(text);
-    expect(error.message).toContain('start a local cluster with `npx rrmq dev`.');
+    expect(error.message).toContain('start a local cluster with `rrmq dev`.');
   });
 });
 
