@@ -20,6 +20,8 @@ import rrmq
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Only Linux lists a process's descendants.")
 
 GRACE_SECONDS = 0.5
+# A process that stalls for its whole grace period counts as frozen, and the log reports that differently.
+LONG_GRACE_SECONDS = 3
 # No test waits for the end of this grace period.
 ENDLESS_SECONDS = 600
 
@@ -75,13 +77,14 @@ def ends_a_canceled_job(story: Story, function: str, body: str, *flags: str, she
 
 
 def ends_each_attempt(story: Story, *flags: str) -> None:
-    story.cluster.api("PATCH", f"topics/{story.topic.name}", backoff={"initialMs": 3000, "maxMs": 3000})
-    story.run("start_tasks", *flags)
+    delay = (LONG_GRACE_SECONDS + 2) * 1000
+    story.cluster.api("PATCH", f"topics/{story.topic.name}", backoff={"initialMs": delay, "maxMs": delay})
+    story.run("start_tasks", *flags, grace=LONG_GRACE_SECONDS)
     neighbor = story.enqueue("neighbor")
     story.list_starts("neighbor", 1)
     id = story.enqueue("slow", "convert", max_failures=3)
     for _ in range(3):
-        story.wait_for_line("was still running 0.5 s after it timed out")
+        story.wait_for_line(f"was still running {LONG_GRACE_SECONDS} s after it timed out")
     dead = story.wait_for(id, "dead")
     assert dead["failures"] == str(dead["history"]).count("job timeout of 0.5 s") == 3
     assert len(set(story.list_starts("convert"))) >= 3
@@ -92,10 +95,10 @@ def ends_each_attempt(story: Story, *flags: str) -> None:
 
 def keeps_the_slot_until_the_kill(story: Story) -> None:
     # Without the option, the retry would take over the slot after one second.
-    story.run("start_timed", grace=2)
+    story.run("start_timed", grace=LONG_GRACE_SECONDS)
     id = story.begin_job("convert", max_failures=2)
     assert story.wait_for(id, "dead")["failures"] == 2
-    assert len(set(story.list_starts("convert"))) == len(story.list_starts("convert")) == 2
+    assert len(set(story.list_starts("convert", 2))) == len(story.list_starts("convert")) == 2
     story.process.terminate()
     assert story.finish(0).count("after it timed out") == 2
 
@@ -245,7 +248,7 @@ def kills_without_the_cluster(story: Story) -> None:
         id = story.begin_job("convert")
         for node in cluster.nodes:
             node.send_signal(signal.SIGSTOP)
-        story.wait_for_line("after it timed out")
+        story.wait_for_line("was killed")
         story.wait_for_line("is being replaced")
         for node in cluster.nodes:
             node.send_signal(signal.SIGCONT)
