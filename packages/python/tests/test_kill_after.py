@@ -143,8 +143,8 @@ def spares_a_handler_that_ends(story: Story, function: str, body: str) -> None:
     assert "was killed" not in story.end()
 
 
-def lose_lease(story: Story) -> int:
-    """Lets a lease expire while its process is stopped, and returns the ID of that process."""
+def spares_a_lost_lease(story: Story) -> None:
+    story.run("start")
     story.cluster.api("PATCH", f"topics/{story.topic.name}", leaseMs=1000)
     id = story.begin_job("tidy")
     [pid] = story.list_starts("tidy", 1)
@@ -153,22 +153,27 @@ def lose_lease(story: Story) -> int:
     story.wait_for(id, "dead")
     for each in (pid, story.process.pid):
         os.kill(each, signal.SIGCONT)
-    return pid
-
-
-def spares_a_lost_lease(story: Story) -> None:
-    story.run("start")
-    pid = lose_lease(story)
     story.list_starts("interrupted", 1)
     story.assert_survives(pid)
     assert "was killed" not in story.end()
 
 
-def limits_the_time_after_a_lost_lease(story: Story) -> None:
-    story.run("start_patient")
-    lose_lease(story)
-    story.wait_for_line("was killed")
+def limits_the_time_after_a_purge(story: Story) -> None:
+    story.run("start_patient", grace=LONG_GRACE_SECONDS)
+    story.begin_job("convert")
+    story.cluster.api("POST", f"topics/{story.topic.name}/purge", state="leased")
+    story.wait_for_line("after it timed out")
     story.end()
+
+
+def ends_a_job_of_a_deleted_topic(story: Story) -> None:
+    story.run("start")
+    story.begin_job("convert")
+    story.cluster.api("DELETE", f"topics/{story.topic.name}")
+    story.wait_for_line("after it was canceled")
+    (story.folder / "gate").touch()
+    assert "The command stops" in story.finish(1)
+    assert not (story.folder / "effect").exists()
 
 
 def spares_a_suspended_handler(story: Story) -> None:
@@ -292,7 +297,8 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
         it, "start_async", "obey"
     ),
     "spares a handler that has lost its lease": spares_a_lost_lease,
-    "ends a handler without a lease after its timeout": limits_the_time_after_a_lost_lease,
+    "ends the handler of a purged job after its timeout": limits_the_time_after_a_purge,
+    "ends a handler whose topic is deleted": ends_a_job_of_a_deleted_topic,
     "spares a suspended handler": spares_a_suspended_handler,
     "kills after SIGTERM": partial(kills_during_a_stop, number=signal.SIGTERM),
     "kills after Ctrl-C": partial(kills_during_a_stop, number=signal.SIGINT),
