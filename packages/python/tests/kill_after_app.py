@@ -127,7 +127,7 @@ def start_evicting(urls: str, topic: str) -> rrmq.Worker:
     return start(urls, topic, max_waiting=1)
 
 
-def start_tasks(urls: str, topic: str) -> list[rrmq.Worker]:
+def start_tasks(urls: str, topic: str, **options: Any) -> list[rrmq.Worker]:
     jobs = rrmq.connect(urls).topic(topic)
 
     @jobs.task(name="slow", timeout=TIMEOUT_SECONDS)
@@ -136,13 +136,18 @@ def start_tasks(urls: str, topic: str) -> list[rrmq.Worker]:
         {"convert": convert, "freeze": freeze}[name]()
 
     jobs.task(name="slow-once", timeout=TIMEOUT_SECONDS, retry_on=())(slow.func)
+    jobs.task(name="untimed-once", retry_on=())(slow.func)
 
     @jobs.task(name="neighbor")
     def neighbor() -> None:
         note("neighbor")
         wait_for_file("gate")
 
-    return rrmq.start_tasks(concurrency=2)
+    return rrmq.start_tasks(concurrency=2, **options)
+
+
+def start_timed_tasks(urls: str, topic: str) -> list[rrmq.Worker]:
+    return start_tasks(urls, topic, job_timeout=TIMEOUT_SECONDS)
 
 
 def start_unheard(urls: str, topic: str) -> list[rrmq.Worker]:

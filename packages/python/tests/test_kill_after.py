@@ -290,6 +290,9 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     "follows retry_on for a task that holds the GIL": lambda it: counts_an_unreported_timeout(
         it, "start_tasks", "slow-once", "freeze", 1
     ),
+    "follows retry_on at the timeout of the worker": lambda it: counts_an_unreported_timeout(
+        it, "start_timed_tasks", "untimed-once", "freeze", 1
+    ),
     "counts one failure if the hard timeout comes first": counts_once_at_the_hard_timeout,
     "lets leases expire in a frozen process without a limit": leaves_an_endless_freeze_to_the_lease,
     "spares a regular handler that ends in time": lambda it: spares_a_handler_that_ends(it, "start", "tidy"),

@@ -112,6 +112,9 @@ class Runner:
         job._delivery.retry_on = task._rules.retry_on
         if task._rules.timeout:
             job._consumer.set_timeout(job._delivery, task._rules.timeout)
+        elif task._rules.retry_on is not None:
+            # The supervisor has learned the worker's timeout, but not whether that error is retried.
+            job._consumer.observer.note_limit(job._consumer, job._delivery)
         current_job.set(job)
         value = call_task(job, self._deploy_seconds, task.func, args, kwargs)
         if not inspect.isawaitable(value):
