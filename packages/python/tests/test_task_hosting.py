@@ -211,10 +211,25 @@ async def test_no_request_overtakes_a_setup_that_continues_in_the_background(
             asyncio.to_thread(client.schedules.put, jobs.name, jobs, every=3600),
         )
         target.publish(1)
-        with rrmq.connect(cluster.urls, timeout=0.2) as hasty, pytest.raises(rrmq.RrmqError) as failure:
-            hasty.topics.get(jobs)
-        assert (failure.value.code, failure.value.outcome) == ("unreachable", "none")
+        with rrmq.connect(cluster.urls, timeout=2) as hasty, pytest.raises(rrmq.RrmqError) as failure:
+            await asyncio.to_thread(hasty.topics.get, jobs)
+        assert failure.value.code == "unknown-topic"
         is_back.set()
         schedules, *_ = await requests
         assert any("report" in each.name for each in schedules)
         assert client.topics.get(jobs).settings["retention"]
+
+
+@pytest.mark.anyio
+async def test_an_unfinished_setup_fails_no_call_that_the_cluster_would_accept(
+    cluster: Cluster, client: rrmq.Client, jobs: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def fail(*_: object) -> None:
+        raise rrmq.RrmqError("The cluster has no leader.", "unreachable", retryable=True)
+
+    client.topics.ensure(jobs)
+    async with rrmq.connect_async(cluster.urls, timeout=3) as own:
+        task = own.topic(jobs.name).task(ship)
+        monkeypatch.setattr("rrmq._tasks.workers.create_if_missing", fail)
+        rrmq.start_tasks()
+        assert (await task.enqueue(7)).id

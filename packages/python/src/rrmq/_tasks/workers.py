@@ -68,7 +68,7 @@ def _prepare_now(topics: list[BaseTopic[Any, Any]]) -> list[BaseTopic[Any, Any]]
 
 def _prepare_later(topic: BaseTopic[Any, Any], consumer: Consumer, outcome: Future[None]) -> None:
     """Finishes the setup in the background. Until then, the requests that could overtake it wait."""
-    setup = Setup(topic.name, topic_path(topic.name), topic._transport.urls)
+    setup = Setup(topic_path(topic.name), topic._transport.urls)
 
     def attempt() -> None:
         if not consumer.is_stopping:
@@ -105,8 +105,8 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
 
     It first creates the missing topics, and stores the schedules of the periodic tasks. During an outage, it
     waits for the cluster. On an application's event loop, it returns after a few seconds instead, and the
-    workers finish that setup later. Meanwhile, the requests of this process that may need it wait, up to
-    their timeout. If the setup then fails, the worker logs the error and stops.
+    workers finish that setup later. Meanwhile, the requests of this process that may need it wait, for
+    most of their timeout. If the setup then fails, the worker logs the error and stops.
 
     Async tasks, middleware and hooks run on the event loop that is running now. If there is none, or once it
     has closed, they share a loop in a background thread. Regular functions run in the worker's threads.

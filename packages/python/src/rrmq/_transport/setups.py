@@ -7,14 +7,11 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from .._errors import RrmqError
-
 _TOPICS_PATH = "/v1/topics/"
 
 
 @dataclass(eq=False)
 class Setup:
-    topic: str
     topic_path: str
     urls: Sequence[str]
     # A forked child does not inherit the thread that finishes the setup.
@@ -31,13 +28,5 @@ class Setup:
 pending_setups: set[Setup] = set()
 
 
-def check_setups(urls: Sequence[str], path: str) -> None:
-    """Raises an error that makes the request try again, as the outage that delays the setup would."""
-    for setup in pending_setups.copy():
-        if setup.may_affect(urls, path):
-            raise RrmqError(
-                f'The request was not sent, because start_tasks could not set up the topic "{setup.topic}" '
-                "yet. Check that the cluster is available.",
-                "unreachable",
-                retryable=True,
-            )
+def is_behind_setup(urls: Sequence[str], path: str) -> bool:
+    return any(each.may_affect(urls, path) for each in pending_setups.copy())

@@ -22,7 +22,7 @@ from .._platform.connector import ConnectFailed, Connector
 from .._platform.http import Feed, OnInterim, Request, Response
 from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeout
 from .nodes import Nodes
-from .setups import check_setups
+from .setups import is_behind_setup
 
 T = TypeVar("T")
 
@@ -42,6 +42,8 @@ STREAM_SILENCE_SECONDS = 6.0
 SEARCH_SECONDS = 1.0
 # Searches that block the caller take at most this share of the time.
 SEARCH_SHARE_MAX = 0.05
+# A request that waits for the setup of a topic checks this often.
+SETUP_CHECK_SECONDS = 0.1
 # The cluster remembers an idempotency key for five minutes, so retries must end before then.
 TIMEOUT_SECONDS_MAX = 240
 _LOOPBACK = re.compile(r"localhost|127(\.\d+){3}|::1")
@@ -221,13 +223,12 @@ class Transport:
             deadline = monotonic() + timeout + wait
             return on_interim(fields)
 
+        if self.waits_for_setups and not urgent:
+            await self._wait_for_setups(path, timeout)
         while True:
             if once and outcome == "none":
                 headers["Idempotency-Key"] = str(uuid.uuid4())
             try:
-                if self.waits_for_setups and not urgent:
-                    self._check_open()
-                    check_setups(self.urls, path)
                 async with nullcontext() if urgent else self.network.take_turn(is_wait=wait > 0):
                     remaining = timeout if wait else deadline - monotonic()
                     if remaining <= 0:
@@ -249,6 +250,13 @@ class Transport:
                     silence *= 2
             await self.network.sleep(pause * random.uniform(0.5, 1))
             pause = min(pause * 1.5, 0.5)
+
+    async def _wait_for_setups(self, path: str, timeout: float) -> None:
+        """Leaves time to send the request anyway, because it may succeed although the setup is unfinished."""
+        deadline = monotonic() + timeout - min(RESPONSE_SECONDS, timeout / 2)
+        while is_behind_setup(self.urls, path) and (remaining := deadline - monotonic()) > 0:
+            self._check_open()
+            await self.network.sleep(min(SETUP_CHECK_SECONDS, remaining))
 
     async def stream(self, path: str, feed: Feed) -> None:
         """Reads an event stream from one node. After a retryable error, the next call uses another node."""
