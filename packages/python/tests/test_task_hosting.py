@@ -1,10 +1,12 @@
 """Tasks inside a web application, which has its own threads, event loop and life cycle."""
 
 import asyncio
+import copy
 import inspect
 import pickle
 import threading
 from collections.abc import Callable, Iterator
+from functools import update_wrapper
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -19,7 +21,7 @@ from starlette.background import BackgroundTask
 import rrmq
 from rrmq._admin.topics import create_if_missing
 from rrmq._tasks.loops import get_shared_loop
-from rrmq.testing import eager, redirect_tasks
+from rrmq.testing import capture, eager, redirect_tasks
 
 
 @pytest.fixture
@@ -110,6 +112,23 @@ def test_enqueue_can_be_mocked_and_inspected_like_an_async_method(
     assert list(inspect.signature(task).parameters) == ["order"]
     monkeypatch.setitem(globals(), "ship", task)
     assert pickle.loads(pickle.dumps(task.enqueue)) == task.enqueue
+
+
+def test_enqueue_can_be_copied_and_decorated_like_a_function(async_jobs: rrmq.AsyncTopic) -> None:
+    class Decorator:
+        def __init__(self, function: Callable[..., object]) -> None:
+            self._function = function
+            update_wrapper(self, function)
+
+        def __call__(self, order: int) -> object:
+            return self._function(order)
+
+    method, task = rrmq.AsyncTask.enqueue, async_jobs.task(ship)
+    # cloudpickle sends a bound method as its function and its object.
+    assert pickle.loads(pickle.dumps(method)) is copy.deepcopy(method) is method
+    with capture() as calls:
+        Decorator(task.enqueue)(7)
+    assert [each.args for each in calls] == [(7,)]
 
 
 def test_a_regular_task_records_and_returns_receipts(async_jobs: rrmq.AsyncTopic, jobs: rrmq.Topic) -> None:

@@ -30,6 +30,9 @@ def mark_async(target: Any, function: Callable[..., Any]) -> None:
 class _Method:
     """Stands in for a function, whose own code cannot have the flag without becoming a coroutine."""
 
+    # `functools.wraps` copies `__dict__`, which must not replace an attribute of the wrapper.
+    __slots__ = ("__dict__", "__weakref__", "_function")
+
     def __init__(self, function: Callable[..., Any]) -> None:
         self._function = function
         self.__doc__ = function.__doc__
@@ -41,6 +44,10 @@ class _Method:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._function, name)
+
+    def __reduce__(self) -> str:
+        """Pickles and copies the method by its path, like a function."""
+        return self._function.__qualname__
 
     def __get__(self, instance: object, owner: object = None) -> object:
         return self if instance is None else MethodType(self, instance)
