@@ -7,10 +7,11 @@ from datetime import datetime, timedelta, timezone
 from enum import Enum
 from pathlib import Path
 from typing import Annotated, Any, Literal
+from zoneinfo import ZoneInfo
 
 import pytest
 from cluster import TIMEOUT, until
-from pydantic import AfterValidator, BaseModel, Field, FutureDatetime, create_model
+from pydantic import AfterValidator, BaseModel, Field, FutureDatetime, ImportString, create_model
 from pydantic_core import PydanticCustomError
 from released_calls import VALUES, describe
 
@@ -86,6 +87,12 @@ def short_snoozes(monkeypatch: pytest.MonkeyPatch) -> None:
         upgrade(int, int | None, None),
         upgrade(int, str, "A-1"),
         upgrade(int, float, 1.5),
+        upgrade(namedtuple("Pair", "left"), Pair, Pair(1, 2)),
+        upgrade(tuple[int], tuple[int, int], (1, 2)),
+        upgrade(Path, Path | None, None),
+        upgrade(ZoneInfo, str, "Mars/Olympus"),
+        upgrade(ImportString, str, "next_release.Exporter"),
+        upgrade(list[Cat | dict[str, str]], list[Cat | Fox], [Cat(), Fox(kind="fox"), Cat()]),
         upgrade(Annotated[Cat | Dog, Field(discriminator="kind")], Fox, {}),
         upgrade(create_sale(OldPlan) | Refund, create_sale(NewPlan), {"id": 1, "plan": NewPlan.TEAM}),
     ],

@@ -13,6 +13,7 @@ from typing import Any
 
 from .._common.json import Json
 from .._common.models import get_fields, walk_models
+from .mismatches import ShapeMismatch
 
 # Larger corrections are compressed, so that those of thousands of models fit into an attribute.
 READABLE_BYTES_MAX = 1024
@@ -47,6 +48,8 @@ def find_corrections(argument: int | str, sent: object, restored: object) -> Jso
 def apply_corrections(argument: int | str, restored: object, corrections: Json) -> None:
     for path, models in _group_models(argument, restored).items():
         changes, masks = corrections.get(path, ([], [0]))
+        if len(masks) not in (1, len(models)):
+            raise ShapeMismatch(f"The argument {path} has {len(models)} of the call's {len(masks)} models")
         for model, mask in zip(models, masks * len(models) if len(masks) == 1 else masks, strict=True):
             for change in (each for bit, each in enumerate(changes) if mask >> bit & 1):
                 if change[0] == "-":

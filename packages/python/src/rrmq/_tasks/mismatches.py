@@ -7,14 +7,19 @@ the call that would correct it, so a value that a validator refuses must fail at
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
-from typing import Any, TypeVar, get_args
+from typing import Any, NamedTuple, TypeVar, get_args
 
 from .._common.call_shapes import read_signature
 from .._common.schema import get_schema
 
 T = TypeVar("T")
-# The location and the type of one of Pydantic's errors.
-Problem = tuple[tuple[int | str, ...], str]
+
+
+class _Problem(NamedTuple):
+    """One of Pydantic's errors. The location of a missing field is that of the object that lacks it."""
+
+    location: tuple[int | str, ...]
+    is_about_shape: bool
 
 
 class ShapeMismatch(TypeError):
@@ -50,14 +55,17 @@ def load_model(kind: type, form: object) -> object:
     try:
         return get_schema(kind).load(form)
     except ValidationError as error:
-        # The location of a missing field ends with a name that the form does not have.
-        problems = [
-            (each["loc"][:-1] if each["type"].startswith("missing") else each["loc"], each["type"])
-            for each in error.errors()
-        ]
-        if _has_other_shape(form, problems):
+        if _has_other_shape(form, list(map(_parse_problem, error.errors()))):
             raise ShapeMismatch(str(error)) from None
         raise
+
+
+def _parse_problem(error: Mapping[str, Any]) -> _Problem:
+    kind = error["type"]
+    # Pydantic reports a new field of a tuple as an item too many.
+    has_new_field = kind == "too_long" and error.get("ctx", {}).get("field_type") in ("NamedTuple", "Tuple")
+    location = error["loc"][:-1] if kind.startswith("missing") else error["loc"]
+    return _Problem(location, has_new_field or kind in _list_shape_errors())
 
 
 @cache
@@ -69,22 +77,24 @@ def _list_shape_errors() -> frozenset[str]:
     suffixes = ("_type", "_parsing")
     names = ("enum", "literal_error", "extra_forbidden", "none_required")
     narrowed = ("int_from_float", "date_from_datetime_inexact")
+    # These errors come from Pydantic's own validators for paths, time zones and imported classes.
+    unlisted = ("path_type", "zoneinfo_str", "import_error")
     families = (each for each in get_args(ErrorType) if each.startswith(prefixes) or each.endswith(suffixes))
-    return frozenset((*names, *narrowed, *families))
+    return frozenset((*names, *narrowed, *unlisted, *families))
 
 
-def _has_other_shape(form: Any, problems: list[Problem]) -> bool:
+def _has_other_shape(form: Any, problems: list[_Problem]) -> bool:
     """Returns whether any part of a value has the wrong shape.
 
     Pydantic reports the errors of every member of a union, so a union has the wrong shape only if all of its
     members do. In a location, a name that the form does not have is that of such a member.
     """
     parts = dict(enumerate(form)) if isinstance(form, list) else form if isinstance(form, dict) else {}
-    by_name: dict[int | str, list[Problem]] = defaultdict(list)
-    for location, kind in problems:
-        if location:
-            by_name[location[0]].append((location[1:], kind))
-        elif kind in _list_shape_errors():
+    by_name: dict[int | str, list[_Problem]] = defaultdict(list)
+    for problem in problems:
+        if location := problem.location:
+            by_name[location[0]].append(problem._replace(location=location[1:]))
+        elif problem.is_about_shape:
             return True
     in_parts = [_has_other_shape(parts[name], each) for name, each in by_name.items() if name in parts]
     in_members = [_has_other_shape(form, each) for name, each in by_name.items() if name not in parts]
