@@ -3,7 +3,7 @@
 import json
 from collections import namedtuple
 from dataclasses import dataclass, make_dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone
 from enum import Enum
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -134,6 +134,10 @@ class Voucher(BaseModel):
     code: Checked
 
 
+class Slot(BaseModel):
+    date: Checked
+
+
 @pytest.mark.parametrize(
     ("value", "error"),
     [
@@ -143,6 +147,7 @@ class Voucher(BaseModel):
         (Voucher(code="a"), LookupError("It has expired.")),
         (Voucher(code="a"), PydanticCustomError("coupon_type", "It has expired.")),
         (wrap(Checked | Literal[0])(field="a"), ValueError("It has expired.")),
+        (wrap(Slot | date)(field={"date": "a"}), ValueError("It has expired.")),
         (wrap(list[Voucher | Refund])(field=[{"code": "a"}]), ValueError("It has expired.")),
     ],
 )

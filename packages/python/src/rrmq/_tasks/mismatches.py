@@ -19,6 +19,7 @@ class _Problem(NamedTuple):
     """One of Pydantic's errors. The location of a missing field is that of the object that lacks it."""
 
     location: tuple[int | str, ...]
+    value: object
     is_about_shape: bool
 
 
@@ -65,7 +66,7 @@ def _parse_problem(error: Mapping[str, Any]) -> _Problem:
     # Pydantic reports a new field of a tuple as an item too many.
     has_new_field = kind == "too_long" and error.get("ctx", {}).get("field_type") in ("NamedTuple", "Tuple")
     location = error["loc"][:-1] if kind.startswith("missing") else error["loc"]
-    return _Problem(location, has_new_field or kind in _list_shape_errors())
+    return _Problem(location, error["input"], has_new_field or kind in _list_shape_errors())
 
 
 @cache
@@ -87,15 +88,19 @@ def _has_other_shape(form: Any, problems: list[_Problem]) -> bool:
     """Returns whether any part of a value has the wrong shape.
 
     Pydantic reports the errors of every member of a union, so a union has the wrong shape only if all of its
-    members do. In a location, a name that the form does not have is that of such a member.
+    members do. A location has the names of such members among those of the parts.
     """
     parts = dict(enumerate(form)) if isinstance(form, list) else form if isinstance(form, dict) else {}
-    by_name: dict[int | str, list[_Problem]] = defaultdict(list)
+    by_part: dict[int | str, list[_Problem]] = defaultdict(list)
+    by_member: dict[int | str, list[_Problem]] = defaultdict(list)
     for problem in problems:
-        if location := problem.location:
-            by_name[location[0]].append(problem._replace(location=location[1:]))
+        if problem.location:
+            name, inner = problem.location[0], problem._replace(location=problem.location[1:])
+            # In `Slot | date`, a field of the model can have the name of the other member.
+            is_part = name in parts and (inner.location or problem.value != form)
+            (by_part if is_part else by_member)[name].append(inner)
         elif problem.is_about_shape:
             return True
-    in_parts = [_has_other_shape(parts[name], each) for name, each in by_name.items() if name in parts]
-    in_members = [_has_other_shape(form, each) for name, each in by_name.items() if name not in parts]
+    in_parts = [_has_other_shape(parts[name], each) for name, each in by_part.items()]
+    in_members = [_has_other_shape(form, each) for each in by_member.values()]
     return any(in_parts) or (bool(in_members) and all(in_members))
