@@ -24,7 +24,8 @@ import rrmq  # noqa: E402
 
 client = rrmq.connect(URLS)
 topic = client.topic(TOPIC)
-async_topic = rrmq.connect_async(URLS).topic(TOPIC)
+async_client = rrmq.connect_async(URLS)
+async_topic = async_client.topic(TOPIC)
 
 
 @async_topic.task(name="ship")
@@ -69,6 +70,7 @@ def gevent_beside_a_loop() -> None:
         greenlets = [gevent.spawn(enqueue, each) for each in range(5)]
         while not all(each.ready() for each in greenlets):
             await asyncio.sleep(0.01)
+        await async_client.close()
 
     patch()
     gevent: Any = importlib.import_module("gevent")

@@ -21,7 +21,8 @@ from ._consuming.options import WorkerOptions
 from ._consuming.shutdown import stop_all
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
 from ._messages.stored import StoredMessage
-from ._platform.loop import await_on
+from ._platform.loop import await_on, has_loop
+from ._platform.network import run_blocking
 from ._platform.process import refuse_main_import
 from ._publishing.producer import BaseTopic, TopicRef
 from ._tasks.task import AsyncTask, TopicTaskOptions
@@ -198,8 +199,12 @@ class AsyncClient:
         consumers = [worker._consumer for worker, pid in list(self._workers.items()) if pid == os.getpid()]
         if current_consumer.get() in consumers:
             raise RuntimeError("A handler cannot close its own client. Call worker.stop() instead.")
-        await await_on(stop_all(consumers))
-        await await_on(self._transport.close())
+        if has_loop():
+            await await_on(stop_all(consumers))
+            await await_on(self._transport.close())
+        else:
+            # Under gevent, the client has made only blocking requests, and the loop cannot start.
+            run_blocking(self._transport.to_blocking().close())
 
     async def __aenter__(self) -> Self:
         return self
