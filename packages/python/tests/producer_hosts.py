@@ -90,6 +90,7 @@ def gevent_after_use() -> None:
 def gevent_without_threads() -> None:
     patch(thread=False)
     use_greenlets()
+    asyncio.run(ship.aenqueue(0))
 
 
 def no_thread() -> None:

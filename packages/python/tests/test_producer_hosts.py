@@ -12,7 +12,7 @@ FOLDER = Path(__file__).parent
 PROGRAMS = {
     "gevent_before_import": 111,
     "gevent_after_use": 112,
-    "gevent_without_threads": 111,
+    "gevent_without_threads": 112,
     "gevent_beside_a_loop": 7,
     "no_thread": 4,
     "after_main_thread": 5,

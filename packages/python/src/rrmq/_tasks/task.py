@@ -171,11 +171,11 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         return task
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
-        """Works like `Task.enqueue`, without blocking the event loop unless gevent has patched threads."""
+        """Works like `Task.enqueue`, without blocking the event loop unless gevent is in use."""
         message = self._encode(args, kwargs)
         if interceptor := interceptors[-1]:
             return await interceptor.aenqueue(self, message)
-        if has_green_threads():
+        if has_green_threads() or has_green_sockets():
             return self._publish_blocking(message)
         return await await_on(self._publish(self._topic._transport, message))
 
