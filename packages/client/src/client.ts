@@ -111,7 +111,8 @@ export class RrmqClient {
   readonly #api: ApiCaller;
   readonly #parts: TopicParts;
   readonly #leaveEmbeddedQueue: () => void;
-  #hasDiscovered = false;
+  /** `failed` means that the request for the members is repeated after the next successful probe. */
+  #discovery: 'unstarted' | 'started' | 'failed' = 'unstarted';
 
   constructor(
     urls: readonly string[],
@@ -124,7 +125,11 @@ export class RrmqClient {
     const trust: NodeTrust = new NodeTrust(urls, (url) => this.#awaitFounding(url, trust, leaders));
     const leaders: LeaderLocator = new LeaderLocator(
       urls,
-      (url, timeoutMs) => this.#probe(url, timeoutMs),
+      async (url, timeoutMs) => {
+        const status = await this.#probe(url, timeoutMs);
+        if (this.#discovery === 'failed') void this.#discoverMembers(trust, leaders);
+        return status;
+      },
       (url) => trust.has(url),
     );
     const caller = new RetryingCaller(this.#transport, leaders, trust, settings);
@@ -290,10 +295,10 @@ export class RrmqClient {
    */
   async #discoverMembers(trust: NodeTrust, leaders: LeaderLocator): Promise<void> {
     const [url, ...others] = leaders.known;
-    if (url === undefined || others.length > 0 || this.#hasDiscovered) return;
-    this.#hasDiscovered = true;
+    if (url === undefined || others.length > 0 || this.#discovery === 'started') return;
+    this.#discovery = 'started';
     const asked = await this.#askView(url);
-    if (asked.kind === 'failure') this.#hasDiscovered = !asked.error.retryable;
+    if (asked.kind === 'failure') this.#discovery = asked.error.retryable ? 'failed' : 'started';
     else if (asked.value.body.members.length > 1) {
       trust.observeView(url, asked.value.body);
       leaders.addMembers(url, asked.value.body);

@@ -126,6 +126,24 @@ describe('a client that arrives before the first election', () => {
   });
 });
 
+it('discovers the members once a node that was still looking for its peers responds', async () => {
+  await using learned = await V1Node.start((_, response) => problem(response, 'forbidden'));
+  learned.role = 'Follower';
+  let views = 0;
+  await using given = await V1Node.start(({ call }, response) => {
+    if (call !== 'GET /v1/cluster' || views++ === 0)
+      return json(response, 503, { ready: false, reason: 'looking for peers' });
+    json(response, 200, { ...viewOf([given.url, learned.url], 1, 1), foundingId: 'f00d' });
+  });
+  await using client = connect(given.url);
+  const consumer = client
+    .topic('orders')
+    .consume(() => undefined, { onReceiveError: () => undefined });
+  consumer.done.catch(() => undefined);
+  await until('a probe of the member', () => learned.credentials.length > 0 || undefined);
+  expect(views).toBe(2);
+});
+
 describe('the wait for a founding', () => {
   const url = 'http://given';
   const view = viewOf([url], 1, 1);
