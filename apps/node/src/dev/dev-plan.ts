@@ -49,8 +49,9 @@ export function planDevCluster(flags: DevFlags): DevPlan {
   const memoryBytes =
     findSetting('memoryBytes', { ...sources, flags: { ...flags } }) ?? SMALL_BUDGET_BYTES;
   const hasMemoryFlag = flags.memoryBytes !== undefined;
-  const variables = classifyVariables(process.env, { nodeCount: count, hasMemoryFlag });
   const addresses = addressesFrom(basePort, count);
+  const listen = findSetting('listen', { ...sources, flags: {} });
+  const variables = classifyVariables(process.env, { addresses, listen, hasMemoryFlag });
   return { addresses, dataDir: flags.dataDir, folder, memoryBytes, variables };
 }
 

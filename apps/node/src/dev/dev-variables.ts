@@ -1,4 +1,7 @@
 // The nodes inherit this process's environment, which may have been set up for a real server.
+import { isIP } from 'node:net';
+import type { NodeAddress } from '@rrmq/raft';
+import { type Endpoint, isAnyAddress } from '../network/endpoints.ts';
 import { type SettingName, environmentName, listGivenVariables } from '../settings/settings.ts';
 
 /**
@@ -28,19 +31,36 @@ export interface DevVariables {
   readonly ignored: readonly string[];
 }
 
+interface DevChoices {
+  readonly addresses: readonly NodeAddress[];
+  /** The value of `RRMQ_LISTEN`. */
+  readonly listen: readonly Endpoint[] | undefined;
+  readonly hasMemoryFlag: boolean;
+}
+
 /** Decides which server variables apply to a local cluster. */
 export function classifyVariables(
   environment: NodeJS.ProcessEnv,
-  { nodeCount, hasMemoryFlag }: { readonly nodeCount: number; readonly hasMemoryFlag: boolean },
+  { addresses, listen, hasMemoryFlag }: DevChoices,
 ): DevVariables {
   const unusable = [...OWN_SETTINGS];
   if (QUIET_LEVELS.has(environment[environmentName('logLevel')])) unusable.push('logLevel');
   if (hasMemoryFlag) unusable.push('memoryBytes');
-  if (nodeCount > 1) unusable.push('restoreFrom');
+  if (addresses.length > 1) unusable.push('restoreFrom');
+  if (listen !== undefined && !addresses.every((address) => isServed(address, listen)))
+    unusable.push('listen');
   const unusableNames = new Set(unusable.map(environmentName));
   const given = listGivenVariables(environment).toSorted();
   return {
     applied: given.filter((name) => !unusableNames.has(name)),
     ignored: given.filter((name) => unusableNames.has(name)),
   };
+}
+
+/** Returns whether a node that binds to `listen` can be reached at `address`. A host name may lead there. */
+function isServed(address: NodeAddress, listen: readonly Endpoint[]): boolean {
+  return listen.some(({ ip, port = address.port }) => {
+    const hasHost = ip === address.ip || isAnyAddress(ip) || isIP(ip) === 0;
+    return hasHost && port === address.port;
+  });
 }

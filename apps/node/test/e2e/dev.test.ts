@@ -133,6 +133,20 @@ describe('rrmq-node dev', () => {
   });
 
   it.each([
+    ['127.0.0.2', 1, 'Ignoring'],
+    ['127.0.0.1:PORT', 2, 'Ignoring'],
+    ['127.0.0.1:PORT', 1, 'Applying'],
+    ['localhost', 1, 'Applying'],
+    ['0.0.0.0', 1, 'Applying'],
+  ])('starts with RRMQ_LISTEN=%s and --nodes %d', async (listen, count, verb) => {
+    using folder = new TempFolder();
+    const port = await freePortRow(count, 100);
+    const env = { RRMQ_LISTEN: listen.replace('PORT', String(port)) };
+    await using dev = await startDev(folder, port, ['--nodes', String(count)], env);
+    expect(dev.stdout).toMatch(new RegExp(`^${verb} .*RRMQ_LISTEN`));
+  });
+
+  it.each([
     ['debug', 'Applying'],
     ['silent', 'Ignoring'],
   ])('starts at the log level %s', async (level, verb) => {
