@@ -1,6 +1,6 @@
 // The ways in which Windows and Yarn's Plug'n'Play differ for the CLI.
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { fsync } from 'node:fs';
+import fs from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import Module from 'node:module';
 import { basename } from 'node:path';
@@ -29,7 +29,7 @@ export function requestShutdown(child: ChildProcess, signal: NodeJS.Signals): vo
 export const quoteForShell = (word: string): string => (isWindows() ? `"${word}"` : `'${word}'`);
 
 /** Syncs through the descriptor, because Plug'n'Play has a `FileHandle` that cannot sync. */
-export const syncHandle = ({ fd }: FileHandle): Promise<void> => promisify(fsync)(fd);
+export const syncHandle = ({ fd }: FileHandle): Promise<void> => promisify(fs.fsync)(fd);
 
 /** Makes a directory's entries durable. Windows refuses to sync a directory, and journals its entries instead. */
 export async function syncDirectory(path: string): Promise<void> {

@@ -1,6 +1,5 @@
 // A missing sync has no effect until the power fails, so these tests observe the calls themselves.
-import { fstatSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+import fs, { fstatSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { AtomicFile } from '../src/atomic-file.ts';
@@ -9,17 +8,17 @@ import { AtomicFile } from '../src/atomic-file.ts';
  * Records each sync, with the names that the folder has then. The sync of `failing` fails with an
  * I/O error.
  */
-async function recordSyncs(folder: TempFolder, failing?: string): Promise<string[]> {
-  await using sample = await open(folder.path, 'r');
-  const prototype = Object.getPrototypeOf(sample) as FileHandle;
-  const sync = Reflect.get(prototype, 'sync');
+function recordSyncs(folder: TempFolder, failing?: string): string[] {
+  const { fsync } = fs;
   const syncs: string[] = [];
-  jest.spyOn(prototype, 'sync').mockImplementation(async function (this: FileHandle) {
-    const stats = fstatSync(this.fd);
+  jest.spyOn(fs, 'fsync').mockImplementation((fd, done) => {
+    const stats = fstatSync(fd);
     const subject = stats.isDirectory() ? 'directory' : `${stats.size} bytes`;
-    if (subject === failing) throw Object.assign(new Error('I/O error'), { code: 'EIO' });
-    await sync.call(this);
-    syncs.push(`${subject} [${readdirSync(folder.path).join()}]`);
+    if (subject === failing) return done(Object.assign(new Error('I/O error'), { code: 'EIO' }));
+    fsync(fd, (error) => {
+      syncs.push(`${subject} [${readdirSync(folder.path).join()}]`);
+      done(error);
+    });
   });
   return syncs;
 }
@@ -38,7 +37,7 @@ describe('the file of a backup or an export', () => {
     ['with', true],
   ])('is synced, renamed and then synced into its directory %s --force', async (_, force) => {
     using folder = new TempFolder();
-    const syncs = await recordSyncs(folder);
+    const syncs = recordSyncs(folder);
     await save(folder.file('a.backup'), force);
     expect(syncs).toEqual([`4 bytes [a.backup.${process.pid}.partial]`, 'directory [a.backup]']);
   });
@@ -50,7 +49,7 @@ describe('the file of a backup or an export', () => {
     using folder = new TempFolder();
     const path = folder.file('a.backup');
     writeFileSync(path, 'older jobs');
-    await recordSyncs(folder, failing);
+    recordSyncs(folder, failing);
     await expect(save(path, true)).rejects.toThrow(`Cannot write "${path}"`);
     expect(readdirSync(folder.path)).toEqual(['a.backup']);
     expect(readFileSync(path, 'utf8')).toBe(content);
