@@ -117,6 +117,20 @@ describe('a client that arrives before the first election', () => {
     expect(learned.seen.length > 0).toBe(isSame);
   });
 
+  it('verifies the other member after the election, without any call', async () => {
+    await using cluster = await startNewCluster();
+    const { client, learned } = cluster;
+    const consumer = client.topic('orders').consume(() => undefined);
+    await until('a probe of the member', () => learned.credentials.length > 0 || undefined);
+    await consumer.stop();
+    await cluster.waitForView();
+    await cluster.waitForView();
+    const probes = learned.credentials.length;
+    cluster.elect('f00d', 'f00d');
+    await until('another probe', () => learned.credentials.length > probes || undefined);
+    expect(learned.seen).toEqual([]);
+  });
+
   it('accepts the status of another member right after the election', async () => {
     await using cluster = await startNewCluster();
     await cluster.client.status();
@@ -166,6 +180,23 @@ describe('the wait for a founding', () => {
     trust.observeView(url, { ready: false });
     const askView = () => Promise.resolve(results.shift() ?? lost);
     await trust.awaitFounding(url, askView, new AbortController().signal);
+    expect(results).toEqual([lost]);
+  });
+
+  it('runs only once at a time for each node', () => {
+    const waits: string[] = [];
+    const trust = new NodeTrust([url], (each) => Promise.resolve(void waits.push(each)));
+    trust.observeView(url, { ready: false });
+    trust.observeView(url, { ready: false });
+    expect(waits).toEqual([url]);
+  });
+
+  it('sends no request after the client has closed', async () => {
+    const results = [lost];
+    const trust = new NodeTrust([url], () => Promise.resolve());
+    trust.observeView(url, { ready: false });
+    const askView = () => Promise.resolve(results.shift() ?? lost);
+    await trust.awaitFounding(url, askView, AbortSignal.abort());
     expect(results).toEqual([lost]);
   });
 });
