@@ -1,14 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
-import { LeaderLocator } from '../src/transport/leader-locator.ts';
+import { LeaderLocator, type Probe } from '../src/transport/leader-locator.ts';
 import { viewOf } from './support/v1-node.ts';
 
 /** Tells a new locator about two members, of which `own` responded. The probe opens no connection. */
 function reportMembers(own: string, other: string) {
   const probed: string[] = [];
-  const locator = new LeaderLocator([own], async (url) => {
+  const probe: Probe = async (url) => {
     probed.push(url);
     return { role: 'Follower', term: 1 };
-  });
+  };
+  const isTrusted = (url: string): boolean => url === own || probed.includes(url);
+  const locator = new LeaderLocator([own], probe, isTrusted);
   const report = (): void => locator.addMembers(own, viewOf([own, other], 1, 1));
   report();
   return { locator, probed, report };
