@@ -28,17 +28,17 @@ describe('the clock of the in-process tests', () => {
     expect(now() - startMs).toBeGreaterThanOrEqual(20);
   });
 
-  it.each<[string, (done: () => void, ms: number) => unknown]>([
-    ['the global timers', (done, ms) => setTimeout(done, ms)],
-    ['node:timers', (done, ms) => timers.setTimeout(done, ms)],
-    ['node:timers/promises', (done, ms) => pause(ms).then(done)],
+  it.each<[string, (onEnd: () => void, ms: number) => unknown]>([
+    ['the global timers', (onEnd, ms) => setTimeout(onEnd, ms)],
+    ['node:timers', (onEnd, ms) => timers.setTimeout(onEnd, ms)],
+    ['node:timers/promises', (onEnd, ms) => pause(ms).then(onEnd)],
   ])('does not fire %s because of a stall', async (_, start) => {
-    const done = jest.fn<() => void>();
-    start(done, STALL_MS / 2);
+    const onEnd = jest.fn<() => void>();
+    start(onEnd, STALL_MS / 2);
     await stall();
-    expect(done).not.toHaveBeenCalled();
+    expect(onEnd).not.toHaveBeenCalled();
     await pause(STALL_MS / 2);
-    expect(done).toHaveBeenCalledTimes(1);
+    expect(onEnd).toHaveBeenCalledTimes(1);
   });
 
   it("does not drive Jest's own timeout", () => {
