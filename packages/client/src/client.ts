@@ -248,7 +248,7 @@ export class RrmqClient {
   async problems(options: ObserveOptions = {}): Promise<ProblemList> {
     checkOptions('problems()', options, OPTIONS.observe);
     const query = { topic: topicName(options.topic) };
-    const prefer = 'problems=all, problem-kinds=2, problem-kinds=3';
+    const prefer = 'problems=all, problem-kinds=2, problem-kinds=3, problem-kinds=4';
     const request = { name: 'listProblems', query, headers: { prefer } } as const;
     return requestWith(this.#api, 'the list of problems', request, options);
   }

@@ -20,7 +20,8 @@ const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
 /**
  * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
  * and add `problem-kinds=2` if they know `certificate-expiring`, `data-damaged` and `jobs-dying`.
- * Those that know `THIRD_KINDS` and `jobs.since` add `problem-kinds=3` as well.
+ * Those that know `THIRD_KINDS` and `jobs.since` add `problem-kinds=3` as well, and those that know
+ * `FOURTH_KINDS` add `problem-kinds=4`.
  */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
@@ -71,14 +72,25 @@ const THIRD_KINDS = new Set<ClusterProblem['kind']>([
   'webhook-failing',
 ]);
 
+const FOURTH_KINDS = new Set<ClusterProblem['kind']>([
+  'started-empty',
+  'restore-unfinished',
+  'restore-from-set',
+  'backup-misplaced',
+]);
+
 /** Returns a problem with only the kinds and the filters that the client can read. */
 export function readableProblem(
   { headers }: IncomingMessage,
-  full: ClusterProblem,
+  current: ClusterProblem,
   needsSince: boolean,
 ): ClusterProblem {
-  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problem-kinds=3'))
-    return full;
+  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problem-kinds=4'))
+    return current;
+  // `backup-failing` is the only kind about backups that the earlier clients can parse.
+  const kind = FOURTH_KINDS.has(current.kind) ? 'backup-failing' : current.kind;
+  const full = { ...current, kind };
+  if (headers['prefer']?.includes('problem-kinds=3')) return full;
   const { jobs, action: _action, ...rest } = full;
   // These clients drop `jobs.since`, so they would also redrive the dead letters of earlier outages.
   const problem = needsSince ? rest : full;
