@@ -35,6 +35,7 @@ describe('settings', () => {
       checkIntervalMs: 86_400_000,
       backupIntervalMs: 3_600_000,
       backupKeep: 48,
+      backupKeepDays: 0,
       alertFormat: 'slack',
       electionTimeoutMs: 300,
       allowOrigin: [],

@@ -172,6 +172,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     ],
     ['backupIntervalMs', 'ms', 'Milliseconds between automatic backups', 'one hour'],
     ['backupKeep', 'count', 'Number of automatic backups to keep', '48'],
+    ['backupKeepDays', 'days', 'Also keep one backup for each of this many recent days', '0'],
     [
       'restoreFrom',
       'backup',

@@ -86,6 +86,8 @@ export interface Settings {
   readonly backupIntervalMs: number;
   /** Number of automatic backups to keep. */
   readonly backupKeep: number;
+  /** Number of recent days for each of which one automatic backup is also kept. */
+  readonly backupKeepDays: number;
   /** The backup that a new single server restores before it serves clients. */
   readonly restoreFrom: string | undefined;
   /** The secret that authenticates peers. If `undefined`, peers are not authenticated. See `readSecrets`. */
@@ -149,6 +151,8 @@ const RECLAIM_AFTER_MS = { min: 300, default: 30_000, max: 31_536_000_000 } as c
 const BACKUP_INTERVAL_MS = { min: 100, default: 3_600_000, max: 31_536_000_000 } as const;
 /** Range and default for the number of backups. The leader lists all of them before each backup. */
 const BACKUP_KEEP = { min: 1, default: 48, max: 10_000 } as const;
+/** Range and default for the number of days with a backup. The maximum is ten years. */
+const BACKUP_KEEP_DAYS = { min: 0, default: 0, max: 3_660 } as const;
 
 const ALERT_FORMATS = ['slack', 'discord', 'google-chat', 'teams'] as const;
 
@@ -222,6 +226,7 @@ const schemas = {
   backupTo: pathSchema,
   backupIntervalMs: integerSchema(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max),
   backupKeep: integerSchema(BACKUP_KEEP.min, BACKUP_KEEP.max),
+  backupKeepDays: integerSchema(BACKUP_KEEP_DAYS.min, BACKUP_KEEP_DAYS.max),
   restoreFrom: pathSchema,
   allowOrigin: listSchema(originSchema),
   listen: listSchema(endpointSchema),
@@ -289,6 +294,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     backupTo: findSetting('backupTo', sources),
     backupIntervalMs: findSetting('backupIntervalMs', sources) ?? BACKUP_INTERVAL_MS.default,
     backupKeep: findSetting('backupKeep', sources) ?? BACKUP_KEEP.default,
+    backupKeepDays: findSetting('backupKeepDays', sources) ?? BACKUP_KEEP_DAYS.default,
     restoreFrom: findSetting('restoreFrom', sources),
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
