@@ -69,6 +69,7 @@ export class Schedules implements SchedulesView {
   readonly #skipped = new Map<string, SkippedRuns>();
   readonly #isAwaited: () => boolean;
   readonly failed: Partial<Record<ScheduleRun['outcome'], number>> = {};
+  readonly pausedByRestore = new Map<string, number>();
   readonly unchecked = new Set<string>();
   #lastRunAt = 0;
   #outageEndedAt = 0;
@@ -205,9 +206,13 @@ export class Schedules implements SchedulesView {
     this.#count(schedule, -1);
   }
 
-  #count({ paused, counts }: Schedule, sign: 1 | -1): void {
+  #count({ topic, paused, pausedByRestore, counts }: Schedule, sign: 1 | -1): void {
     this.#counts.paused += paused ? sign : 0;
     for (const outcome of OUTCOMES) this.#counts[outcome] += sign * (counts[outcome] ?? 0);
+    if (!pausedByRestore) return;
+    const count = (this.pausedByRestore.get(topic) ?? 0) + sign;
+    if (count === 0) this.pausedByRestore.delete(topic);
+    else this.pausedByRestore.set(topic, count);
   }
 }
 

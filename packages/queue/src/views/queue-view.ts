@@ -159,6 +159,8 @@ export interface QueueView extends ClockOffsets {
   readonly hasSecret: boolean;
   /** Returns the status of the running restore, or `undefined` if there is none. */
   restoring(): RestoreStatus | undefined;
+  /** Returns the names of the topics that are still paused by a restore. The next call updates the same set. */
+  topicsPausedByRestore(): ReadonlySet<string>;
 }
 
 /** Identifies one delivery of a message, without the message's body. */

@@ -86,6 +86,8 @@ export interface SchedulesView {
   readonly size: number;
   /** Totals across all existing schedules. */
   readonly counts: ScheduleCounts & { readonly paused: number };
+  /** The number of schedules that are still paused by a restore, for each topic that has any. */
+  readonly pausedByRestore: ReadonlyMap<string, number>;
   /** Runs handled since this process loaded the state, including those of deleted schedules. */
   readonly handled: ScheduleCounts;
   /** The missed and refused runs among those, by outcome. Only the leader counts them, so a replay adds nothing. */

@@ -1,7 +1,7 @@
 // Builds the response to a successful restore.
 import type { Restored } from '@rrmq/contract';
 import type { QueueView } from '@rrmq/queue';
-import { schedulesToResume, topicsToResume } from './resume-restored.ts';
+import { schedulesToResume } from './resume-restored.ts';
 import { messagesIn } from '../topics/topic-body.ts';
 
 /** The cluster's tokens before a restore. Only the restore can change them while it runs. */
@@ -18,7 +18,7 @@ export function restoredBody(queue: QueueView, isPaused: boolean, before: Tokens
   const topics = queue.topics();
   const messages = topics.reduce((sum, topic) => sum + messagesIn(queue, topic), 0);
   const paused = {
-    topics: topicsToResume(queue).length,
+    topics: queue.topicsPausedByRestore().size,
     schedules: schedulesToResume(queue).length,
   };
   // A backup that was saved after a paused restore is still paused.
