@@ -11,6 +11,7 @@ import { findFailingJobs } from './failing-jobs.ts';
 import { DEPLOY_MS, type Finding } from './finding.ts';
 import { OutageStarts } from './outage-starts.ts';
 import { findStalls } from './stalled-topics.ts';
+import { findUnfinishedRestore } from './unfinished-restore.ts';
 
 /** Interval between checks while no client asks. The checks date the problems that the state has no time for. */
 const CHECK_MS = 10_000;
@@ -171,6 +172,8 @@ export class Problems {
     const faults = yield* findNodeFaults(this.#node, now);
     findings.push(...faults.findings);
     if (faults.isImpaired) this.#impairedUntil = now + DEPLOY_MS;
+    const restore = findUnfinishedRestore(this.#node);
+    if (restore !== undefined) findings.push(restore);
     if (isDamaged) for (const finding of this.#topicFindings) findings.push(finding);
     if (isDamaged || queue.restoring() !== undefined) return;
     yield* this.#noteChanges();

@@ -23,14 +23,21 @@ const BUSY_SILENCE_MS = 5 * 60_000;
 
 /** Returns what holds a topic up. */
 export function findStalls(examined: Examined): Finding[] {
+  // The problem of the unfinished restore explains why the jobs wait. Resuming only this topic
+  // would leave its schedules paused.
+  const deliveries = examined.topic.paused.byRestore ? [] : findDeliveryStalls(examined);
+  return [findFullTopic(examined), findPause(examined, 'publishing'), ...deliveries].flatMap(
+    (each) => each ?? [],
+  );
+}
+
+function findDeliveryStalls(examined: Examined): (Finding | undefined)[] {
   const stall = findPause(examined, 'receiving') ?? findMissingWorker(examined);
   return [
-    findFullTopic(examined),
-    findPause(examined, 'publishing'),
     stall ?? findBlockedKey(examined),
     stall?.fields.kind === 'no-worker' ? undefined : findStuckJob(examined),
     findLongWait(examined),
-  ].flatMap((each) => each ?? []);
+  ];
 }
 
 const readyJobs = ({ topic }: Examined, state: 'ready' | 'all' = 'ready') => ({
@@ -89,10 +96,7 @@ function findPause(examined: Examined, what: 'receiving' | 'publishing'): Findin
       kind: 'topic-paused',
       severity: 'warning',
       summary: effect,
-      advice:
-        what === 'receiving' && topic.paused.byRestore
-          ? 'A restore paused the topic. Check which of its jobs have run since the backup, and then resume receiving.'
-          : `Resume ${what} if the pause is no longer needed.`,
+      advice: `Resume ${what} if the pause is no longer needed.`,
       command,
       action: `resume-${what}`,
       topic: topic.name,

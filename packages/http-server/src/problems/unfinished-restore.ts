@@ -1,0 +1,54 @@
+// A restore is finished only when the work runs again. This file finds one that is not.
+import type { ServingNode } from '../node/serving-node.ts';
+import { DEPLOY_MS, type Finding } from './finding.ts';
+import { formatCount } from './wording.ts';
+
+const KIND = { kind: 'restore-unfinished', severity: 'warning' } as const;
+
+/** A notice shows only 300 characters of this. */
+const RESUME_ADVICE =
+  'Review the jobs and tokens, and send lost signals again. Then run "rrmq backup resume". An explicit pause keeps something paused and ends this problem for it. After the review, use "rrmq schedule pause NAME", or "rrmq topic pause TOPIC --only receiving", which ends overdue sleeps and timeouts.';
+
+/** Returns whether a restore is still loading its backup, or anything that it paused is still paused. */
+export const isRestoreUnfinished = (node: ServingNode): boolean =>
+  isLoading(node) ||
+  node.queue.topicsPausedByRestore().size + node.queue.schedules.pausedByRestore.size > 0;
+
+/** Both stages are one problem, so that no notice of recovery is sent between them. */
+export const findUnfinishedRestore = (node: ServingNode): Finding | undefined =>
+  isLoading(node) ? describeLoading(node) : findPauses(node);
+
+const isLoading = ({ queue, info }: ServingNode): boolean =>
+  queue.restoring() !== undefined || info.isRestoring?.() === true;
+
+function describeLoading({ info }: ServingNode): Finding {
+  const advice = info.isRestoring?.()
+    ? 'Wait for the restore to finish. If it is interrupted, the server logs the reason and tries again.'
+    : 'Wait for the restore to finish. If it was interrupted, run "rrmq backup restore FILE --paused" again with the same backup.';
+  const summary = 'A restore has not finished loading its backup, so all other writes are refused.';
+  return { fields: { ...KIND, summary, advice }, graceMs: DEPLOY_MS };
+}
+
+function findPauses({ queue }: ServingNode): Finding | undefined {
+  const topics = queue.topicsPausedByRestore();
+  const schedulesByTopic = queue.schedules.pausedByRestore;
+  if (topics.size + schedulesByTopic.size === 0) return undefined;
+  let schedules = 0;
+  for (const count of schedulesByTopic.values()) schedules += count;
+  const paused = [
+    topics.size > 0 && `the deliveries and sleeping jobs of ${formatCount(topics.size, 'topic')}`,
+    schedules > 0 && formatCount(schedules, 'schedule'),
+  ].filter((text) => text !== false);
+  const summary = `A restore is unfinished, and still pauses ${paused.join(', as well as ')}.`;
+  return {
+    fields: {
+      ...KIND,
+      summary: 'A restore is unfinished, so the topics and schedules that it paused do not run.',
+      advice: RESUME_ADVICE,
+      command: 'rrmq backup resume',
+    },
+    // The counts include topics that a limited token may not know about.
+    details: { topics: [], needsAdmin: true, fields: { summary } },
+    graceMs: 0,
+  };
+}
