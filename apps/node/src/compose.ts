@@ -197,6 +197,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       alertFormat: settings.alertFormat,
     },
     adminToken: secrets.adminToken,
+    requireTokens: settings.requireTokens,
     clusterSecret: secrets.clusterSecret,
     allowOrigins: settings.allowOrigin,
     hostNames: settings.hostNames,

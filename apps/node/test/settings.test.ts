@@ -42,6 +42,23 @@ describe('settings', () => {
     });
   });
 
+  it.each([
+    ['--require-tokens', { flags: { requireTokens: true } }],
+    ['RRMQ_REQUIRE_TOKENS', { environment: { RRMQ_REQUIRE_TOKENS: 'true' } }],
+    ['requireTokens in c.json', { file: { requireTokens: true } }],
+  ])('%s needs an admin token', (source, given: Partial<SettingSources>) => {
+    expect(failureOf(given)).toMatchObject({
+      message: expect.stringContaining(`${source} requires an admin token`),
+      exitCode: 2,
+    });
+    const environment = { ...given.environment, RRMQ_ADMIN_TOKEN_FILE: 'admin.token' };
+    expect(resolve({ ...given, environment }).requireTokens).toBe(true);
+  });
+
+  it('RRMQ_REQUIRE_TOKENS=false needs no admin token', () => {
+    expect(resolve({ environment: { RRMQ_REQUIRE_TOKENS: 'false' } }).requireTokens).toBe(false);
+  });
+
   it.each(['hooks.example/secret', 'ftp://hooks.example/secret', 'https://hooks example/secret'])(
     'the invalid alert URL %s is rejected without being repeated',
     (url) => {

@@ -136,6 +136,7 @@ export {
   type ScheduleTimes,
 } from './admin/schedules.ts';
 export {
+  type AccessInfo,
   type CreatedToken,
   type NewToken,
   type TokenInfo,

@@ -55,6 +55,8 @@ export interface HttpServerOptions {
    * without a token.
    */
   readonly adminToken?: string | undefined;
+  /** Requires a token from every client, even if the rule that is stored in `queue` makes tokens optional. */
+  readonly requireTokens?: boolean | undefined;
   /** The secret that all nodes share. Access keys for SQS and SNS are derived from it. */
   readonly clusterSecret?: string | undefined;
   /** Enables HTTPS on both ports. All nodes of a cluster must agree on whether TLS is used. */
@@ -129,7 +131,8 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     () => memberUrls({ group, scheme }),
     options.hostNames,
   );
-  const guard = new AccessGuard({ group, queue, adminToken, clusterSecret, pages });
+  const { requireTokens } = options;
+  const guard = new AccessGuard({ group, queue, adminToken, clusterSecret, requireTokens, pages });
   const node = newServingNode({ group, admin, queue, info, scheme, limits, guard, log });
   let ca = tls?.ca;
   const links = { scheme, lookup, ca: () => ca } as const;

@@ -207,6 +207,62 @@ describe('requiring tokens', () => {
   });
 });
 
+describe('a node with --require-tokens', () => {
+  const closed = { ...options, requireTokens: true };
+
+  it('rejects every request without a token, whatever rule is stored', async () => {
+    await using node = await startNode({}, closed);
+    const paths = ['/topic', '/metrics', '/v1/cluster', '/v1/problems', '/v1/tokens', '/v1/backup'];
+    for (const stored of [undefined, true, false]) {
+      if (stored !== undefined) await require(node, stored);
+      for (const [, method, path, body] of calls('mail')) {
+        expect([path, seen(await node.call(method, path, body))]).toEqual([
+          path,
+          '401 unauthorized',
+        ]);
+        expect((await node.call(method, path, body, admin)).status).not.toBe(401);
+      }
+      for (const path of paths)
+        expect([path, seen(await node.call('GET', path))]).toEqual([path, '401 unauthorized']);
+    }
+  });
+
+  it('keeps the open endpoints open, and reports that tokens are required', async () => {
+    await using node = await startNode({}, closed);
+    for (const path of ['/', '/livez', '/health', '/readyz', '/status'])
+      expect([path, (await node.call('GET', path)).status]).toEqual([path, 200]);
+    expect(json(await node.call('GET', '/v1/caller'))).toEqual({
+      scopes: [],
+      hasToken: false,
+      adminTokenSet: true,
+    });
+    const metrics = await node.call('GET', '/metrics', undefined, admin);
+    expect(metrics.text).toMatch(/^rrmq_tokens_required 1$/m);
+  });
+
+  it('stores the rule, and reports it beside the rule in effect', async () => {
+    await using node = await startNode({}, closed);
+    for (const stored of [true, false]) {
+      const expected = { tokensRequired: true, storedTokensRequired: stored };
+      expect(json(await require(node, stored))).toEqual(expected);
+      expect(json(await node.call('GET', '/v1/access', undefined, admin))).toEqual(expected);
+      expect(node.group.machine.tokens.required).toBe(stored);
+    }
+  });
+
+  it('stays closed, and open to the admin token, when the last client token is revoked', async () => {
+    await using node = await startNode({}, closed);
+    const { id, headers } = await create(node, ['admin']);
+    await node.call('PUT', '/topic', { topic: 't' }, headers);
+    const waiting = node.call('POST', '/v1/topics/t/receive', { waitMs: 50_000 }, headers);
+    await until(() => node.server.waitingReceives === 1);
+    await node.call('DELETE', `/v1/tokens/${id}`, undefined, admin);
+    expect(seen(await waiting)).toBe('401 unauthorized');
+    expect(seen(await node.call('GET', '/topic'))).toBe('401 unauthorized');
+    expect((await node.call('GET', '/topic', undefined, admin)).status).toBe(200);
+  });
+});
+
 describe('a waiting receive', () => {
   const receive = (node: NodeUnderTest, headers: object, more: object = {}) =>
     node.call('POST', '/v1/topics/t/receive', { waitMs: 50_000, ...more }, headers);

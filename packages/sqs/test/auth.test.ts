@@ -216,6 +216,18 @@ describe('an access key', () => {
     expect((await call(node, key, 'CreateQueue', { QueueName: 'jobs' })).code).toBe('AccessDenied');
   });
 
+  it('is checked by a node with --require-tokens, although no rule is stored', async () => {
+    await using node = await startNode({ ...SECRETS, requireTokens: true });
+    const key = await createKey(node, ['manage:jobs']);
+    const create = async (changes: Partial<Credentials>) =>
+      (await call(node, { ...key, ...changes }, 'CreateQueue', { QueueName: 'jobs' })).code;
+    expect(await create({ accessKeyId: 'test' })).toBe('InvalidClientTokenId');
+    expect(await create({ secretAccessKey: 'test' })).toBe(MISMATCH);
+    expect(await create({})).toBeUndefined();
+    expect((await node.json('ListQueues', {})).status).toBe(403);
+    expect((await node.send('GET', '/?Action=ListTopics&Version=2010-03-31')).status).toBe(403);
+  });
+
   it('is returned only on request, and needs a cluster secret', async () => {
     await using node = await startNode(SECRETS);
     const plain = await node.v1('POST', '/tokens', { name: 'app', scopes: ['admin'] }, ADMIN);

@@ -3,6 +3,7 @@ import { Argument } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
+import { warn } from '../terminal/text.ts';
 import { parseLongDuration } from '../units.ts';
 
 export function addTokenCommands(program: RrmqCommand): void {
@@ -73,14 +74,29 @@ Give every client a token first. Tokens are validated even while they are
 optional, so you can find mistakes in advance. To require tokens, you must
 authenticate with the admin token or a client token with the admin scope.
 
+This command stores the rule with the data, so backups keep it. A node that was
+started with --require-tokens requires tokens even if the stored rule is off.
+
 Examples:
   $ rrmq token require on --token-file operator.token
   $ rrmq token require off --token-file operator.token`)
-    .runConnected(async ({ client, output, call }, mode: 'on' | 'off') => {
-      await client.tokens.require(mode === 'on', call);
-      const now = mode === 'on' ? 'Tokens are now required.' : 'Tokens are now optional.';
-      await output.note(now);
-    });
+    .runConnected(setRequirement);
+}
+
+async function setRequirement({ client, output, call, io }: Session, mode: 'on' | 'off') {
+  const { storedTokensRequired } = await client.tokens.require(mode === 'on', call);
+  const isOverridden = storedTokensRequired !== undefined;
+  if (!isOverridden)
+    await output.note(mode === 'on' ? 'Tokens are now required.' : 'Tokens are now optional.');
+  else if (mode === 'on')
+    await output.note(
+      'Tokens were already required by --require-tokens. The rule is now also stored with the data, so new backups keep it.',
+    );
+  else
+    warn(
+      io,
+      'Tokens are still required, because --require-tokens overrides the stored rule, which is now off. To make tokens optional, restart the nodes without that flag and without RRMQ_REQUIRE_TOKENS.',
+    );
 }
 
 interface CreateOptions {

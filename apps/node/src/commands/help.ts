@@ -194,6 +194,12 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'accept these requests only from this machine',
     ],
     [
+      'requireTokens',
+      '',
+      'Require a token from every client, even if the data is lost or "rrmq token require" is off. Requires an admin token',
+      'false',
+    ],
+    [
       'allowOrigin',
       'origins',
       'Comma-separated web origins allowed to call the API (CORS), or *',

@@ -6,7 +6,7 @@ import { type SettingName, environmentName, listGivenVariables } from '../settin
 
 /**
  * The settings that a local cluster decides for itself. It has fixed members on the loopback address,
- * serves plain HTTP, and reads the JSON logs of its nodes.
+ * serves plain HTTP without tokens, and reads the JSON logs of its nodes.
  */
 const OWN_SETTINGS: readonly SettingName[] = [
   'dataDir',
@@ -19,6 +19,7 @@ const OWN_SETTINGS: readonly SettingName[] = [
   'tlsKey',
   'tlsCert',
   'tlsCa',
+  'requireTokens',
   'logFormat',
 ];
 

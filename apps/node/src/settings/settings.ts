@@ -94,6 +94,8 @@ export interface Settings {
   readonly clusterSecret: SecretSource | undefined;
   /** The token that authenticates operators. If `undefined`, admin requests are accepted only from this machine. */
   readonly adminToken: SecretSource | undefined;
+  /** Whether clients need a token regardless of the rule that is stored with the data. */
+  readonly requireTokens: boolean | undefined;
   /** The webhook that receives notices about problems. The URL is a secret. */
   readonly alertUrl: string | undefined;
   readonly alertFormat: (typeof ALERT_FORMATS)[number];
@@ -249,6 +251,7 @@ const schemas = {
   alertFormat: z.enum(ALERT_FORMATS, `expected one of ${ALERT_FORMATS.join(', ')}`),
   clusterSecretFile: pathSchema,
   adminTokenFile: pathSchema,
+  requireTokens: switchSchema,
   tlsKey: pathSchema,
   tlsCert: pathSchema,
   tlsCa: pathSchema,
@@ -298,6 +301,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     restoreFrom: findSetting('restoreFrom', sources),
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
+    requireTokens: findSetting('requireTokens', sources),
     alertUrl: findSetting('alertUrl', sources),
     alertFormat: findSetting('alertFormat', sources) ?? 'slack',
     allowOrigin: findSetting('allowOrigin', sources) ?? [],
@@ -306,6 +310,7 @@ export function resolveSettings(sources: SettingSources): Settings {
   requireValidTiming(settings);
   requirePeers(settings);
   requireValidBootstrap(settings);
+  requireAdminToken(settings, sources);
   return settings;
 }
 
@@ -412,6 +417,14 @@ function requireValidBootstrap({ peers, forceBootstrap, joinOnly }: Settings): v
   if (!forceBootstrap || !joinOnly) return;
   const message = `${flag} cannot be combined with --join-only.`;
   throw new NodeFailure(message, ExitCode.usage, 'Remove one of them.');
+}
+
+/** Ensures that `--require-tokens` cannot lock operators out, because a node without data has no client tokens. */
+function requireAdminToken({ requireTokens, adminToken }: Settings, sources: SettingSources): void {
+  if (!requireTokens || adminToken !== undefined) return;
+  const message = `${findGiven('requireTokens', sources)?.source} requires an admin token, which you need to create the first client token.`;
+  const hint = `Pass ${flagName('adminTokenFile')}, or set ${environmentName('adminToken')}.`;
+  throw new NodeFailure(message, ExitCode.usage, hint);
 }
 
 function findFile(

@@ -110,6 +110,7 @@ describe('rrmq-node dev', () => {
       RRMQ_LOG_FORMAT: 'journal',
       RRMQ_LOG_LEVEL: 'warn',
       RRMQ_PEERS: '127.0.0.2,127.0.0.3',
+      RRMQ_REQUIRE_TOKENS: 'true',
       RRMQ_RESTORE_FROM: folder.file('missing.backup'),
       RRMQ_TLS_CA: 'ca.pem',
       RRMQ_TLS_CERT: 'cert.pem',

@@ -1,4 +1,4 @@
-import type { ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
+import type { AccessBody, ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 import { wrongCall } from '../common/call-shapes.ts';
@@ -19,6 +19,9 @@ export type NewToken = CreateTokenBody;
 
 /** The result of `create`. The `token` field holds the secret and cannot be retrieved again. */
 export type CreatedToken = TokenCreated;
+
+/** The result of `require`. It has `storedTokensRequired` only if `--require-tokens` overrides the stored rule. */
+export type AccessInfo = AccessBody;
 
 /**
  * Manages client tokens. Available as `client.tokens`.
@@ -84,10 +87,12 @@ export class TokensClient {
   /**
    * Sets whether the cluster requires a token for every request. To turn this on, the client must use the admin token
    * or a token with the `admin` scope. Otherwise the call rejects with `would-lock-out`.
+   *
+   * Resolves to the rule in effect. A node with `--require-tokens` stores the new rule, but keeps requiring tokens.
    */
-  async require(tokensRequired: boolean, options: CallOptions = {}): Promise<void> {
+  async require(tokensRequired: boolean, options: CallOptions = {}): Promise<AccessInfo> {
     checkOptions('tokens.require()', options, OPTIONS.write);
     const request = { name: 'putAccess', body: { tokensRequired } } as const;
-    await this.#api.request(request, options);
+    return this.#api.request(request, options);
   }
 }

@@ -137,7 +137,13 @@ export const putAccessBodySchema = strictObject({
 });
 
 /** `GET /v1/access` */
-export const accessSchema = object({ tokensRequired: anyBoolean });
+export const accessSchema = object({
+  tokensRequired: [anyBoolean, 'Whether requests need a token.'],
+  storedTokensRequired: [
+    anyBoolean.optional(),
+    'The rule that is stored with the data. Present only if the leader, or a node that forwarded the request, overrides that rule with `--require-tokens`.',
+  ],
+});
 
 export type AccessBody = z.infer<typeof accessSchema>;
 
@@ -253,7 +259,7 @@ export const tokenEndpoints = {
     title: 'Require tokens',
     summary: 'Sets whether requests need a token.',
     notes:
-      'To prevent a lockout, a request that sets `tokensRequired` to `true` must include the admin token or a client token with the `admin` scope.',
+      'To prevent a lockout, a request that sets `tokensRequired` to `true` must include the admin token or a client token with the `admin` scope. A node that was started with `--require-tokens` stores the rule, but keeps requiring tokens.',
     access: 'admin',
     answeredBy: 'leader',
     parameters: ['timeoutMs'],

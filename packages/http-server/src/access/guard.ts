@@ -5,6 +5,7 @@ import type { QueueView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { quote } from '../replies/error-text.ts';
 import { ErrorReply } from '../replies/reply.ts';
+import { carriesTokenRequirement } from '../wire/hop-headers.ts';
 import { LocalClients } from './local-client.ts';
 import { TokenUses } from './token-uses.ts';
 import {
@@ -107,6 +108,8 @@ interface AccessGuardOptions {
   readonly adminToken?: string | undefined;
   /** The secret from which access keys are derived. Without it, tokens have no access keys. */
   readonly clusterSecret?: string | undefined;
+  /** Whether this node requires tokens regardless of the rule that is stored in the queue. */
+  readonly requireTokens?: boolean | undefined;
   readonly pages: Pick<WebPages, 'isForeign' | 'isLocalDashboard'>;
 }
 
@@ -216,6 +219,26 @@ export class AccessGuard {
     return this.#adminDigest !== undefined;
   }
 
+  /** Whether this node was started with `--require-tokens`. */
+  get overridesStoredRule(): boolean {
+    return this.#options.requireTokens === true;
+  }
+
+  /** Whether clients of this node need a token. Use this instead of the stored rule. */
+  get requiresTokens(): boolean {
+    return this.overridesStoredRule || this.#options.queue.tokens.required;
+  }
+
+  /** Returns whether this node, or a node that forwarded the request, overrides the stored rule. */
+  isOverriddenFor(request: IncomingMessage): boolean {
+    return this.overridesStoredRule || carriesTokenRequirement(request);
+  }
+
+  /** Returns whether a request needs a token, which a node that forwarded it can also demand. */
+  needsToken(request: IncomingMessage): boolean {
+    return this.requiresTokens || carriesTokenRequirement(request);
+  }
+
   /** Returns whether this client may make admin requests. */
   async isOperator(request: IncomingMessage): Promise<boolean> {
     const accessRequest = { request, access: 'admin' } as const;
@@ -228,7 +251,7 @@ export class AccessGuard {
    * reach the login page. Following a link from another site is allowed, because loading the page has no side effects.
    */
   async mayOpenDashboard(request: IncomingMessage): Promise<boolean> {
-    if (this.hasAdminToken || this.#options.queue.tokens.required) return true;
+    if (this.hasAdminToken || this.requiresTokens) return true;
     if (this.#localClients.originOf(request, true) === undefined)
       await this.identifyClient(request);
     return this.#localClients.originOf(request, true) === 'local';
@@ -236,12 +259,10 @@ export class AccessGuard {
 
   #authorizeAnonymous(request: IncomingMessage, access: Access, fullAccess: Access): Verdict {
     if (access !== 'admin') {
-      if (this.#options.queue.tokens.required) return MISSING;
+      if (this.needsToken(request)) return MISSING;
       return this.#options.pages.isForeign(request.headers, fullAccess) ? FOREIGN_PAGE : ANONYMOUS;
     }
-    if (this.#adminDigest !== undefined || this.#options.queue.tokens.required) {
-      return MISSING_ADMIN;
-    }
+    if (this.hasAdminToken || this.needsToken(request)) return MISSING_ADMIN;
     const origin = this.#localClients.originOf(
       request,
       this.#options.pages.isLocalDashboard(request.headers),

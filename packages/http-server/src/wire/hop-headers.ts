@@ -76,6 +76,17 @@ export function hopsOf(request: IncomingMessage): number {
   return typeof hops === 'string' && /^\d{1,3}$/.test(hops) ? Number(hops) : HOPS_MAX;
 }
 
+/**
+ * A node with `--require-tokens` adds this header when it forwards a request. Only the leader verifies
+ * AWS signatures, and it may lack the flag. Later hops keep the header.
+ */
+export const REQUIRE_TOKENS_HEADER = 'RRMQ-Require-Tokens';
+const REQUIRE_TOKENS = REQUIRE_TOKENS_HEADER.toLowerCase();
+
+/** Returns whether a forwarding node demands a token. A client can forge this, so use it only to restrict access. */
+export const carriesTokenRequirement = (request: IncomingMessage): boolean =>
+  request.headers[REQUIRE_TOKENS] !== undefined;
+
 /** Maximum length of an IPv6 address with a zone. */
 const ADDRESS_LENGTH_MAX = 64;
 

@@ -31,10 +31,10 @@ const signingKeys = new WeakMap<Secret, Map<string, Buffer>>();
 
 /** Returns the caller's permissions. Throws an `AwsError` if the cluster does not accept the caller. */
 export async function authenticate(call: AwsCall): Promise<Caller> {
-  const { guard, request, queue, target } = call;
+  const { guard, request, target } = call;
   const { authorization } = request.headers;
   // AWS SDKs always sign, so signatures are ignored while tokens are optional.
-  if (queue.tokens.required && !/^Bearer /i.test(authorization ?? '')) return verify(call);
+  if (guard.needsToken(request) && !/^Bearer /i.test(authorization ?? '')) return verify(call);
   const verdict = await guard.authorizeAnyToken(request);
   if (!('detail' in verdict))
     return { grant: verdict, region: claimedRegion(authorization, target) };

@@ -140,7 +140,7 @@ class Restore {
     this.#node = node;
     this.#isPaused = isPaused;
     this.#term = node.group.status().term;
-    this.#tokensBefore = captureTokens(node.queue);
+    this.#tokensBefore = captureTokens(node);
   }
 
   /**
@@ -207,7 +207,7 @@ class Restore {
     const failure = progress === undefined ? await this.#propose(begin) : undefined;
     this.#chunksRestored = progress ?? 0;
     this.#hasStarted = failure === undefined;
-    this.#tokensBefore = captureTokens(this.#node.queue);
+    this.#tokensBefore = captureTokens(this.#node);
     return failure;
   }
 

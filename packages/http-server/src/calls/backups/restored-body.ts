@@ -1,6 +1,7 @@
 // Builds the response to a successful restore.
 import type { Restored } from '@rrmq/contract';
 import type { QueueView } from '@rrmq/queue';
+import type { ServingNode } from '../../node/serving-node.ts';
 import { schedulesToResume } from './resume-restored.ts';
 import { messagesIn } from '../topics/topic-body.ts';
 
@@ -10,8 +11,9 @@ export interface TokensBefore {
   readonly wereRequired: boolean;
 }
 
-export function captureTokens({ tokens }: QueueView): TokensBefore {
-  return { ids: new Set(tokens.list().map(({ id }) => id)), wereRequired: tokens.required };
+export function captureTokens({ queue, guard }: ServingNode): TokensBefore {
+  const ids = new Set(queue.tokens.list().map(({ id }) => id));
+  return { ids, wereRequired: guard.requiresTokens };
 }
 
 export function restoredBody(queue: QueueView, isPaused: boolean, before: TokensBefore): Restored {

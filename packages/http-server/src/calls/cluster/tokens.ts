@@ -90,7 +90,7 @@ export const tokenCalls = {
     });
   },
 
-  getAccess: (call) => confirm(call, () => accessReply(call.node.queue.tokens.required)),
+  getAccess: (call) => confirm(call, () => accessReply(call, call.node.queue.tokens.required)),
 
   /**
    * Returns the caller's permissions. No token is required, so that the dashboard can find out whether a token is
@@ -113,7 +113,7 @@ export const tokenCalls = {
     return propose(call, { kind: 'require-tokens', required }, (result) => {
       if (!result.ok) return commandError(result, {});
       announce(call);
-      return accessReply(required);
+      return accessReply(call, required);
     });
   },
 } satisfies Partial<Handlers>;
@@ -147,6 +147,9 @@ function tokenBody(
   };
 }
 
-function accessReply(tokensRequired: boolean): Reply {
-  return jsonReply(200, { tokensRequired } satisfies AccessBody);
+function accessReply({ node, request }: Call, storedRule: boolean): Reply {
+  const body: AccessBody = node.guard.isOverriddenFor(request)
+    ? { tokensRequired: true, storedTokensRequired: storedRule }
+    : { tokensRequired: storedRule };
+  return jsonReply(200, body);
 }
