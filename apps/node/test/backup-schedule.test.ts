@@ -11,6 +11,7 @@ import { BackupSchedule } from '../src/backups/backup-schedule.ts';
 import { FileProcess } from '../src/backups/file-process.ts';
 
 const HOUR_MS = 3_600_000;
+const logger = pino({ level: 'silent' });
 
 /** A real directory, to which a newly started server saves at any hour of a made-up clock. */
 class Site {
@@ -18,6 +19,7 @@ class Site {
   readonly path = this.folder.file('backups');
   readonly files = new FileProcess();
   readonly data = { directory: this.folder.file('data'), reserveBytes: 0 };
+  keepDays = 0;
   readonly location = new BackupDirectory(this.path, this.files, this.data);
 
   constructor() {
@@ -35,7 +37,7 @@ class Site {
   }
 
   async startAt(hour: number, history = 'a-1', content = Readable.from([Buffer.from('jobs')])) {
-    const settings = { intervalMs: HOUR_MS, keep: 3, logger: pino({ level: 'silent' }) };
+    const settings = { intervalMs: HOUR_MS, keep: 3, keepDays: this.keepDays, logger };
     const now = () => hour * HOUR_MS;
     const schedule = new BackupSchedule({ ...settings, history, now, known: undefined });
     const waitMs = await schedule
@@ -67,6 +69,21 @@ describe('the backup schedule', () => {
     for (const hour of starts) await site.startAt(hour);
     expect(site.hours()).toEqual(hours);
     expect(site.names).toHaveLength(hours.length);
+  });
+
+  const everySixHours = (from: number, to: number) =>
+    Array.from({ length: (to - from) / 6 + 1 }, (_, index) => from + 6 * index);
+
+  it.each([
+    ['steady operation', everySixHours(0, 114), [48, 72, 96, 102, 108, 114]],
+    ['the start of a day', everySixHours(0, 96), [48, 72, 84, 90, 96]],
+    ['an outage of a month', [...everySixHours(0, 66), 792], [24, 48, 60, 66, 792]],
+    ['a clock that was a year ahead', [0, 24, 8760, 30, 31, 32], [0, 24, 30, 31, 32, 8760]],
+  ])('keeps the first backups of two earlier days through %s', async (_, starts, hours) => {
+    using site = new Site();
+    site.keepDays = 2;
+    for (const hour of starts) await site.startAt(hour);
+    expect(site.hours()).toEqual(hours);
   });
 
   it('waits for the rest of the interval after a restart', async () => {

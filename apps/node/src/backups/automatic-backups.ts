@@ -94,6 +94,7 @@ export class AutomaticBackups {
       history,
       intervalMs: settings.backupIntervalMs,
       keep: settings.backupKeep,
+      keepDays: settings.backupKeepDays,
       known: this.#readKnown(history),
       now: () => Date.now(),
       logger,

@@ -8,6 +8,7 @@ import {
 } from '@rrmq/backups';
 import type { BackupReport } from '@rrmq/http-server';
 import type { Logger } from 'pino';
+import { type Retention, listExpired } from './backup-retention.ts';
 
 /** A backup that is dated further ahead than this came from a wrong clock, and postpones nothing. */
 const CLOCK_TOLERANCE_MS = 60_000;
@@ -20,10 +21,9 @@ const ABANDONED_MS = 7 * 86_400_000;
 
 export type KnownBackups = Pick<BackupReport, 'savedAtMs' | 'expectedSinceMs'>;
 
-interface ScheduleOptions {
+interface ScheduleOptions extends Retention {
   readonly history: string;
   readonly intervalMs: number;
-  readonly keep: number;
   /** What an earlier run knew, in case the location cannot be listed. */
   readonly known: KnownBackups | undefined;
   readonly now: () => number;
@@ -59,7 +59,8 @@ export class BackupSchedule {
     this.#noteNewest(dated?.atMs);
     await this.#removeUnfinished(location);
     const atMs = now();
-    const name = formatBackupName({ atMs, history, number: (earlier[0]?.number ?? 0) + 1 });
+    const backup = { atMs, history, number: (earlier[0]?.number ?? 0) + 1 };
+    const name = formatBackupName(backup);
     const dueAtMs = dated === undefined ? atMs : dated.atMs + intervalMs;
     if (atMs < dueAtMs) {
       if (!this.#isWritable) await location.checkWritable(name);
@@ -70,7 +71,7 @@ export class BackupSchedule {
     this.#noteNewest(atMs);
     this.#noteSuccess();
     logger.info({ event: 'backup-saved', file: name, tookMs: now() - atMs }, 'Saved a backup');
-    await this.#removeOld(location, earlier);
+    await this.#removeOld(location, [{ ...backup, name }, ...earlier]);
     return atMs + intervalMs - now();
   }
 
@@ -105,10 +106,10 @@ export class BackupSchedule {
       .toSorted((a, b) => b.number - a.number || b.atMs - a.atMs);
   }
 
-  async #removeOld(location: BackupLocation, earlier: readonly NamedBackup[]): Promise<void> {
-    const { keep, logger } = this.#options;
+  async #removeOld(location: BackupLocation, backups: readonly NamedBackup[]): Promise<void> {
+    const { logger } = this.#options;
     try {
-      for (const { name } of earlier.slice(keep - 1).toReversed()) await location.remove(name);
+      for (const { name } of listExpired(backups, this.#options)) await location.remove(name);
       this.#deletionFailure = undefined;
     } catch (error) {
       this.#deletionFailure = `The latest backup was saved, but older ones were not deleted. ${(error as Error).message}`;
