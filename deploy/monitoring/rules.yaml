@@ -148,8 +148,8 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: The automatic backups of cluster {{ $labels.job }} are failing.
-          description: Run `rrmq problems` to see the cause and the age of the last good backup.
+          summary: The automatic backups of cluster {{ $labels.job }} are failing or piling up.
+          description: Run `rrmq problems` as an administrator to see the cause and the age of the last good backup.
 
       - alert: RRMQBackupOverdue
         expr: max by (job) (max_over_time(rrmq_problems{kind="backup-failing",severity="critical"}[1m]))

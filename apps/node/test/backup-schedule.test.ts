@@ -166,7 +166,8 @@ describe('the backup schedule', () => {
     for (const hour of [1, 2]) await site.startAt(hour);
     expect(await site.startAt(3)).toMatchObject({
       savedAtMs: 3 * HOUR_MS,
-      failure: expect.stringContaining('older ones were not deleted'),
+      failure: undefined,
+      deletionFailure: expect.stringContaining(name),
     });
   });
 });

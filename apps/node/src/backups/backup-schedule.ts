@@ -37,7 +37,6 @@ export class BackupSchedule {
   #known: KnownBackups;
   #failure: string | undefined;
   #failures = 0;
-  /** Why the old backups were not deleted after the latest success. */
   #deletionFailure: string | undefined;
   #isWritable = false;
 
@@ -47,8 +46,12 @@ export class BackupSchedule {
   }
 
   report(): BackupReport {
-    const failure = this.#failure ?? this.#deletionFailure;
-    return { ...this.#known, intervalMs: this.#options.intervalMs, failure };
+    return {
+      ...this.#known,
+      intervalMs: this.#options.intervalMs,
+      failure: this.#failure,
+      deletionFailure: this.#deletionFailure,
+    };
   }
 
   /** Saves `content` if a backup is due. Resolves to the time until the next one. */
@@ -112,8 +115,9 @@ export class BackupSchedule {
       for (const { name } of listExpired(backups, this.#options)) await location.remove(name);
       this.#deletionFailure = undefined;
     } catch (error) {
-      this.#deletionFailure = `The latest backup was saved, but older ones were not deleted. ${(error as Error).message}`;
-      logger.warn({ event: 'backup-cleanup-failed' }, this.#deletionFailure);
+      this.#deletionFailure = (error as Error).message;
+      const text = `The latest backup was saved, but older ones were not deleted. ${this.#deletionFailure}`;
+      logger.warn({ event: 'backup-cleanup-failed' }, text);
     }
   }
 

@@ -19,7 +19,8 @@ export function describeRecovery({ fields, variant, subject }: Problem): string 
     'restore-from-set': 'The server no longer has a leftover --restore-from setting.',
     'certificate-expiring': `The certificates of ${node} no longer need renewal.`,
     'token-expiring': `${subject} is no longer watched, because it was revoked or has been expired for a week.`,
-    'backup-failing': 'Automatic backups work again.',
+    'backup-failing': 
+      variant === 'deleting' ? 'Old backups no longer pile up.' : 'Automatic backups work again.',
     'backup-misplaced': 'The backup directory is on its own file system again.',
     'webhook-failing': 'The alert webhook works again.',
     'topic-full': `The size limit of ${topic} no longer blocks new jobs.`,

@@ -12,7 +12,7 @@ import type { Scan } from '../selecting/scanning.ts';
 import { measureDiskUsage } from './disk-usage.ts';
 import { getAlerts } from './topic-alerts.ts';
 import { findTokenExpiry } from './expiring-tokens.ts';
-import { findBackupFault } from './failing-backups.ts';
+import { findBackupFaults } from './failing-backups.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
 import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
 
@@ -96,8 +96,8 @@ export function* findNodeFaults(
       details && { details },
     );
   }
-  const backupFault = findBackupFault(self, node.info.backups?.(), Date.now());
-  if (backupFault !== undefined) findings.push(backupFault);
+  const backups = node.info.backups?.();
+  if (backups !== undefined) findings.push(...findBackupFaults(self, backups, Date.now()));
   findings.push(...findWebhookFault(node, self));
   const used = new Set(nodes.flatMap(({ usedTokens = [] }) => usedTokens));
   for (const token of node.queue.tokens.list()) {
