@@ -81,6 +81,8 @@ describe('file names in backticks', () => {
     'rejoin.json',
     'repairs.json',
     'last-backup.json',
+    'backup-disk.json',
+    'empty-start.json',
     'pending-restore.json',
     'told.json',
     'secret-files.json',

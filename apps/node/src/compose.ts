@@ -58,7 +58,9 @@ import type { Settings } from './settings/settings.ts';
 
 /** Everything needed to start a node. */
 export interface NodePlan
-  extends Pick<ListenPlan, 'origin' | 'held'>, Pick<RestorePlan, 'whileRestoring'> {
+  extends
+    Pick<ListenPlan, 'origin' | 'held'>,
+    Pick<RestorePlan, 'whileRestoring' | 'isDisposable'> {
   /** The address advertised to peers and clients. */
   readonly address: NodeAddress;
   /** The identity and membership used to initialize an empty data directory. */
@@ -189,6 +191,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       data: () => damage.report(),
       backups: () => backups.report(),
       isRestoring: () => backups.isRestoring,
+      restoreFrom: backups.restoreFrom,
+      onRestored: () => backups.noteRestored(),
       repair: (step, query) => damage.respond(step, query),
       doOthersServe: () => doOthersServe(node.status(), tls),
       askReadiness: (peer) => askReadiness(peer, tls),

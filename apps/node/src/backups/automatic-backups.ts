@@ -1,6 +1,6 @@
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isS3Url } from '@rrmq/backups';
+import { type AutomaticBackup, isS3Url } from '@rrmq/backups';
 import { durationText } from '@rrmq/contract';
 import type { BackupReport, HttpServer } from '@rrmq/http-server';
 import type { QueueResult, QueueView } from '@rrmq/queue';
@@ -10,6 +10,7 @@ import * as z from 'zod';
 import { warnOperator } from '../process/logger.ts';
 import { ifReadable, readJsonFile, writeJsonAtomically } from '../storage/data-directory.ts';
 import { BackupSchedule, type KnownBackups } from './backup-schedule.ts';
+import type { EmptyStart } from './empty-start.ts';
 import { type LocationPlan, withLocation } from './locations.ts';
 
 /** Interval between checks of whether this node is the leader, and whether a backup is due. */
@@ -35,12 +36,15 @@ interface AutomaticBackupsOptions extends LocationPlan {
   readonly node: RaftNode<QueueResult>;
   readonly queue: QueueView;
   readonly http: Pick<HttpServer, 'createBackup'>;
+  readonly emptyStart: EmptyStart | undefined;
   readonly logger: Logger;
 }
 
 /** Runs the backup schedule while this node is the leader. */
 export class AutomaticBackups {
   readonly #options: AutomaticBackupsOptions;
+  /** The URL or the absolute path of the location. */
+  readonly #location: string;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   #attempt = new AbortController();
@@ -50,7 +54,9 @@ export class AutomaticBackups {
   #hasWarnedOfSharing = false;
 
   constructor(options: AutomaticBackupsOptions) {
+    const { target } = options;
     this.#options = options;
+    this.#location = isS3Url(target) ? target : resolve(target);
     // The next leader discards an unfinished backup, and starts its own.
     options.node.admin.watch((event) => {
       if (event.kind === 'role-changed' && event.role !== 'leader')
@@ -60,7 +66,11 @@ export class AutomaticBackups {
   }
 
   report(): BackupReport | undefined {
-    return this.#isActive() ? this.#schedule?.report() : undefined;
+    if (!this.#isActive() || this.#schedule === undefined) return undefined;
+    return {
+      ...this.#schedule.report(),
+      emptyStart: this.#options.emptyStart?.report(this.#location),
+    };
   }
 
   /** Releases the snapshot at once. */
@@ -96,6 +106,7 @@ export class AutomaticBackups {
       keep: settings.backupKeep,
       keepDays: settings.backupKeepDays,
       known: this.#readKnown(history),
+      onListed: (backups) => this.#examine(backups),
       now: () => Date.now(),
       logger,
     });
@@ -110,6 +121,14 @@ export class AutomaticBackups {
       await this.#wait(waitMs);
     }
     this.#schedule = undefined;
+  }
+
+  async #examine(backups: readonly AutomaticBackup[]): Promise<void> {
+    const { node, emptyStart } = this.#options;
+    // A salvage can lose the founding, and then cannot tell its own earlier backups from others.
+    const foundingId = node.status().configuration.founding?.id;
+    if (foundingId === undefined) return;
+    await emptyStart?.examine(this.#location, backups, { foundingId, nowMs: Date.now() });
   }
 
   /** Resolves to the time until the next attempt. */

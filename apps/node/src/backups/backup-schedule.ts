@@ -26,6 +26,8 @@ interface ScheduleOptions extends Retention {
   readonly intervalMs: number;
   /** What an earlier run knew, in case the location cannot be listed. */
   readonly known: KnownBackups | undefined;
+  /** Receives the automatic backups of all histories, whenever the location has been listed. */
+  readonly onListed?: (backups: readonly AutomaticBackup[]) => Promise<void>;
   readonly now: () => number;
   readonly logger: Logger;
 }
@@ -101,11 +103,13 @@ export class BackupSchedule {
 
   /** Returns the backups of this history, newest first. */
   async #list(location: BackupLocation): Promise<NamedBackup[]> {
-    return (await location.list('rrmq-'))
-      .flatMap(({ name }) => {
-        const backup = parseBackupName(name);
-        return backup?.history === this.#options.history ? [{ ...backup, name }] : [];
-      })
+    const backups = (await location.list('rrmq-')).flatMap(({ name }) => {
+      const backup = parseBackupName(name);
+      return backup === undefined ? [] : [{ ...backup, name }];
+    });
+    await this.#options.onListed?.(backups);
+    return backups
+      .filter(({ history }) => history === this.#options.history)
       .toSorted((a, b) => b.number - a.number || b.atMs - a.atMs);
   }
 

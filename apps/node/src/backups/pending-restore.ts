@@ -25,14 +25,22 @@ const RETRY_MS = { first: 1000, max: 30_000 };
 const NAMED_TOKENS_MAX = 20;
 
 const RESUME_ADVICE =
-  'Deliveries and schedules are paused, because jobs that finished after the backup will run again. Review the tokens with "rrmq token ls", because those that were revoked after the backup are valid again. Then run "rrmq backup resume", and remove --restore-from.';
+  'Deliveries and schedules are paused, because jobs that finished after the backup will run again. Review the tokens with "rrmq token ls", because those that were revoked after the backup are valid again. Then run "rrmq backup resume", remove --restore-from, and restart the server.';
 
 export interface RestorePlan extends LocationPlan {
   /** Runs the restore, and keeps the node's supervisor waiting in the meantime. */
   readonly whileRestoring?: (restore: () => Promise<void>) => Promise<void>;
   readonly create: NewNode | JoiningNode;
+  /** Whether the data is expected to be thrown away, as in `rrmq dev`. */
+  readonly isDisposable?: boolean;
   readonly logger: Logger;
 }
+
+export const isSingle = (create: RestorePlan['create']): boolean =>
+  'members' in create && create.members.length === 1;
+
+export const hasData = (directory: string): boolean =>
+  namesIn(directory).some((name) => DATA_FILE.test(name));
 
 /** Returns the backup that the node must restore before it serves clients, and records a new one. */
 export async function planRestore(plan: RestorePlan): Promise<string | undefined> {
@@ -40,17 +48,14 @@ export async function planRestore(plan: RestorePlan): Promise<string | undefined
   const { restoreFrom } = settings;
   const named = restoreFrom && (isS3Url(restoreFrom) ? restoreFrom : resolve(restoreFrom));
   const file = join(directory, PENDING_FILE);
-  const names = namesIn(directory);
-  if (names.includes(PENDING_FILE)) {
+  if (namesIn(directory).includes(PENDING_FILE)) {
     const backup = named ?? readJsonFile(file, pendingSchema)?.backup;
     if (backup !== undefined) return backup;
     throw toFailure(plan, `A restore is unfinished, and ${file} is damaged.`, ExitCode.usage);
   }
   if (named === undefined) return undefined;
-  const isSingle = 'members' in create && create.members.length === 1;
-  if (!isSingle) warnOfIgnoredFlag(logger, 'belongs to a cluster');
-  else if (names.some((name) => DATA_FILE.test(name)))
-    warnOfIgnoredFlag(logger, 'already has data');
+  if (!isSingle(create)) warnOfIgnoredFlag(logger, 'belongs to a cluster');
+  else if (hasData(directory)) warnOfIgnoredFlag(logger, 'already has data');
   else {
     await writeJsonAtomically(file, { backup: named });
     return named;

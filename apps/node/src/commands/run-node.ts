@@ -97,8 +97,9 @@ export async function runNode(command: NodeCommand): Promise<void> {
   const first = firstMember(addresses, index, settings.dataDir !== undefined);
   const wanted = addresses.length === 1 ? first.address : undefined;
   await run(command, setup, wanted, async (options) => {
-    const overrides = command.flags['disposable'] === true ? { log: { ballastBytes: 0 } } : {};
-    const plan: NodePlan = { ...first, origin: 'config-file', ...options, overrides };
+    const isDisposable = command.flags['disposable'] === true;
+    const overrides = isDisposable ? { log: { ballastBytes: 0 } } : {};
+    const plan: NodePlan = { ...first, origin: 'config-file', ...options, overrides, isDisposable };
     const running = await startNode(plan, () => {
       if (settings.dataDir === undefined) recordAddresses(directory, addresses);
     });

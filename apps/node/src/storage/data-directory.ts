@@ -10,7 +10,9 @@ import { systemErrorCode } from '../process/node-failure.ts';
 
 /** The JSON files that a node may write. */
 const RECORDS = [
+  'backup-disk',
   'embedded',
+  'empty-start',
   'founded',
   'joined',
   'last-backup',

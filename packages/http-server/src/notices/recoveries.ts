@@ -16,12 +16,12 @@ export function describeRecovery({ fields, variant, subject }: Problem): string 
     'data-damaged': `Damage is no longer reported for ${node}.`,
     'started-empty': 'A backup has been restored on the server that started empty.',
     'restore-unfinished': 'Nothing is paused because of the restore any longer.',
-    'restore-from-set': 'The server no longer has a leftover --restore-from setting.',
+    'restore-from-set': `A leftover --restore-from is no longer reported for ${node}.`,
     'certificate-expiring': `The certificates of ${node} no longer need renewal.`,
     'token-expiring': `${subject} is no longer watched, because it was revoked or has been expired for a week.`,
-    'backup-failing': 
+    'backup-failing':
       variant === 'deleting' ? 'Old backups no longer pile up.' : 'Automatic backups work again.',
-    'backup-misplaced': 'The backup directory is on its own file system again.',
+    'backup-misplaced': `The backup directory of ${node} is on its own disk again.`,
     'webhook-failing': 'The alert webhook works again.',
     'topic-full': `The size limit of ${topic} no longer blocks new jobs.`,
     'workers-crashing': `The workers of ${topic} no longer crash repeatedly.`,

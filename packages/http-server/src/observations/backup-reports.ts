@@ -12,4 +12,11 @@ export interface BackupReport {
   readonly failure?: string | undefined;
   /** Why the old backups were not deleted after the latest success. */
   readonly deletionFailure?: string | undefined;
+  /** Set if the server created its data at `atMs`, and `location` has backups of earlier data. */
+  readonly emptyStart?: { readonly atMs: number; readonly location: string } | undefined;
 }
+
+/** What a node that was started with `--restore-from` can have done with that setting. */
+export const RESTORE_SETTINGS = ['used', 'ignored'] as const;
+
+export type RestoreSetting = (typeof RESTORE_SETTINGS)[number];

@@ -1,5 +1,6 @@
 import type { Group, GroupAdmin, NodeAddress, NodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
+import { RESTORE_SETTINGS, type RestoreSetting } from './backup-reports.ts';
 import {
   type CertificateReport,
   ExpiryLog,
@@ -17,6 +18,7 @@ interface NodeReport extends DiskReport {
   readonly data: DataReport;
   /** See `TokenUses.report`. */
   readonly usedTokens?: readonly unknown[];
+  readonly restoreFrom?: RestoreSetting | undefined;
 }
 
 interface NodeReportsOptions {
@@ -27,6 +29,7 @@ interface NodeReportsOptions {
     readonly certificates?: () => readonly CertificateReport[];
     readonly data?: () => DataReport;
     readonly lowDiskBytes?: () => number;
+    readonly restoreFrom?: RestoreSetting | undefined;
   };
   readonly guard: { readonly uses: { report(): Pick<NodeReport, 'usedTokens'> } };
   readonly log: Logger;
@@ -62,6 +65,7 @@ export class NodeReports {
       certificates: info.certificates?.() ?? [],
       data: info.data?.() ?? {},
       ...guard.uses.report(),
+      restoreFrom: info.restoreFrom,
     };
   }
 
@@ -95,4 +99,5 @@ const parseReport = (body: object): NodeReport => ({
   certificates: toCertificateReports('certificates' in body && body.certificates),
   data: toDataReport('data' in body && body.data),
   usedTokens: 'usedTokens' in body && Array.isArray(body.usedTokens) ? body.usedTokens : [],
+  restoreFrom: RESTORE_SETTINGS.find((each) => 'restoreFrom' in body && body.restoreFrom === each),
 });

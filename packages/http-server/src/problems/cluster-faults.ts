@@ -14,6 +14,8 @@ import { getAlerts } from './topic-alerts.ts';
 import { findTokenExpiry } from './expiring-tokens.ts';
 import { findBackupFaults } from './failing-backups.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
+import { describeRestoreSetting, findEmptyStart } from './lost-data.ts';
+import { isRestoreUnfinished } from './unfinished-restore.ts';
 import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
 
 /** How long the advice for a low disk mentions that history was deleted. */
@@ -43,7 +45,8 @@ export function* findNodeFaults(
   const isHealthy = (id: number): boolean =>
     nodes.some((each) => each.id === id && each.live && !impaired.includes(each));
   const isImpaired = impaired.length > 0 && !isQuorum(configuration, isHealthy);
-  const findings: Finding[] = [];
+  const findings = findEmptyStart(node, now);
+  const hasStartedEmpty = findings.length > 0;
   let usage: Advice | undefined;
   for (const { id, live, room, ...report } of nodes) {
     const { freeBytes, lowBytes, syncMsMax, unfinishedSyncMs, slowSyncMs, certificates } = report;
@@ -68,6 +71,9 @@ export function* findNodeFaults(
       add({ kind: 'certificate-expiring', ...expiry, advice: RENEWAL_ADVICE });
     const damage = describeDamage(id, report.data);
     if (damage !== undefined) add({ kind: 'data-damaged', severity, ...damage });
+    const isIgnored = report.restoreFrom === 'ignored';
+    if (isIgnored || (report.restoreFrom === 'used' && !isRestoreUnfinished(node)))
+      findings.push(describeRestoreSetting(id, { isIgnored, hasStartedEmpty }));
     const disk = `The disk of node ${id}`;
     if (slowSyncMs >= DISK_SLOW_MS) {
       const isHung = unfinishedSyncMs >= DISK_HUNG_MS;
@@ -97,7 +103,9 @@ export function* findNodeFaults(
     );
   }
   const backups = node.info.backups?.();
-  if (backups !== undefined) findings.push(...findBackupFaults(self, backups, Date.now()));
+  if (backups !== undefined) {
+    findings.push(...findBackupFaults(self, backups, Date.now()));
+  }
   findings.push(...findWebhookFault(node, self));
   const used = new Set(nodes.flatMap(({ usedTokens = [] }) => usedTokens));
   for (const token of node.queue.tokens.list()) {

@@ -121,6 +121,7 @@ function readiness(
     disk: reports.ofOwnDisk(),
     ...guard.uses.report(),
     data: info.data?.(),
+    restoreFrom: info.restoreFrom,
     ...(certificates.length > 0 && { certificates }),
   };
   return jsonReply(body.ready ? 200 : 503, { ...body, ...details });

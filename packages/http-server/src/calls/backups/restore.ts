@@ -275,6 +275,7 @@ class Restore {
     const failure = await this.#propose(await this.#planEnd());
     if (failure !== undefined) return failure;
     this.#hasStarted = false;
+    await this.#node.info.onRestored?.();
     return restoredBody(this.#node.queue, this.#isPaused, this.#tokensBefore);
   }
 

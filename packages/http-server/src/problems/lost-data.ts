@@ -1,0 +1,59 @@
+// Finds the signs that a server has lost its data, or would silently replace it with older data.
+import { toLogTime } from '@rrmq/queue/internal';
+import type { ServingNode } from '../node/serving-node.ts';
+import { type Finding, forAdministrators } from './finding.ts';
+import { shellWord } from './wording.ts';
+
+/** After a week of new jobs, the operator has evidently accepted the empty start. */
+const EMPTY_START_MS = 7 * 86_400_000;
+
+/** Describes a single server that started empty beside the backups of earlier data. */
+export function findEmptyStart({ info, queue, group }: ServingNode, now: number): Finding[] {
+  const emptyStart = info.backups?.()?.emptyStart;
+  if (emptyStart === undefined) return [];
+  const { atMs, location } = emptyStart;
+  const since = toLogTime(queue, atMs);
+  const expiresAt = since + EMPTY_START_MS;
+  if (now >= expiresAt) return [];
+  const summarize = (where: string): string =>
+    `The server may have lost its jobs. It started with an empty data directory, but ${where} has backups of earlier data.`;
+  const fields = {
+    kind: 'started-empty',
+    severity: 'warning',
+    summary: summarize('its backup location'),
+    advice:
+      'First check the data disk and --data-dir, because the data may only be unmounted. If it is lost, find a backup with "rrmq backup list", and follow "Restore a backup" in the manual. If you started empty on purpose, set --backup-to to another location.',
+    command: 'rrmq backup list <location>',
+    node: group.status().id,
+  } as const;
+  const command = `rrmq backup list ${shellWord(location, 'location')}`;
+  const details = forAdministrators({ summary: summarize(location), command });
+  return [{ fields, details, since, expiresAt, graceMs: 0 }];
+}
+
+const REMOVAL_ADVICE =
+  'Remove --restore-from or RRMQ_RESTORE_FROM from the settings, and restart the server.';
+
+const RESTORE_ADVICE =
+  'The setting restores only into an empty data directory. First check the data disk and --data-dir, because the data may only be unmounted. If it is lost, follow "Restore a backup" in the manual, which also rescues the jobs that this server has accepted.';
+
+/** Describes a `--restore-from` of `node` that has nothing left to do. */
+export function describeRestoreSetting(
+  node: number,
+  { isIgnored, hasStartedEmpty }: { isIgnored: boolean; hasStartedEmpty: boolean },
+): Finding {
+  const state = isIgnored
+    ? `Node ${node} has ignored --restore-from, but the setting is still there.`
+    : `Node ${node} has finished its restore, but --restore-from is still set.`;
+  return {
+    fields: {
+      kind: 'restore-from-set',
+      severity: 'warning',
+      summary: `${state} A single server that loses its disk would restore that backup, with outdated jobs and revoked tokens.`,
+      advice: hasStartedEmpty ? RESTORE_ADVICE : REMOVAL_ADVICE,
+      node,
+    },
+    variant: node,
+    graceMs: 0,
+  };
+}
