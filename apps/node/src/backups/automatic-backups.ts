@@ -9,6 +9,7 @@ import type { Logger } from 'pino';
 import * as z from 'zod';
 import { warnOperator } from '../process/logger.ts';
 import { ifReadable, readJsonFile, writeJsonAtomically } from '../storage/data-directory.ts';
+import { BackupPlacement } from './backup-placement.ts';
 import { BackupSchedule, type KnownBackups } from './backup-schedule.ts';
 import type { EmptyStart } from './empty-start.ts';
 import { type LocationPlan, withLocation } from './locations.ts';
@@ -18,6 +19,9 @@ const POLL_MS = 1000;
 
 /** A backup keeps the node from reusing disk space, so it may take one interval, within this range. */
 const DURATION_MS = { min: 3_600_000, max: 86_400_000 };
+
+/** Interval between checks of a directory whose disk is missing, so that a remount shows soon. */
+const REMOUNT_MS = 30_000;
 
 /** How long a shutdown waits for an interrupted upload to be discarded. */
 const STOP_MS_MAX = 300;
@@ -45,6 +49,7 @@ export class AutomaticBackups {
   readonly #options: AutomaticBackupsOptions;
   /** The URL or the absolute path of the location. */
   readonly #location: string;
+  readonly #placement: BackupPlacement | undefined;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   #attempt = new AbortController();
@@ -54,9 +59,10 @@ export class AutomaticBackups {
   #hasWarnedOfSharing = false;
 
   constructor(options: AutomaticBackupsOptions) {
-    const { target } = options;
+    const { target, directory } = options;
     this.#options = options;
     this.#location = isS3Url(target) ? target : resolve(target);
+    this.#placement = isS3Url(target) ? undefined : new BackupPlacement(target, directory);
     // The next leader discards an unfinished backup, and starts its own.
     options.node.admin.watch((event) => {
       if (event.kind === 'role-changed' && event.role !== 'leader')
@@ -70,6 +76,7 @@ export class AutomaticBackups {
     return {
       ...this.#schedule.report(),
       emptyStart: this.#options.emptyStart?.report(this.#location),
+      directory: this.#placement?.report(),
     };
   }
 
@@ -82,6 +89,8 @@ export class AutomaticBackups {
 
   async #run(): Promise<void> {
     const { node } = this.#options;
+    // A follower must know its usual disk by the time that it becomes the leader.
+    if (node.status().role !== 'leader') await this.#placement?.check();
     while (!this.#stopping.signal.aborted) {
       this.#warnOfSharing();
       this.#term = node.status().term;
@@ -116,9 +125,11 @@ export class AutomaticBackups {
         await this.#sleep(POLL_MS);
         continue;
       }
+      await this.#placement?.check();
       const waitMs = await this.#tryBackup(schedule);
       if (this.#isActive()) await this.#writeKnown(history, schedule.report());
-      await this.#wait(waitMs);
+      const isUnmounted = this.#placement?.report()?.joined !== undefined;
+      await this.#wait(isUnmounted ? Math.min(waitMs, REMOUNT_MS) : waitMs);
     }
     this.#schedule = undefined;
   }

@@ -29,6 +29,7 @@ interface FileCalls {
   realpath(path: string): string;
   rename(from: string, to: string): void;
   rm(path: string, options: { force: true }): void;
+  stat(path: string): { dev: number };
   statfs(path: string): { bavail: number; blocks: number; bsize: number };
   writeFile(fd: number, bytes: Uint8Array): void;
 }

@@ -114,3 +114,11 @@ it('lists a --restore-from on any node of a cluster', async () => {
   await cluster.spawn(follower, ['--restore-from', 'a.backup']).logged('listening');
   await expectKinds(cluster, 'restore-from-set');
 });
+
+it('keeps saving in a quoted directory, and lists its real path', async () => {
+  await using cluster = await TestCluster.start(1);
+  await restart(cluster, '"saved"');
+  await expectKinds(cluster, 'backup-misplaced');
+  await using client = connect(cluster.urls);
+  expect((await client.problems()).problems[0]?.summary).toContain(cluster.folder.file('"saved"'));
+});

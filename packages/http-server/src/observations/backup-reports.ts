@@ -14,6 +14,16 @@ export interface BackupReport {
   readonly deletionFailure?: string | undefined;
   /** Set if the server created its data at `atMs`, and `location` has backups of earlier data. */
   readonly emptyStart?: { readonly atMs: number; readonly location: string } | undefined;
+  /** Set if the location is a directory. */
+  readonly directory?: DirectoryReport | undefined;
+}
+
+interface DirectoryReport {
+  readonly path: string;
+  /** Whether the setting starts with shell syntax, such as `~`, that became part of the path. */
+  readonly isUnexpanded: boolean;
+  /** The file system that the directory now shares, but did not share before. */
+  readonly joined: 'data' | 'root' | undefined;
 }
 
 /** What a node that was started with `--restore-from` can have done with that setting. */

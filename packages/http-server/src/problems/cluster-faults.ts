@@ -15,6 +15,7 @@ import { findTokenExpiry } from './expiring-tokens.ts';
 import { findBackupFaults } from './failing-backups.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
 import { describeRestoreSetting, findEmptyStart } from './lost-data.ts';
+import { findMisplacedBackups } from './misplaced-backups.ts';
 import { isRestoreUnfinished } from './unfinished-restore.ts';
 import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
 
@@ -105,6 +106,7 @@ export function* findNodeFaults(
   const backups = node.info.backups?.();
   if (backups !== undefined) {
     findings.push(...findBackupFaults(self, backups, Date.now()));
+    findings.push(...findMisplacedBackups(self, backups));
   }
   findings.push(...findWebhookFault(node, self));
   const used = new Set(nodes.flatMap(({ usedTokens = [] }) => usedTokens));
