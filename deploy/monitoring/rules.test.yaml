@@ -685,6 +685,30 @@ tests:
           - labels: '{alertname="RRMQBackupOverdue",job="r"}'
             value: 1
 
+  - name: lost data, an unfinished restore and a misplaced backup warn
+    interval: 1m
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="started-empty",severity="warning"}
+        values: 1x5
+      - series: rrmq_problems{job="r",instance="a",kind="restore-unfinished",severity="warning"}
+        values: 1x5
+      - series: rrmq_problems{job="s",instance="a",kind="restore-from-set",severity="warning"}
+        values: 1x5
+      - series: rrmq_problems{job="t",instance="a",kind="backup-misplaced",severity="warning"}
+        values: 1x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="RRMQStartedEmpty",job="q"}'
+            value: 1
+          - labels: '{alertname="RRMQRestoreUnfinished",job="r"}'
+            value: 1
+          - labels: '{alertname="RRMQRestoreFromSet",job="s"}'
+            value: 1
+          - labels: '{alertname="RRMQBackupMisplaced",job="t"}'
+            value: 1
+
   - name: an expiring token pages only if it is used, and a failing webhook always does
     interval: 1m
     input_series:

@@ -159,6 +159,38 @@ groups:
           summary: Cluster {{ $labels.job }} has not saved a backup for two intervals.
           description: Run `rrmq problems` to see the cause. Until it is fixed, use `rrmq backup save` with another location.
 
+      - alert: RRMQBackupMisplaced
+        expr: max by (job) (max_over_time(rrmq_problems{kind="backup-misplaced"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} probably saves its backups in the wrong place.
+          description: Run `rrmq problems` as an administrator to see the directory, and check that its disk is mounted.
+
+      - alert: RRMQStartedEmpty
+        expr: max by (job) (max_over_time(rrmq_problems{kind="started-empty"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Server {{ $labels.job }} started empty beside the backups of earlier data.
+          description: Check the data disk and `--data-dir` first, because the data may only be unmounted. Then run `rrmq problems`.
+
+      - alert: RRMQRestoreUnfinished
+        expr: max by (job) (max_over_time(rrmq_problems{kind="restore-unfinished"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Topics or schedules of cluster {{ $labels.job }} are still paused after a restore.
+          description: Review the restored jobs, tokens and signals. Then run `rrmq backup resume`.
+
+      - alert: RRMQRestoreFromSet
+        expr: max by (job) (max_over_time(rrmq_problems{kind="restore-from-set"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A node of cluster {{ $labels.job }} still has the setting `--restore-from`.
+          description: After another loss, that setting would restore an outdated backup. Run `rrmq problems` to see what to do.
+
       - alert: RRMQTokenExpiring
         expr: max by (job) (max_over_time(rrmq_problems{kind="token-expiring"}[1m]))
         for: 2m
