@@ -145,6 +145,28 @@ describe('a paused restore', () => {
     ]);
   });
 
+  it('is listed only for the topics that it concerns, and for their tokens', async () => {
+    await using t = await restore();
+    // The topic "mails" still has a paused schedule.
+    await changeTopics(t, 'resume', ['mails', 'failed']);
+    const expected = { orders: [UNFINISHED], mails: [UNFINISHED], failed: [] };
+    for (const [topic, problems] of Object.entries(expected)) {
+      const token = await bearerOf(t.node, `publish:${topic}`);
+      expect(await listProblems(t, token)).toMatchObject(problems);
+      expect(await listProblems(t, {}, `?topic=${topic}`)).toMatchObject(problems);
+    }
+  });
+
+  it('is the cause in the diagnosis of a topic and of its job', async () => {
+    await using t = await restore((source) => source.publish());
+    for (const path of ['topics/orders', JOB]) {
+      expect(await t.get(`${path}/diagnosis`)).toMatchObject({
+        cause: 'paused',
+        command: 'rrmq backup resume',
+      });
+    }
+  });
+
   it('reads no idle topic again', async () => {
     await using t = await restore();
     await listProblems(t);

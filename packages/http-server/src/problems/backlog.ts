@@ -35,6 +35,15 @@ export function explainPause(
   what: 'receiving' | 'publishing',
 ): Diagnosis | undefined {
   if (!topic.paused[what]) return undefined;
+  if (what === 'receiving' && topic.paused.byRestore) {
+    return {
+      cause: 'paused',
+      summary: 'A restore has paused receiving, so the topic delivers no jobs.',
+      advice:
+        'Review the jobs and tokens, and send lost signals again. Then resume everything that the restore paused.',
+      command: 'rrmq backup resume',
+    };
+  }
   return {
     cause: 'paused',
     summary:

@@ -49,6 +49,7 @@ function findPauses({ queue }: ServingNode): Finding | undefined {
     },
     // The counts include topics that a limited token may not know about.
     details: { topics: [], needsAdmin: true, fields: { summary } },
+    affectedTopics: [...topics, ...schedulesByTopic.keys()],
     graceMs: 0,
   };
 }
