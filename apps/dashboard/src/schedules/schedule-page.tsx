@@ -90,19 +90,20 @@ function Actions(schedule: Schedule) {
   );
 }
 
-type Managed = Pick<Schedule, 'name' | 'paused' | 'etag'>;
+type Managed = Pick<Schedule, 'name' | 'paused' | 'pausedByRestore' | 'etag'>;
 
 /** Renders the buttons that need only the `manage` scope. */
 export function ManageButtons(schedule: Managed) {
-  const { name, paused } = schedule;
-  const toggle = async () => {
-    const path = `${schedulePath(name)}/${paused ? 'resume' : 'pause'}`;
+  const { name, paused, pausedByRestore } = schedule;
+  const setPaused = (pauses: boolean) => async () => {
+    const path = `${schedulePath(name)}/${pauses ? 'pause' : 'resume'}`;
     await call(path, { method: 'POST', isRepeatable: true });
-    return paused ? 'Schedule resumed.' : 'Schedule paused.';
+    return pauses ? 'Schedule paused.' : 'Schedule resumed.';
   };
   return (
     <>
-      <button onClick={() => act(toggle)}>{paused ? 'Resume' : 'Pause'}</button>
+      <button onClick={() => act(setPaused(!paused))}>{paused ? 'Resume' : 'Pause'}</button>
+      {pausedByRestore && <button onClick={() => act(setPaused(true))}>Keep paused</button>}
       <DialogButton
         label="Delete"
         dialog={(onClose) => <DeleteDialog {...schedule} onClose={onClose} />}

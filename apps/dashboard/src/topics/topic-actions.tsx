@@ -61,7 +61,8 @@ function PauseDialog({ topic: { name, paused }, onClose }: Props) {
   const isPaused = paused.publishing || paused.receiving;
   const submit = async (form: FormData) => {
     for (const side of ['publishing', 'receiving'] as const) {
-      if (form.has(side) === paused[side]) continue;
+      const replacesRestorePause = side === 'receiving' && paused.byRestore;
+      if (form.has(side) === paused[side] && !replacesRestorePause) continue;
       const path = `${topicPath(name)}/${form.has(side) ? 'pause' : 'resume'}`;
       await call(path, { method: 'POST', body: { [side]: true }, isRepeatable: true });
     }
@@ -76,6 +77,12 @@ function PauseDialog({ topic: { name, paused }, onClose }: Props) {
         <input type="checkbox" name="receiving" defaultChecked={!isPaused} /> Pause receiving
         (consumers can still settle leased jobs)
       </label>
+      {paused.byRestore && (
+        <p class="banner warn">
+          A restore paused this topic. Either choice replaces that pause and ends overdue sleeps and
+          signal timeouts, so send lost signals first. The topic's schedules stay paused.
+        </p>
+      )}
     </Dialog>
   );
 }
