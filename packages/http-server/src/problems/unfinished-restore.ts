@@ -1,6 +1,6 @@
 // A restore is finished only when the work runs again. This file finds one that is not.
 import type { ServingNode } from '../node/serving-node.ts';
-import { DEPLOY_MS, type Finding } from './finding.ts';
+import { DEPLOY_MS, type Finding, forAdministrators } from './finding.ts';
 import { formatCount } from './wording.ts';
 
 const KIND = { kind: 'restore-unfinished', severity: 'warning' } as const;
@@ -48,7 +48,7 @@ function findPauses({ queue }: ServingNode): Finding | undefined {
       command: 'rrmq backup resume',
     },
     // The counts include topics that a limited token may not know about.
-    details: { topics: [], needsAdmin: true, fields: { summary } },
+    details: forAdministrators({ summary }),
     affectedTopics: [...topics, ...schedulesByTopic.keys()],
     graceMs: 0,
   };
