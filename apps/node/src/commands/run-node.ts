@@ -44,6 +44,7 @@ import {
   resolveSettings,
   unknownKeys,
 } from '../settings/settings.ts';
+import { findUnknownVariables } from '../settings/unknown-variables.ts';
 import { recordAddresses } from '../storage/stored-nodes.ts';
 import { Systemd } from '../process/systemd.ts';
 import { logSettingsChanges } from '../storage/settings-changes.ts';
@@ -278,6 +279,7 @@ function setUp(
   const memoryBytes = Math.max(settings.memoryBytes, SMALL_BUDGET_BYTES);
   applyHeapSettings(memoryBytes, [sources.filePath, ...listSecretFiles(settings)]);
   const logger = openLog(settings, logFields);
+  warnOfUnknownVariables(logger, sources);
   for (const earlier of unused) {
     const text = `${earlier} also contains data for this node's address, but the node uses ${directory}. Delete the unused directory when you no longer need its data.`;
     const fields = { event: 'earlier-data', directory: earlier };
@@ -391,4 +393,11 @@ export function exitWith({ message, hint, exitCode }: NodeFailure): never {
 
 function warnOfUnknownKey(logger: Logger, key: string, file: string): void {
   logger.warn({ event: 'unknown-setting', key }, `Ignoring unknown key in ${file}: ${key}`);
+}
+
+function warnOfUnknownVariables(logger: Logger, { environment }: SettingSources): void {
+  for (const { name, alternatives } of findUnknownVariables(environment)) {
+    const text = `Ignoring unknown environment variable ${name}. Check its name against the supported ones: ${alternatives.join(', ')}.`;
+    logger.warn({ event: 'unknown-setting', variable: name }, text);
+  }
 }

@@ -319,10 +319,14 @@ export function unknownKeys(file: Readonly<Record<string, unknown>>): string[] {
   return Object.keys(file).filter((key) => !Object.hasOwn(schemas, key));
 }
 
+/** Returns the names of the environment variables of all settings and secrets. */
+export function listKnownVariables(): string[] {
+  return [...Object.keys(schemas), ...SECRET_NAMES].map(environmentName);
+}
+
 /** Returns the names of the environment variables that set a setting or a secret. */
 export function listGivenVariables(environment: SettingSources['environment']): string[] {
-  const variables = [...Object.keys(schemas), ...SECRET_NAMES].map(environmentName);
-  return variables.filter((variable) => (environment[variable] ?? '') !== '');
+  return listKnownVariables().filter((variable) => (environment[variable] ?? '') !== '');
 }
 
 /** Converts a setting name to its flag: `dataDir` becomes `--data-dir`. */

@@ -258,3 +258,16 @@ function endOfFrames(file: string): number {
   while (end > 0 && bytes[end - 1] === 0) end -= 1;
   return end;
 }
+
+describe('a misspelled variable', () => {
+  it('causes a warning without its value, and the node still starts', async () => {
+    await using cluster = await TestCluster.plan(1);
+    cluster.env = { RRMQ_BACKUP_URL: 's3://private-bucket', RRMQ_BACKUP_SERVICE_PORT: '9000' };
+    await cluster.startAll();
+    const { log, stdout, stderr } = cluster.node(0);
+    expect(log.filter(({ event }) => event === 'unknown-setting')).toMatchObject([
+      { variable: 'RRMQ_BACKUP_URL', msg: expect.stringContaining('RRMQ_BACKUP_TO') },
+    ]);
+    expect(stdout + stderr).not.toContain('private-bucket');
+  });
+});
