@@ -19,8 +19,7 @@ describe('--require-tokens', () => {
   it('keeps a server closed after it loses its data, and its backups keep the stored rule', async () => {
     await using cluster = await TestCluster.plan(1);
     const backup = cluster.folder.file('saved.backup');
-    const run = (...args: string[]) =>
-      rrmq(cluster.urls, args, { RRMQ_TOKEN: ADMIN.RRMQ_ADMIN_TOKEN });
+    const run = (...args: string[]) => rrmq(cluster.urls, args, ADMIN);
     const loseData = async (): Promise<void> => {
       await cluster.node(0).kill();
       rmSync(cluster.dataDirectory(0), { recursive: true });
@@ -36,9 +35,10 @@ describe('--require-tokens', () => {
 
     await loseData();
     expect(await anonymousStatus(cluster.url(0))).toBe(401);
-    const restored = await run('backup', 'restore', backup);
+    const restored = await run('backup', 'restore', backup, '--paused');
     expect(restored).toMatchObject({ code: 0 });
     expect(restored.stderr).not.toContain('token require off');
+    expect(await run('backup', 'resume')).toMatchObject({ code: 0 });
 
     await cluster.node(0).kill();
     cluster.env = ADMIN;

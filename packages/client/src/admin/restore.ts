@@ -68,7 +68,12 @@ export async function restoreBackup(
     const url = await api.pending.run(options, (scope) => findLeader(parts, earlierError, scope));
     // An older node might ignore the option.
     if (paused && tries === 1)
-      await requireFeature(api, ['pausedRestores', 'a paused restore'], options);
+      await requireFeature(
+        api,
+        ['pausedRestores', 'a paused restore'],
+        options,
+        api.credentialsFor('restoreBackup'),
+      );
     const reading = new TrackedSource(source.read());
     const tried = await upload(parts, url, reading, options);
     if (tried.kind === 'success') return tried.value;
@@ -96,7 +101,9 @@ function findLeader(
   scope: CallScope,
 ): Promise<string> {
   const attempt = async (url: string): Promise<AttemptResult<string>> => {
-    const result = await api.ask(url, { name: 'getCluster' }, scope);
+    // An empty cluster that requires tokens accepts only the admin token.
+    const headers = api.credentialsFor('restoreBackup');
+    const result = await api.ask(url, { name: 'getCluster', headers }, scope);
     if (result.kind === 'failure') return result;
     const { role, members, ready } = result.value.body;
     leaders.addMembers(url, result.value.body);

@@ -31,9 +31,13 @@ const VERSION_TRUST_MS = 1000;
 /** The latest request for each client's cluster version. */
 const versionRequests = new WeakMap<ApiCaller, { untilMs: number; version: Promise<number> }>();
 
-async function requestVersion(api: ApiCaller, options: CallOptions = {}): Promise<number> {
+async function requestVersion(
+  api: ApiCaller,
+  options: CallOptions = {},
+  headers: Record<string, string> = {},
+): Promise<number> {
   const { body } = await api.pending.runUncounted(options, (scope) =>
-    api.call({ name: 'getCluster' }, scope),
+    api.call({ name: 'getCluster', headers }, scope),
   );
   const version = body.clusterVersion?.current ?? 0;
   if (version > (versions.get(api) ?? 0)) versions.set(api, version);
@@ -59,15 +63,16 @@ export function describeOutdated([feature, usage]: Requirement, version: number)
   return invalidCall('member-outdated', text);
 }
 
-/** Rejects with `member-outdated` if the cluster is too old for a feature. */
+/** Rejects with `member-outdated` if the cluster is too old for a feature. `credentials` replace the client token. */
 export async function requireFeature(
   api: ApiCaller,
   requirement: Requirement,
   { signal, timeoutMs }: CallOptions = {},
+  credentials?: Record<string, string>,
 ): Promise<void> {
   const [feature] = requirement;
   if (has(knownVersionOf(api), feature)) return;
-  const version = await requestVersion(api, { signal, timeoutMs });
+  const version = await requestVersion(api, { signal, timeoutMs }, credentials);
   if (!has(version, feature)) throw describeOutdated(requirement, version);
 }
 
