@@ -47,6 +47,7 @@ function callsOf(client: RrmqClient): Record<string, () => Promise<unknown>> {
     listTokens: all(tokens.list()),
     deleteToken: () => tokens.delete('a'),
     required: () => tokens.required(),
+    access: () => tokens.access(),
     require: () => tokens.require(true),
     clusterStatus: () => cluster.status(),
     addMember: () => cluster.addMember({ address }),

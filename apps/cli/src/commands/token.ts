@@ -84,7 +84,8 @@ Examples:
 }
 
 async function setRequirement({ client, output, call, io }: Session, mode: 'on' | 'off') {
-  const { storedTokensRequired } = await client.tokens.require(mode === 'on', call);
+  await client.tokens.require(mode === 'on', call);
+  const { storedTokensRequired } = await client.tokens.access(call);
   const isOverridden = storedTokensRequired !== undefined;
   if (!isOverridden)
     await output.note(mode === 'on' ? 'Tokens are now required.' : 'Tokens are now optional.');

@@ -20,7 +20,7 @@ export type NewToken = CreateTokenBody;
 /** The result of `create`. The `token` field holds the secret and cannot be retrieved again. */
 export type CreatedToken = TokenCreated;
 
-/** The result of `require`. It has `storedTokensRequired` only if `--require-tokens` overrides the stored rule. */
+/** The result of `access`. It has `storedTokensRequired` only if `--require-tokens` overrides the stored rule. */
 export type AccessInfo = AccessBody;
 
 /**
@@ -84,15 +84,21 @@ export class TokensClient {
     return body.tokensRequired;
   }
 
+  /** Returns the same as `required`, and also the stored rule if `--require-tokens` overrides it. */
+  async access(options: CallOptions = {}): Promise<AccessInfo> {
+    checkOptions('tokens.access()', options, OPTIONS.read);
+    return this.#api.request({ name: 'getAccess' }, options);
+  }
+
   /**
    * Sets whether the cluster requires a token for every request. To turn this on, the client must use the admin token
    * or a token with the `admin` scope. Otherwise the call rejects with `would-lock-out`.
    *
-   * Resolves to the rule in effect. A node with `--require-tokens` stores the new rule, but keeps requiring tokens.
+   * A node with `--require-tokens` stores the new rule, but keeps requiring tokens.
    */
-  async require(tokensRequired: boolean, options: CallOptions = {}): Promise<AccessInfo> {
+  async require(tokensRequired: boolean, options: CallOptions = {}): Promise<void> {
     checkOptions('tokens.require()', options, OPTIONS.write);
     const request = { name: 'putAccess', body: { tokensRequired } } as const;
-    return this.#api.request(request, options);
+    await this.#api.request(request, options);
   }
 }
