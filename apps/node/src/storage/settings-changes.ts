@@ -79,6 +79,7 @@ const PLAIN = [
   'reclaimAfterMs',
   'checkIntervalMs',
   'backupTo',
+  'requireTokens',
 ] as const;
 
 function describeSettings(start: Start): Record<string, string> {
