@@ -12,7 +12,8 @@ async function checkEdited(edit: (records: Fields[]) => Fields[]): Promise<strin
   const machine = await machineAfter([create('t'), publish('t', 'one'), publish('t', 'two')]);
   await machine.flush();
   const records = (await chunksOf(machine)).flatMap(recordsOf);
-  return findRestoreProblem(Readable.from([chunkOf(edit(records))]), tempFolder());
+  const memory = { store: {}, queue: {}, flush: {} };
+  return findRestoreProblem(Readable.from([chunkOf(edit(records))]), tempFolder(), memory);
 }
 
 it('accepts a sound backup', async () => {

@@ -142,7 +142,7 @@ async function verify(host: StoreHost): Promise<StoreReport> {
   return report;
 }
 
-export async function flushIfFull(machine: QueueMachine): Promise<void> {
+async function flushIfFull(machine: QueueMachine): Promise<void> {
   if (machine.dirtyBytes >= DIRTY_BYTES_MAX) await machine.flush();
 }
 

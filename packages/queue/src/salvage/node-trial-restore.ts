@@ -2,13 +2,20 @@ import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { logIndex, logTime } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
-import { QueueMachine } from '../queue-machine.ts';
+import { QueueMachine, type QueueMachineOptions } from '../queue-machine.ts';
 import { readRecord } from '../state/persistence/records.ts';
 import { NodeStoreHost } from '../store/node-store-host.ts';
 import { STREAM_START, decodeChunk, readRecords } from '../store/snapshot-format.ts';
 import { VersionUnsupported } from '../store/store-map.ts';
 import { VERSION_MAX } from '../versions.ts';
-import { flushIfFull } from './node-salvage-store.ts';
+
+/** The shares of a memory budget that a restore uses. */
+interface TrialMemory {
+  readonly store: ConstructorParameters<typeof NodeStoreHost>[1];
+  readonly queue: Pick<QueueMachineOptions, 'keyCacheBytes'>;
+  /** Without a size, every chunk is flushed. */
+  readonly flush: { readonly flushBytes?: number };
+}
 
 /**
  * Restores a backup into a new subdirectory with the commands that a cluster uses, and returns why
@@ -17,9 +24,10 @@ import { flushIfFull } from './node-salvage-store.ts';
 export async function findRestoreProblem(
   chunks: AsyncIterable<Uint8Array>,
   directory: string,
+  { store, queue, flush }: TrialMemory,
 ): Promise<string | undefined> {
-  const host = new NodeStoreHost(await mkdtemp(join(directory, 'store-')));
-  const machine = new QueueMachine({ host });
+  const host = new NodeStoreHost(await mkdtemp(join(directory, 'store-')), store);
+  const machine = new QueueMachine({ ...queue, host });
   const apply = (command: Parameters<typeof encodeCommand>[0]): boolean =>
     machine.apply(encodeCommand(command), logTime(0), logIndex(machine.appliedIndex + 1)).ok;
   await machine.open(1);
@@ -31,7 +39,7 @@ export async function findRestoreProblem(
       if (number === 0) requireSupported(chunk);
       if (!apply({ kind: 'restore-chunk', number, chunk }))
         return `chunk ${number} has a damaged record, or contradicts the earlier records`;
-      await flushIfFull(machine);
+      if (machine.dirtyBytes >= (flush.flushBytes ?? 0)) await machine.flush();
       number += 1;
     }
     return apply({ kind: 'restore-end' }) ? undefined : 'some of its records are missing';
