@@ -15,6 +15,12 @@ import { describeError } from '../hints.ts';
 /** The file argument that selects standard input or standard output. */
 const STREAM = '-';
 
+const NOT_CHECKED = 'The checksums are valid, but the records were not checked';
+
+const KILLED_WARNING =
+  `${NOT_CHECKED}, because the trial restore was killed (SIGKILL), probably for lack of memory. ` +
+  'This does not mean that the backup is damaged. Verify it on a machine with more free memory.';
+
 export function addBackupCommands(program: RrmqCommand): void {
   const backup = program
     .command('backup')
@@ -52,6 +58,9 @@ corrupt or incomplete, or if a restore would reject it. Prints a warning if the
 records cannot be checked, for example because that directory's disk is full.
 If TMPDIR is not writable, the command uses the working directory.
 
+The trial restore has a small memory budget. If Linux still runs out of memory,
+it kills the trial restore before a server, and the command prints a warning.
+
 Examples:
   $ rrmq backup verify orders.backup
   $ zstd -dc orders.backup.zst | rrmq backup verify -`)
@@ -64,11 +73,8 @@ Examples:
         throw invalidBackup(file, `A restore would reject the backup, because ${outcome.reason}.`);
       await output.record({ file, ...summary }, columns);
       if (outcome.kind === 'restored') await output.note('The backup is valid.');
-      else
-        warn(
-          io,
-          `The checksums are valid, but the records were not checked, because the trial restore could not run: ${outcome.reason}`,
-        );
+      else if (outcome.kind === 'killed') warn(io, KILLED_WARNING);
+      else warn(io, `${NOT_CHECKED}, because the trial restore could not run: ${outcome.reason}`);
     });
 
   addRestore(backup);

@@ -1,6 +1,6 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, statfsSync } from 'node:fs';
+import { mkdtempSync, statfsSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,8 +17,11 @@ const SPARED_BYTES = 384 * 2 ** 20;
 
 const PREFIX = 'rrmq-verify-';
 
+const OOM_SCORE_ADJ_MAX = 1000;
+
 type TrialOutcome =
   | { readonly kind: 'restored' }
+  | { readonly kind: 'killed' }
   | { readonly kind: 'rejected' | 'not-checked'; readonly reason: string };
 
 /** Restores a backup into a temporary directory. Only `rrmq-node` has the rules for its records. */
@@ -75,21 +78,34 @@ export class TrialRestore {
   async #run(): Promise<TrialOutcome> {
     const directory = this.#createDirectory();
     try {
-      const child = spawn(process.execPath, [...nodeProgram(), 'trial-restore', directory], {
+      const args = [...nodeProgram(), 'trial-restore', directory];
+      const child = spawn(process.execPath, args, {
         stdio: ['pipe', 'pipe', 'ignore'],
         windowsHide: true,
       });
       this.#child = child;
+      if (child.pid !== undefined) offerToOomKiller(child.pid);
       child.stdin.on('error', () => undefined);
       const [output] = await Promise.all([text(child.stdout), once(child, 'close')]);
       if (child.exitCode === 0) return { kind: 'restored' };
       if (this.#isShortOfSpace)
         throw new Error(`${process.cwd()} has too little free space. Set TMPDIR to another disk.`);
+      if (child.signalCode === 'SIGKILL') return { kind: 'killed' };
       const reason =
         output || `rrmq-node exited with ${child.signalCode ?? `code ${child.exitCode}`}`;
       return { kind: child.exitCode === CORRUPT ? 'rejected' : 'not-checked', reason };
     } finally {
       await rm(directory, { recursive: true, force: true });
     }
+  }
+}
+
+/** Asks Linux to kill this process first if memory runs out. It would otherwise pick the largest one, the server. */
+function offerToOomKiller(pid: number): void {
+  if (process.platform !== 'linux') return;
+  try {
+    writeFileSync(`/proc/${pid}/oom_score_adj`, String(OOM_SCORE_ADJ_MAX));
+  } catch {
+    // A sandbox can hide the file or make it read-only, and the check works without it.
   }
 }
