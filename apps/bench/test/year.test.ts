@@ -1,5 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import { checkDay, checkIncident, type Day, type Notice } from '../src/year/checks.ts';
+import {
+  checkDay,
+  checkEmptyServer,
+  checkIncident,
+  type Day,
+  type Notice,
+} from '../src/year/checks.ts';
 
 const outage = { title: 'Outage', firstDay: 5, lastDay: 6, kinds: ['backup-failing'] } as const;
 const healthy: Day = { day: 1, memoryMib: 150, liveMib: 2, storeMib: 8, logMib: 400, notices: [] };
@@ -34,5 +40,25 @@ describe('the checks of a simulated year', () => {
   it('reject an incident whose start or end was not reported', () => {
     expect(checkIncident(outage, [end])).toEqual([expect.stringContaining('as firing')]);
     expect(checkIncident(outage, [start])).toEqual([expect.stringContaining('as resolved')]);
+  });
+
+  it('require only the start of a problem that a restart ends', () => {
+    const kinds = ['backup-failing', 'restore-from-set'] as const;
+    const incident = { ...outage, kinds, endedByRestart: ['restore-from-set'] };
+    const leftover = { ...end, notices: [notice('restore-from-set')] };
+    expect(checkIncident(incident, [start, end, leftover])).toEqual([]);
+    expect(checkIncident(incident, [start, end])).toEqual([
+      'Outage: No notice reported "restore-from-set" as firing.',
+    ]);
+  });
+
+  it.each<[string, number, string, string[]]>([
+    ['accept an empty server that is closed and has said so', 401, 'started-empty', []],
+    ['reject an empty server that serves anybody', 200, 'started-empty', ['got status 200']],
+    ['reject an empty server that has not said so', 401, 'disk-low', ['"started-empty" as firing']],
+  ])('%s', (_, code, kind, failures) => {
+    expect(checkEmptyServer({ '/topic': code }, [notice(kind)])).toEqual(
+      failures.map((text) => expect.stringContaining(text)),
+    );
   });
 });

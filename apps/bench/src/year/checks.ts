@@ -33,6 +33,8 @@ export interface PlannedIncident {
   readonly lastDay: number;
   /** The problem that must be reported, followed by those that may accompany it. */
   readonly kinds: readonly [string, ...string[]];
+  /** Those of `kinds` that must be reported too, but whose end sends no notice, because it is a restart. */
+  readonly endedByRestart?: readonly string[];
 }
 
 export const isDuring = ({ firstDay, lastDay }: PlannedIncident, day: number): boolean =>
@@ -66,8 +68,33 @@ export function listNotices(incident: PlannedIncident, days: readonly Day[]): No
 /** Returns a sentence if the start of the incident was not reported, and one if its end was not. */
 export function checkIncident(incident: PlannedIncident, days: readonly Day[]): string[] {
   const [kind] = incident.kinds;
-  const problems = listNotices(incident, days).flatMap((notice) => notice.problems);
-  return ['firing', 'resolved']
-    .filter((status) => !problems.some((each) => each.kind === kind && each.status === status))
-    .map((status) => `${incident.title}: No notice reported "${kind}" as ${status}.`);
+  const notices = listNotices(incident, days);
+  return [
+    ...checkReported(notices, kind, 'firing'),
+    ...checkReported(notices, kind, 'resolved'),
+    ...(incident.endedByRestart ?? []).flatMap((each) => checkReported(notices, each, 'firing')),
+  ].map((failure) => `${incident.title}: ${failure}`);
+}
+
+/**
+ * Judges a server that has lost its data and has not been restored yet. `statusCodes` has its
+ * responses to callers without a token, by path.
+ */
+export function checkEmptyServer(
+  statusCodes: Readonly<Record<string, number>>,
+  notices: readonly Notice[],
+): string[] {
+  const served = Object.entries(statusCodes)
+    .filter(([, code]) => code !== 401)
+    .map(([path, code]) => `A request for ${path} without a token got status ${code}.`);
+  return [...served, ...checkReported(notices, 'started-empty', 'firing')].map(
+    (failure) => `Before the restore: ${failure}`,
+  );
+}
+
+function checkReported(notices: readonly Notice[], kind: string, status: string): string[] {
+  const isReported = notices
+    .flatMap(({ problems }) => problems)
+    .some((each) => each.kind === kind && each.status === status);
+  return isReported ? [] : [`No notice reported "${kind}" as ${status}.`];
 }

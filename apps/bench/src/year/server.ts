@@ -26,6 +26,11 @@ interface BackupLocation {
   readonly reconnect: () => Promise<void> | void;
 }
 
+interface SavedBackup {
+  readonly url: string;
+  readonly atMs: number;
+}
+
 type Ports = Readonly<Record<'client' | 'peer' | 'clock' | 'webhook', number>>;
 
 /** A single server with production settings, whose time can be skipped. */
@@ -60,7 +65,9 @@ export class AgingServer {
       '--election-timeout-ms=1000',
       `--memory-bytes=${BUDGET_MIB * MIB}`,
       `--alert-url=${urlOf(ports.webhook)}`,
+      '--require-tokens',
       `--backup-to=${backups.target}`,
+      '--backup-keep-days=14',
       ...this.#restoreFlags,
     ];
     const secrets = { RRMQ_ADMIN_TOKEN: adminToken, RRMQ_CLUSTER_SECRET: randomUUID() };
@@ -115,16 +122,41 @@ export class AgingServer {
     return parseEvents(this.#process.readLog(), 0).filter(({ event }) => event === name);
   }
 
-  /** Kills the server, deletes its data and restores the latest backup. Returns that backup's time. */
-  async replaceDisk(): Promise<number> {
+  /** Returns the notices that the next call of `takeObservations` will return. */
+  peekNotices(): readonly Notice[] {
+    return [...this.#notices];
+  }
+
+  /** Returns the status code with which the server responds to a caller that has no token. */
+  async requestWithoutToken(path: string): Promise<number> {
+    const response = await fetch(`${this.url}${path}`);
+    await response.arrayBuffer();
+    return response.status;
+  }
+
+  /** Kills the server, deletes its data and starts it again. Returns the last backup of that data. */
+  async loseDisk(): Promise<SavedBackup> {
     await this.#process.kill();
     rmSync(this.dataDirectory, { recursive: true });
     const backup = this.listEvents('backup-saved').at(-1);
     if (backup === undefined || this.now() - backup.atMs > HOUR_MS)
       throw new Error('The server saved no backup in the hour before it lost its disk.');
-    this.#restoreFlags = [`--restore-from=${this.backups.target}/${backup.file}`];
     await this.#start();
-    return backup.atMs;
+    return { url: `${this.backups.target}/${backup.file}`, atMs: backup.atMs };
+  }
+
+  /** Stops the server, moves its data away and starts it with `--restore-from`. */
+  async restore({ url }: SavedBackup): Promise<void> {
+    await this.#process.stop();
+    renameSync(this.dataDirectory, `${this.dataDirectory}.old`);
+    this.#restoreFlags = [`--restore-from=${url}`];
+    await this.#start();
+  }
+
+  async restartWithoutRestoreFlag(): Promise<void> {
+    await this.#process.stop();
+    this.#restoreFlags = [];
+    await this.#start();
   }
 
   async #start(): Promise<void> {

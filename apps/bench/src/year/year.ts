@@ -9,6 +9,7 @@ import { Application, WAITS_MS } from './application.ts';
 import { drawChart } from './chart.ts';
 import {
   checkDay,
+  checkEmptyServer,
   checkIncident,
   type Day,
   getStoreLimitMib,
@@ -27,6 +28,8 @@ const REPAIR_MS = 10 * MINUTE_MS;
 /** Shrinking the state file takes real time, which no skip can replace. */
 const SHRINK_WAIT = { timeoutMs: MINUTE_MS, everyMs: 200 };
 const TABLE_ROWS = 12;
+/** The lists of topics in the `/v1` API and in the root API. */
+const TOPIC_LISTS = ['/v1/topics', '/topic'];
 
 export const YEAR_FLAGS = {
   days: flag
@@ -50,7 +53,7 @@ export async function runYear(run: Run, options: YearOptions): Promise<void> {
   const application = new Application(server, options.jobs);
   // The token is renewed in its last hour.
   await application.install(countTokenDays(options) * DAY_MS + HOUR_MS);
-  const incidents = planIncidents(server, application, options);
+  const incidents = planIncidents(run, server, application, options);
 
   const days: Day[] = [];
   for (let day = 1; day <= options.days; day++) {
@@ -89,6 +92,7 @@ const countTokenDays = (options: YearOptions): number =>
   Math.max(TOKEN_DAYS_MIN, scale(90, options));
 
 function planIncidents(
+  run: Run,
   server: AgingServer,
   application: Application,
   options: YearOptions,
@@ -134,17 +138,36 @@ function planIncidents(
     },
     {
       title: 'Lost disk',
-      // A server that is down sends nothing. Its replacement reports that deliveries are paused.
-      kinds: ['topic-paused'],
+      kinds: ['restore-unfinished', 'started-empty', 'restore-from-set'],
+      endedByRestart: ['started-empty', 'restore-from-set'],
       ...during(330, 0),
-      async begin() {
-        await application.publishDailyJobs();
-        await application.drain();
-        application.allowLossSince(await server.replaceDisk());
+      begin: () => loseDiskAndRestore(run, server, application),
+      async end() {
+        await server.admin.backup.resume();
+        await application.settle();
+        await application.stop();
+        await server.restartWithoutRestoreFlag();
       },
-      end: () => server.admin.backup.resume(),
     },
   ];
+}
+
+/** The server first comes back empty, as it does if a supervisor restarts it on a new disk. */
+async function loseDiskAndRestore(
+  run: Run,
+  server: AgingServer,
+  application: Application,
+): Promise<void> {
+  await application.publishDailyJobs();
+  await application.drain();
+  await application.stop();
+  const backup = await server.loseDisk();
+  application.allowLossSince(backup.atMs);
+  const statusCodes: Record<string, number> = {};
+  for (const path of TOPIC_LISTS) statusCodes[path] = await server.requestWithoutToken(path);
+  await application.settle();
+  for (const failure of checkEmptyServer(statusCodes, server.peekNotices())) run.fail(failure);
+  await server.restore(backup);
 }
 
 /** A day begins with one long skip, after which a backup and the delayed jobs are due. */
@@ -196,7 +219,7 @@ function printDays(run: Run, days: readonly Day[], incidents: readonly Incident[
       incident: incident.title,
       'first day': incident.firstDay,
       'last day': incident.lastDay,
-      problem: incident.kinds[0],
+      problems: [incident.kinds[0], ...(incident.endedByRestart ?? [])].join(', '),
       notices: listNotices(incident, days).length,
     })),
   );
