@@ -73,9 +73,11 @@ function installClock({ port, aheadMs, backupDeadlineMs }: ClockSettings): void 
   });
 
   // A skip would look like a slow disk during a write, and like a stall during a notice or a backup.
+  // A child process checks the backup directory before the backup's deadline is set.
+  const work = /^(?:FSReq|CloseReq|Immediate|ProcessWrap)/;
   const isBusy = (): boolean =>
     openRequests > 0 ||
-    process.getActiveResourcesInfo().some((kind) => /^(?:FSReq|CloseReq|Immediate)/.test(kind)) ||
+    process.getActiveResourcesInfo().some((kind) => work.test(kind)) ||
     listTimers().some(([timer]) => timer['_idleTimeout'] === backupDeadlineMs);
 
   const skip = async (ms: number): Promise<void> => {
