@@ -1,4 +1,7 @@
-/** An operation fails after this long without progress, so a silent location shows within a minute. */
+/**
+ * An operation fails after this long without progress, so a silent location shows within a minute.
+ * Only the completion of an upload to S3 may take longer.
+ */
 export const STALL_MS = 30_000;
 
 export interface StoredFile {
@@ -23,14 +26,22 @@ export interface BackupLocation {
   removeUnfinished(isSelected: (name: string) => boolean): Promise<void>;
 }
 
+export interface LocationErrorOptions {
+  readonly isTransient?: boolean;
+  readonly code?: string;
+}
+
 /** A failure of a location. Its message consists of sentences, and contains no credentials. */
 export class LocationError extends Error {
   override readonly name = 'LocationError';
   /** Whether the failure can pass without a change of the settings. */
   readonly isTransient: boolean;
+  /** The error code with which an S3 store refused the request, such as `NoSuchKey`. */
+  readonly code: string | undefined;
 
-  constructor(message: string, { isTransient = false } = {}) {
+  constructor(message: string, { isTransient = false, code }: LocationErrorOptions = {}) {
     super(message);
     this.isTransient = isTransient;
+    this.code = code;
   }
 }

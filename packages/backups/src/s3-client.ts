@@ -2,15 +2,15 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import type { IncomingHttpHeaders } from 'node:http';
-import type { LookupFunction } from 'node:net';
+import type { LookupFunction, Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { checkServerIdentity } from 'node:tls';
 import aws4 from 'aws4';
 import { type PlainResponse, type Request, got } from 'got';
-import { LocationError, STALL_MS } from './location.ts';
+import { LocationError, type LocationErrorOptions, STALL_MS } from './location.ts';
 import { type BucketAccess, type Environment, resolveBucket } from './s3-address.ts';
-import { parseRoot, readText } from './s3-xml.ts';
+import { parseRoot, readElements, readText } from './s3-xml.ts';
 
 export interface S3Options {
   readonly environment: Environment;
@@ -27,19 +27,45 @@ export interface S3Request {
   readonly purpose: string;
   readonly key?: string;
   readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Buffer;
+  /** Whether the store may work in silence for minutes once it has received the request. */
+  readonly isSlow?: boolean;
   /** Replaces the client's signal. */
   readonly signal?: AbortSignal;
 }
 
-interface S3Response {
+export interface S3Response {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: AsyncIterable<Buffer>;
+  /** Closes the connection, even if the body has not been read. */
+  close(): void;
 }
 
 /** Amazon expects clients to retry its occasional status 500 or 503. */
 const RETRY_DELAYS_MS = [200, 1000];
+
+/** A slow request may be silent for this many stall timeouts, which is 10 minutes by default. */
+const SLOW_FACTOR = 20;
+
+/** How long a request with `Expect` leaves the store to refuse it, before it sends its body. */
+const REFUSAL_WAIT_MS = 1000;
+
+/** Routers forget a silent connection, and a dead store must not hold a slow request for minutes. */
+const KEEPALIVE_MS = 15_000;
+
+/** These errors can pass although their status is below 500. */
+const TRANSIENT_CODES = new Set(['RequestTimeout', 'SlowDown', 'Throttling']);
+const TRANSIENT_STATUSES = new Set([408, 417, 429]);
+
+/** A proxy sends these statuses without a code. */
+const CODES_BY_STATUS: Readonly<Record<number, string>> = {
+  412: 'PreconditionFailed',
+  417: 'ExpectationFailed',
+};
+
+const ERROR_ELEMENT = /<(?:[\w.-]+:)?Error[\s/>]/;
 
 /** Hashing or encrypting this much delays other work by about a millisecond. */
 const SLICE_BYTES = 262_144;
@@ -50,71 +76,104 @@ const TEXT_BYTES_MAX = 8 * 2 ** 20;
 const DETAIL_LENGTH_MAX = 300;
 
 export class S3Client {
+  readonly stallMs: number;
   readonly #bucket: string;
   readonly #access: BucketAccess;
   readonly #options: S3Options;
-  readonly #stallMs: number;
 
   constructor(bucket: string, options: S3Options) {
     this.#bucket = bucket;
     this.#access = resolveBucket(bucket, options.environment);
     this.#options = options;
-    this.#stallMs = options.stallMs ?? STALL_MS;
+    this.stallMs = options.stallMs ?? STALL_MS;
   }
 
-  /** Sends a request, and reads its whole response. */
+  /** Sends a request, and reads its whole response. Retries it after a transient error. */
   call(request: S3Request): Promise<{ headers: IncomingHttpHeaders; text: string }> {
-    return this.#retry(async () => {
-      const response = await this.#send(request);
-      const text = await this.#readText(request, response);
-      // `CompleteMultipartUpload` can report an error after it has sent status 200.
-      if (response.status >= 300 || text.includes('<Error>'))
-        throw this.#describeRefusal(request, response, text);
-      return { headers: response.headers, text };
-    });
+    return this.retry(request, (attempt) => this.callOnce(attempt));
   }
 
-  async *download(request: S3Request): AsyncGenerator<Buffer, void, undefined> {
-    yield* await this.#retry(async () => {
-      const response = await this.#send(request);
-      if (response.status === 200) return response.body;
-      throw this.#describeRefusal(request, response, await this.#readText(request, response));
-    });
+  async callOnce(request: S3Request): Promise<{ headers: IncomingHttpHeaders; text: string }> {
+    const response = await this.open(request);
+    const text = await this.#readText(request, response);
+    // `CompleteMultipartUpload` can report an error after it has sent status 200.
+    if (ERROR_ELEMENT.test(text)) throw this.#describeRefusal(request, response, text);
+    return { headers: response.headers, text };
+  }
+
+  /** Sends a request once, and resolves when a successful response starts. */
+  async open(request: S3Request): Promise<S3Response> {
+    const response = await this.#send(request);
+    if (response.status < 300) return response;
+    // The status is still a reason if the connection breaks before the body arrives.
+    const text = await this.#readText(request, response).catch(() => '');
+    this.#signalOf(request).throwIfAborted();
+    throw this.#describeRefusal(request, response, text);
+  }
+
+  /** Calls `attempt` again after a transient error. It must send the request that it receives. */
+  async retry<Result>(
+    request: S3Request,
+    attempt: (request: S3Request) => Promise<Result>,
+  ): Promise<Result> {
+    const giveUpAtMs = performance.now() + this.#silenceMsOf(request) / 2;
+    let next = request;
+    for (const delayMs of RETRY_DELAYS_MS) {
+      try {
+        return await attempt(next);
+      } catch (error) {
+        const isTransient = error instanceof LocationError && error.isTransient;
+        if (!isTransient || performance.now() > giveUpAtMs) throw error;
+        // A store that refuses a part early closes the connection, and the failed write can hide
+        // its response. A retry therefore asks first, unless a proxy has rejected that question.
+        const asksFirst = request.method === 'PUT' && error.code !== 'ExpectationFailed';
+        next = asksFirst ? { ...request, headers: { Expect: '100-continue' } } : request;
+        await this.sleep(request, delayMs);
+      }
+    }
+    return attempt(next);
+  }
+
+  /** Waits between two attempts. Rejects with the signal's reason as soon as the request ends. */
+  async sleep(request: S3Request, ms: number): Promise<void> {
+    const signal = this.#signalOf(request);
+    await sleep(ms, undefined, { signal }).catch(() => signal.throwIfAborted());
   }
 
   /** Creates the error for a request. `detail` can come from the store, which may repeat a key. */
-  createError({ purpose }: S3Request, detail: string, isTransient = false): LocationError {
+  createError(
+    { purpose }: S3Request,
+    detail: string,
+    options?: LocationErrorOptions,
+  ): LocationError {
     let text = detail;
     for (const secret of Object.values(this.#access.credentials))
       text = text.replaceAll(secret, '[hidden]');
     text = text.slice(0, DETAIL_LENGTH_MAX).replaceAll(/[\s\p{C}]+/gu, ' ');
     const message = `Cannot ${purpose} in bucket "${this.#bucket}": ${text.replace(/[. ]+$/, '')}.`;
-    return new LocationError(message, { isTransient });
+    return new LocationError(message, options);
   }
 
-  async #retry<Result>(attempt: () => Promise<Result>): Promise<Result> {
-    const giveUpAtMs = performance.now() + this.#stallMs / 2;
-    for (const delayMs of RETRY_DELAYS_MS) {
-      try {
-        return await attempt();
-      } catch (error) {
-        const isTransient = error instanceof LocationError && error.isTransient;
-        if (!isTransient || performance.now() > giveUpAtMs) throw error;
-        await sleep(delayMs);
-      }
-    }
-    return attempt();
+  #signalOf(request: S3Request): AbortSignal {
+    return request.signal ?? this.#options.signal;
+  }
+
+  #silenceMsOf(request: S3Request): number {
+    return request.isSlow === true ? SLOW_FACTOR * this.stallMs : this.stallMs;
   }
 
   async #send(request: S3Request): Promise<S3Response> {
-    const { method, body, signal = this.#options.signal } = request;
+    const { method, body } = request;
+    const signal = this.#signalOf(request);
     const { url, headers } = await this.#sign(request);
     signal.throwIfAborted();
     const { lookup, checkServerIdentity: checkIdentity } = this.#options;
-    const stream = got.stream(url, {
+    const waitMs = 'Expect' in headers ? Math.min(REFUSAL_WAIT_MS, this.stallMs / 2) : 0;
+    const isRefused = (): boolean => (stream.response?.statusCode ?? 0) >= 300;
+    const stream: Request = got.stream(url, {
       method,
       headers: { ...headers, 'user-agent': 'rrmq' },
-      body: method === 'GET' ? undefined : body ? Readable.from(slice(body)) : '',
+      body: method === 'GET' ? undefined : body ? Readable.from(pace(body, waitMs, isRefused)) : '',
       signal,
       // Requests are rare or large, so an idle connection would only go stale.
       agent: { http: false, https: false },
@@ -126,9 +185,11 @@ export class S3Client {
     });
     // The next read reports an error that occurs while nothing is reading.
     stream.on('error', () => undefined);
+    stream.once('socket', (socket: Socket) => socket.setKeepAlive(true, KEEPALIVE_MS));
     const [response] = await this.#watch<unknown[]>(request, stream, once(stream, 'response'));
     const { statusCode: status, headers: received } = response as PlainResponse;
-    return { status, headers: received, body: this.#readBody(request, stream) };
+    const close = (): void => void stream.destroy();
+    return { status, headers: received, body: this.#readBody(request, stream), close };
   }
 
   async #sign(request: S3Request): Promise<{ url: URL; headers: Record<string, string> }> {
@@ -138,7 +199,7 @@ export class S3Client {
     url.search = Object.entries(query)
       .map(([name, value]) => `${name}=${encode(value)}`)
       .join('&');
-    const headers = body === undefined ? {} : await describeBody(body);
+    const headers = { ...request.headers, ...(body && (await describeBody(body))) };
     const path = url.pathname + url.search;
     const unsigned = { service: 's3', region, method, host: url.host, path, headers };
     return { url, headers: aws4.sign(unsigned, credentials).headers as Record<string, string> };
@@ -163,19 +224,24 @@ export class S3Client {
     stream: Request,
     wait: Promise<Result>,
   ): Promise<Result> {
-    const silence = `the store did not respond for ${this.#stallMs / 1000} seconds`;
-    const timer = setTimeout(() => stream.destroy(new Error(silence)), this.#stallMs);
-    const refresh = (): void => void timer.refresh();
-    stream.on('uploadProgress', refresh);
+    let timer: NodeJS.Timeout | undefined;
+    const refresh = (): void => {
+      const ms = stream.writableFinished ? this.#silenceMsOf(request) : this.stallMs;
+      const silence = `the store did not respond for ${ms / 1000} seconds`;
+      clearTimeout(timer);
+      timer = setTimeout(() => stream.destroy(new Error(silence)), ms);
+    };
+    refresh();
+    stream.on('uploadProgress', refresh).on('finish', refresh);
     try {
       return await wait;
     } catch (error) {
-      (request.signal ?? this.#options.signal).throwIfAborted();
+      this.#signalOf(request).throwIfAborted();
       // The error itself must not escape, because it refers to the request's headers.
       const { message, code = 'an unknown error' } = error as NodeJS.ErrnoException;
-      throw this.createError(request, message || code, true);
+      throw this.createError(request, message || code, { isTransient: true });
     } finally {
-      stream.off('uploadProgress', refresh);
+      stream.off('uploadProgress', refresh).off('finish', refresh);
       clearTimeout(timer);
     }
   }
@@ -196,12 +262,15 @@ export class S3Client {
     const region = String(headers['x-amz-bucket-region'] ?? this.#access.region);
     if (region !== this.#access.region && (status === 301 || status === 400))
       return this.createError(request, `it is in another region. Set AWS_REGION=${region}`);
-    const error = parseRoot(text, 'Error') ?? {};
-    const code = readText(error, 'Code') || `status ${status}`;
+    const root = parseRoot(text)?.element ?? {};
+    const [error = root] = readElements(root, 'Error');
+    const named = readText(error, 'Code');
+    const code = CODES_BY_STATUS[status] ?? named;
     const isTransient =
-      status < 300 || status >= 500 || status === 429 || code === 'RequestTimeout';
-    const detail = `the store responded with ${code}. ${readText(error, 'Message')}`;
-    return this.createError(request, detail, isTransient);
+      status < 300 || status >= 500 || TRANSIENT_STATUSES.has(status) || TRANSIENT_CODES.has(code);
+    const reason = named || `status ${status}`;
+    const detail = `the store responded with ${reason}. ${readText(error, 'Message')}`;
+    return this.createError(request, detail, { isTransient, code });
   }
 }
 
@@ -214,6 +283,20 @@ const encode = (text: string): string =>
 
 function* slice(body: Buffer): Generator<Buffer, void, undefined> {
   for (let at = 0; at < body.length; at += SLICE_BYTES) yield body.subarray(at, at + SLICE_BYTES);
+}
+
+/** Yields a body, and lets the socket read a refusal before each write that could fail. */
+async function* pace(
+  body: Buffer,
+  waitMs: number,
+  isRefused: () => boolean,
+): AsyncGenerator<Buffer, void, undefined> {
+  if (waitMs > 0) await sleep(waitMs, undefined, { ref: false });
+  for (const bytes of slice(body)) {
+    await setImmediate();
+    if (isRefused()) return;
+    yield bytes;
+  }
 }
 
 /**
