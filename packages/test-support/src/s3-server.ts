@@ -1,41 +1,30 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
 import { freePorts } from './free-ports.ts';
+import { type KeyName, PROGRAMS, type S3Store, hasS3Store, toKeys } from './s3-stores.ts';
 import { TempFolder } from './temp-folder.ts';
+import type { TestProxy } from './test-proxy.ts';
 import { until } from './until.ts';
 
-export const hasSeaweed = (): boolean => spawnSync('weed', ['version']).status === 0;
+export const hasSeaweed = (): boolean => hasS3Store('SeaweedFS');
 
-const PORT_FLAGS = ['s3', 'filer', 'master', 'volume'].flatMap((part) => [
-  `-${part}.port`,
-  `-${part}.port.grpc`,
-]);
-
-const ACTIONS = { writer: ['Read', 'List', 'Write'], reader: ['Read', 'List'] };
-
-const toKeys = (name: string) => ({ accessKey: `${name}-key-id`, secretKey: `${name}/secret+key` });
-
-/** SeaweedFS on loopback, with the bucket `backups`. It verifies signatures and permissions. */
+/** A real S3 store on loopback, with the bucket `backups`. It verifies signatures. */
 export class S3Server implements AsyncDisposable {
   readonly url: string;
+  readonly #store: S3Store;
   readonly #folder = new TempFolder();
   readonly #ports: readonly number[];
   #process: { child: ChildProcess; exited: Promise<unknown> } | undefined;
 
-  private constructor(ports: readonly number[]) {
+  private constructor(store: S3Store, ports: readonly number[]) {
+    this.#store = store;
     this.#ports = ports;
     this.url = `http://127.0.0.1:${ports[0]}`;
-    const identities = Object.entries(ACTIONS).map(([name, actions]) => ({
-      name,
-      actions,
-      credentials: [toKeys(name)],
-    }));
-    writeFileSync(this.#folder.file('s3.json'), JSON.stringify({ identities }));
   }
 
-  static async start(): Promise<S3Server> {
-    const server = new S3Server(await freePorts(PORT_FLAGS.length));
+  static async start(store: S3Store = 'SeaweedFS'): Promise<S3Server> {
+    const server = new S3Server(store, await freePorts(PROGRAMS[store].portCount));
     try {
       await server.restart();
       return server;
@@ -46,7 +35,7 @@ export class S3Server implements AsyncDisposable {
   }
 
   /** Returns the variables for one of the keys. They override any that the developer has set. */
-  env(name: keyof typeof ACTIONS = 'writer', endpoint = this.url): Record<string, string> {
+  env(name: KeyName = 'writer', endpoint = this.url): Record<string, string> {
     const { accessKey, secretKey } = toKeys(name);
     return {
       AWS_ACCESS_KEY_ID: accessKey,
@@ -63,25 +52,13 @@ export class S3Server implements AsyncDisposable {
   /** Starts the server with its earlier data, and resolves once it can store objects. */
   async restart(): Promise<void> {
     await this.kill();
-    const args = [
-      ...'server -s3 -ip=127.0.0.1 -dir=. -s3.config=s3.json -s3.port.iceberg=0'.split(' '),
-      ...'-master.peers=none -master.telemetry=false -volume.max=100'.split(' '),
-      ...PORT_FLAGS.map((flag, index) => `${flag}=${this.#ports[index]}`),
-    ];
-    const env = { PATH: process.env['PATH'], TMPDIR: this.#folder.path };
-    const child = spawn('weed', args, { cwd: this.#folder.path, env, stdio: 'ignore' });
+    const program = PROGRAMS[this.#store];
+    const cwd = this.#folder.path;
+    const args = program.prepare(cwd, this.#ports);
+    const env = { PATH: process.env['PATH'], HOME: cwd, TMPDIR: cwd, ...program.env };
+    const child = spawn(program.command, args, { cwd, env, stdio: 'ignore' });
     this.#process = { child, exited: once(child, 'exit') };
-    const isReady = async (): Promise<boolean> =>
-      (await fetch(`${this.url}/healthz`)).ok && this.put('ready', 'yes');
-    await until('SeaweedFS starts', () => isReady().catch(() => false));
-  }
-
-  /** Stores an object without the S3 API, and resolves to whether that has worked. */
-  async put(key: string, body: string): Promise<boolean> {
-    const url = `http://127.0.0.1:${this.#ports[2]}/buckets/backups/${key}`;
-    const response = await fetch(url, { method: 'PUT', body });
-    await response.arrayBuffer();
-    return response.ok;
+    await until(`${this.#store} starts`, () => program.isReady(this.#ports).catch(() => false));
   }
 
   async kill(): Promise<void> {
@@ -93,4 +70,19 @@ export class S3Server implements AsyncDisposable {
     await this.kill();
     this.#folder[Symbol.dispose]();
   }
+}
+
+/** Makes a proxy cut each response after `limitBytes`. Collects the lengths that the store sent. */
+export function breakDownloads(proxy: TestProxy, limitBytes: number): number[] {
+  const lengths: number[] = [];
+  proxy.intercept = async ({ response, forward }) => {
+    const reply = await forward();
+    const { statusCode = 502, headers } = reply;
+    const bytes = await buffer(reply);
+    lengths.push(bytes.length);
+    response.writeHead(statusCode, headers);
+    if (bytes.length <= limitBytes) response.end(bytes);
+    else response.write(bytes.subarray(0, limitBytes), () => response.socket?.end());
+  };
+  return lengths;
 }

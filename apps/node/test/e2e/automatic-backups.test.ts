@@ -2,7 +2,9 @@ import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { openS3Folder } from '@rrmq/backups';
 import { connect } from '@rrmq/client';
-import { S3Server, hasSeaweed } from '@rrmq/test-support/s3-server';
+import { describeStores } from '@rrmq/test-support/describe-stores';
+import { S3Server } from '@rrmq/test-support/s3-server';
+import { S3_STORES } from '@rrmq/test-support/s3-stores';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
@@ -75,9 +77,10 @@ describe('automatic backups in a directory', () => {
   });
 });
 
-(hasSeaweed() ? describe : describe.skip)('backups in S3', () => {
+describeStores('backups in S3', S3_STORES, (store) => {
+  const hasReadOnlyKey = store === 'SeaweedFS';
   let s3: S3Server;
-  beforeAll(async () => void (s3 = await S3Server.start()));
+  beforeAll(async () => void (s3 = await S3Server.start(store)));
   afterAll(() => s3[Symbol.asyncDispose]());
 
   it('report a wrong bucket or a read-only key before the next one is due', async () => {
@@ -88,6 +91,7 @@ describe('automatic backups in a directory', () => {
       ['reader', 's3://backups/keys', /AccessDenied/],
       ['writer', 's3://wrong/keys', /NoSuchBucket|AccessDenied/],
     ] as const) {
+      if (key === 'reader' && !hasReadOnlyKey) continue;
       await cluster.node(0).kill();
       cluster.env = s3.env(key);
       const node = cluster.spawn(0, ['--backup-to', location, '--log-level', 'trace']);
@@ -152,10 +156,11 @@ describe('automatic backups in a directory', () => {
     expect((await run('save', file)).stderr).toContain('already exists');
     expect(await run('save', file, '--force')).toMatchObject({ code: 0 });
     expect((await run('verify', `${file}x`)).stderr).toContain('NoSuchKey');
-    const backups = await listBackups('s3://backups/by hand/', s3.env('reader'));
+    const env = s3.env(hasReadOnlyKey ? 'reader' : 'writer');
+    const backups = await listBackups('s3://backups/by hand/', env);
     expect(backups).toMatchObject([{ file, history: null }]);
     // A read-only container has no temporary directory.
-    await verifyAll(backups, { ...s3.env('reader'), TMPDIR: cluster.folder.file('missing') });
+    await verifyAll(backups, { ...env, TMPDIR: cluster.folder.file('missing') });
     const restored = await rrmq(empty.urls, ['backup', 'restore', file, '-o', 'json'], s3.env());
     expect(JSON.parse(restored.stdout)).toEqual({ topics: 1, messages: 20 });
   });
