@@ -55,7 +55,14 @@ class RecordedSite {
   /** Saves a backup with chunks of these sizes. `calls` then describes only this backup. */
   async saveAt(atMs: number, chunkSizes = [10]): Promise<void> {
     this.calls.length = 0;
-    const settings = { history: 'a-1', intervalMs: 1000, keep: 1, known: undefined, logger };
+    const settings = {
+      history: 'a-1',
+      intervalMs: 1000,
+      keep: 1,
+      keepDays: 0,
+      known: undefined,
+      logger,
+    };
     const schedule = new BackupSchedule({ ...settings, now: () => atMs });
     const chunks = chunkSizes.map((bytes) => Buffer.alloc(bytes));
     await schedule.saveIfDue(this.#location, Readable.from(chunks));
