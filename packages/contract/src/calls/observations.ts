@@ -149,8 +149,9 @@ const clusterProblemSchema = object({
       key: anyString.exactOptional(),
       waitsFor: anyString.exactOptional(),
       since: timeSchema.exactOptional(),
+      until: timeSchema.exactOptional(),
     }).exactOptional(),
-    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages.',
+    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages. An ended problem adds `until`, which excludes those of later ones.',
   ],
   threshold: [
     object({
@@ -179,7 +180,7 @@ const problemListSchema = object({
     object({
       problems: [
         z.array(clusterProblemSchema.extend({ endedAt: timeSchema })),
-        'Each problem as it was at its worst, latest end first.',
+        'Each problem as it was at its worst, latest end first. One that offered a redrive still does.',
       ],
       total: [integer, 'Number of ended problems that the leader remembers.'],
       completeSince: [timeSchema, 'Problems that ended before this time may be missing.'],

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { type Redrive, widenRedrive } from './ended-redrives.ts';
 import type { Problem } from './problems.ts';
 
 const DAY_MS = 86_400_000;
@@ -13,7 +14,12 @@ export interface Check {
   readonly problems: readonly Problem[];
 }
 
-export interface EndedProblem extends Problem {
+/** A problem as it was at its worst. */
+interface RecordedProblem extends Problem {
+  readonly redrive: Redrive | undefined;
+}
+
+export interface EndedProblem extends RecordedProblem {
   /** The log time of the first check that did not list the problem. */
   readonly endedAt: number;
 }
@@ -21,8 +27,8 @@ export interface EndedProblem extends Problem {
 /** Logs the start and the end of each problem, and remembers those that ended in the last day. */
 export class ProblemHistory {
   readonly #log: Logger;
-  /** The listed problems by ID, each as it was at its worst. */
-  readonly #open = new Map<string, Problem>();
+  /** The listed problems by ID. */
+  readonly #open = new Map<string, RecordedProblem>();
   #ended: readonly EndedProblem[] = [];
   #term = 0;
   #completeSince = 0;
@@ -68,7 +74,8 @@ export class ProblemHistory {
       const text = `Problem started: ${problem.fields.summary}`;
       this.#log.warn({ event: 'problem-started', problem: toLogFields(problem) }, text);
     }
-    if (known === undefined || !isMilder(problem, known)) this.#open.set(problem.id, problem);
+    const worst = known !== undefined && isMilder(problem, known) ? known : problem;
+    this.#open.set(problem.id, { ...worst, redrive: widenRedrive(known?.redrive, problem) });
   }
 }
 

@@ -1,0 +1,124 @@
+import { describe, expect, it } from '@jest/globals';
+import { v1Endpoints } from '@rrmq/contract';
+import type { ClusterProblem } from '@rrmq/contract/internal';
+import { JobCalls } from './support/job-calls.ts';
+import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+
+const list = async (t: JobCalls, head?: object) =>
+  v1Endpoints.listProblems.replies[200].parse(await t.get('problems?ended=100', head));
+
+async function pass(t: JobCalls, ms: number, stepMs = 15_000): Promise<void> {
+  for (let passed = 0; passed < ms; passed += stepMs) {
+    await t.advance(stepMs);
+    await list(t);
+  }
+}
+
+/** Runs `count` jobs with one outcome, and lets half a minute pass. */
+async function run(t: JobCalls, outcome: 'ack' | 'nack', count: number, name = 'charge') {
+  const messages = Array.from({ length: count }, () => ({ body: 1, attributes: { name } }));
+  await t.ok('POST', 'topics/orders/messages', { messages });
+  const jobs = (await new TopicCalls(t.node, 'orders').receive({ max: count })).messages;
+  const settled = jobs.map(({ token }) => (outcome === 'ack' ? token : { token, reason: 'Down' }));
+  await t.ok('POST', 'topics/orders/settle', { [outcome]: settled });
+  await pass(t, 30_000);
+}
+
+async function recover(t: JobCalls, successes = 100): Promise<void> {
+  await pass(t, 6 * MINUTE_MS, MINUTE_MS);
+  await run(t, 'ack', successes);
+  expect((await list(t)).problems).toEqual([]);
+}
+
+/** Returns how many jobs the redrive of each problem selects, by kind. */
+async function countSelected(t: JobCalls, problems: readonly ClusterProblem[] = []) {
+  const counts: string[] = [];
+  for (const { kind, action, jobs } of problems) {
+    const { topic, state, ...filter } = jobs ?? {};
+    const body = { action, state, filter };
+    const { matched } = await t.ok('POST', `topics/${topic}/bulk?dryRun=true`, body);
+    counts.push(`${kind} ${String(matched)}`);
+  }
+  return counts;
+}
+
+const countEnded = async (t: JobCalls) => countSelected(t, (await list(t)).ended?.problems);
+
+describe.each([
+  ['in its topic', {}],
+  ['in a dead-letter topic', { deadLetterTo: { topic: 'failed' } }],
+])('the redrive of an ended problem, with dead letters %s,', (_, settings) => {
+  const start = () => JobCalls.start({ maxFailures: 1, ...settings });
+
+  it('selects the whole outage, but neither an earlier nor a later one', async () => {
+    await using t = await start();
+    await run(t, 'nack', 31);
+    await recover(t);
+    await t.advance(48 * HOUR_MS);
+    await run(t, 'nack', 40);
+    await run(t, 'nack', 2);
+    await recover(t);
+    await pass(t, HOUR_MS, 10 * MINUTE_MS);
+    await run(t, 'nack', 53);
+    expect(await countEnded(t)).toEqual(['jobs-failing 42', 'jobs-dying 42']);
+  });
+
+  it('leaves out the deaths of an earlier outage that are still counted', async () => {
+    await using t = await start();
+    await run(t, 'nack', 30);
+    await recover(t, 91);
+    await pass(t, HOUR_MS, 10 * MINUTE_MS);
+    await run(t, 'nack', 4);
+    await t.ok('PATCH', 'topics/orders', { alerts: { maxDeadShare: 0.05, maxFailedShare: 0.1 } });
+    await pass(t, MINUTE_MS);
+    await recover(t);
+    expect(await countEnded(t)).toEqual([
+      'jobs-failing 4',
+      'jobs-dying 4',
+      'jobs-failing 30',
+      'jobs-dying 30',
+    ]);
+  });
+
+  it('covers every job name that the outage has reached', async () => {
+    await using t = await start();
+    await run(t, 'nack', 30, 'charge');
+    await run(t, 'nack', 30, 'refund');
+    await run(t, 'ack', 20, 'charge');
+    await run(t, 'ack', 20, 'refund');
+    expect(await countEnded(t)).toContain('jobs-failing 60');
+  });
+});
+
+describe('an ended problem', () => {
+  it('keeps a redrive that it offered only after its worst moment', async () => {
+    const backoff = { initialMs: 2 * MINUTE_MS, maxMs: 2 * MINUTE_MS, jitter: 0 };
+    await using t = await JobCalls.start({ backoff, alerts: { maxDeadShare: null } });
+    await run(t, 'nack', 20);
+    expect((await list(t)).problems).toMatchObject([{ action: 'run-now' }]);
+    await t.advance(2 * MINUTE_MS);
+    const jobs = (await new TopicCalls(t.node, 'orders').receive({ max: 20 })).messages;
+    const tokens = jobs.map(({ token }) => token);
+    const reject = tokens.slice(5).map((token) => ({ token, reason: 'Down' }));
+    await t.ok('POST', 'topics/orders/settle', { ack: tokens.slice(0, 5), reject });
+    await pass(t, MINUTE_MS);
+    await recover(t);
+    expect(await countEnded(t)).toEqual(['jobs-failing 15']);
+  });
+
+  it('prints its redrive, but not for a token that may not read the jobs', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await run(t, 'nack', 30, "it's");
+    await run(t, 'ack', 20, "it's");
+    const [problem] = (await list(t)).ended?.problems ?? [];
+    expect(problem?.command).toBe(
+      `rrmq dead redrive orders -a 'name=it'\\''s' --since ${problem?.jobs?.since} --until ${problem?.endedAt}`,
+    );
+    const { ended } = await list(t, await bearerOf(t.node, 'publish:orders'));
+    expect(ended?.total).toBe(1);
+    expect(JSON.stringify(ended)).not.toMatch(/name=|--until/);
+  });
+});
