@@ -68,7 +68,7 @@ export class Notifier {
     this.#dropExpired(now);
     // A notice about the webhook could arrive only when it is no longer true.
     const problems = check.problems.filter(({ fields }) => fields.kind !== 'webhook-failing');
-    const changes = this.#incidents.observe({ term, now, problems });
+    const changes = this.#incidents.observe({ ...check, problems });
     if (this.#unsent.size === 0 && changes.length > 0) this.#sendAt = now + GROUP_MS;
     for (const change of changes) this.#unsent.set(change.id, { change, dueAt: now });
     if (now < this.#sendAt || this.#isSending) return;

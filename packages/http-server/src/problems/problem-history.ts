@@ -12,6 +12,8 @@ export interface Check {
   readonly term: number;
   readonly now: number;
   readonly problems: readonly Problem[];
+  /** Returns the latest time at which a worker is known to have served a topic, or 0. */
+  readonly findAttendance?: (topic: string) => number;
 }
 
 /** A problem as it was at its worst. */

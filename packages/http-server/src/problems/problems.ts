@@ -10,6 +10,7 @@ import { findDyingJobs } from './dying-jobs.ts';
 import { findFailingJobs } from './failing-jobs.ts';
 import { DEPLOY_MS, type Finding } from './finding.ts';
 import { OutageStarts } from './outage-starts.ts';
+import type { Check } from './problem-history.ts';
 import { findStalls } from './stalled-topics.ts';
 import { findUnfinishedRestore } from './unfinished-restore.ts';
 
@@ -48,7 +49,7 @@ export interface Problem extends Finding {
 }
 
 /** Receives the result of every check. `term` is 0 on a node that is not the leader. */
-type CheckListener = (check: { term: number; now: number; problems: readonly Problem[] }) => void;
+type CheckListener = (check: Check) => void;
 
 /** What the latest check has left of a topic. */
 interface Watched {
@@ -155,7 +156,19 @@ export class Problems {
       (scheduledJobs.lookups - lookups) * REUSE_MS_PER_LOOKUP;
     const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
     this.#reuse = { term, from: now, until };
-    this.#onCheck?.({ term, now, problems: this.#listed });
+    const findAttendance = (topic: string): number => this.#findAttendance(topic, now);
+    this.#onCheck?.({ term, now, problems: this.#listed, findAttendance });
+  }
+
+  #findAttendance(name: string, now: number): number {
+    const { queue, workers } = this.#node;
+    const topic = queue.topic(name);
+    // A deleted topic lacks no worker.
+    if (topic === undefined) return now;
+    return Math.max(
+      this.#topics.get(topic.number)?.attendedAt ?? 0,
+      workers.presence(name)?.at ?? 0,
+    );
   }
 
   *#scan(isLeader: boolean, now: number, findings: Finding[]): Scan<void> {
