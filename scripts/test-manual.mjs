@@ -240,6 +240,8 @@ async function testBackupAndRecovery(startCommand) {
   await startCluster(startCommand);
   await execute(page.next('backup restore'));
   await execute(page.next('backup resume'));
+  // apps/node/test/e2e/rescue-recipes.test.ts runs these blocks.
+  for (const words of ['--restore-from', '--export', '--messages']) page.next(words);
 
   await stop();
   await execute(page.next('rrmq-node verify'));

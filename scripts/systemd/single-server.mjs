@@ -33,29 +33,44 @@ async function startServices(machine) {
 /** @param {Machine} machine */
 export async function followSingleServerPage(machine) {
   await startServices(machine);
-  const script = readScripts('single-server.md')
+  const page = readScripts('single-server.md')
     .join('\n')
     .replaceAll('10.0.0.1', machine.ip)
     .replace(/(?<=RRMQ_ALERT_URL=).*/, 'http://127.0.0.1:9000')
-    .replace(/(?<=AWS_ENDPOINT_URL=).*/, 'http://127.0.0.1:8333');
-  assert.match(await machine.sh(script), /"event":"restored"[^]*hello/);
-  assert.match(await machine.sh('cat /srv/notices'), /This is a test/);
-  await assert.rejects(machine.sh('rrmq topic ls'), /unauthorized/);
+    .replace(/^AWS_REGION=/m, 'AWS_ENDPOINT_URL=http://127.0.0.1:8333\n$&');
+  assert.match(page, /AWS_ENDPOINT_URL/);
+  // On a busy machine, the first backup can take longer than the page waits.
+  const [setup = '', drill = ''] = page.split(/^(?=export \$\(grep \^AWS_)/m);
+  await machine.sh(setup);
   await until('the first backup is saved', () =>
     machine.sh("journalctl -u rrmq | grep 'Saved a backup'"),
   );
+  assert.match(await machine.sh(`${AS_ADMIN}\n${drill}`), /"event":"restored"[^]*hello/);
+  assert.match(await machine.sh('cat /srv/notices'), /This is a test/);
+  await assert.rejects(machine.sh('rrmq topic ls'), /unauthorized/);
 }
 
 /** @param {Machine} machine */
 export async function restoreLostDisk(machine) {
+  const backup = await machine.sh(`export $(grep ^AWS_ /etc/rrmq.env)
+    rrmq backup list s3://acme-backups/rrmq | cut -f 4`);
+  await machine.sh('systemctl stop rrmq; rm -r /var/lib/private/rrmq; systemctl start rrmq');
+  await until('the empty start is reported', () =>
+    machine.sh(`${AS_ADMIN}; rrmq problems | grep started-empty`),
+  );
+  await assert.rejects(machine.sh('rrmq topic ls'), /unauthorized/);
+
   await machine.sh(`systemctl stop rrmq
-    rm -r /var/lib/private/rrmq
-    echo RRMQ_RESTORE_FROM=s3://acme-backups/rrmq/drill.backup >> /etc/rrmq.env
+    mv /var/lib/private/rrmq /var/lib/private/rrmq.empty
+    echo RRMQ_RESTORE_FROM=${backup} >> /etc/rrmq.env
     echo RRMQ_BACKUP_TO=/var/lib/rrmq-backups >> /etc/rrmq.env
     systemctl start rrmq
     curl -fs http://127.0.0.1:7001/readyz
     ${AS_ADMIN}
-    rrmq backup resume`);
+    rrmq backup resume
+    sed -i /RRMQ_RESTORE_FROM/d /etc/rrmq.env
+    systemctl restart rrmq`);
+  assert.doesNotMatch(await machine.sh(`${AS_ADMIN}; rrmq problems`), /started-empty|restore-/);
   assert.match(await machine.sh('rrmq consume orders -n 1 --token-file app.token'), /hello/);
   await until('a backup is in the directory', () =>
     machine.sh('rrmq backup verify /var/lib/rrmq-backups/*.backup'),
