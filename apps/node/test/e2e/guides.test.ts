@@ -18,6 +18,7 @@ const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
     'Resizing cat.png',
     'Welcoming ada',
     'Finished panorama.png',
+    '[ 1, 2 ]',
     '20 squared is 400',
   ],
   'docs/guides/jobs.md': [
