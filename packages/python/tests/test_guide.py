@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from cluster import ROOT, TIMEOUT, Cluster
+from cluster import ROOT, TIMEOUT, Cluster, find_free_ports
 
 import rrmq
 
@@ -52,6 +52,15 @@ def test_the_installed_package_runs_the_guide(snippets: list[str], source: str, 
         assert worker.wait(TIMEOUT) == 0
     finally:
         worker.kill()
+
+
+def test_the_health_check_does_not_wait_for_the_default_timeout() -> None:
+    [code] = [each for each in re.findall(r"```python\n(.*?)```", GUIDE, re.S) if "probe" in each]
+    [port] = find_free_ports(1)
+    command = [sys.executable, "-c", code.replace("7001", str(port))]
+    assert (
+        subprocess.check_output(command, cwd=ROOT / "packages/python/src", text=True, timeout=25) == "False\n"
+    )
 
 
 def test_the_worker_command_runs_its_guide(cluster: Cluster, topic: rrmq.Topic, tmp_path: Path) -> None:

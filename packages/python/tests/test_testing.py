@@ -39,11 +39,16 @@ def fail(*_: object) -> None:
 
 def test_the_examples_of_the_guide_pass(tmp_path: Path) -> None:
     guide = (ROOT / "docs/guides/python-testing.md").read_text()
-    examples = re.findall(r"```python\n(.*?)```", guide, re.S)
+    # A call that escapes the fixture must not reach a developer's own cluster.
+    examples = re.findall(r"```python\n(.*?)```", guide.replace(":7001", ":1"), re.S)
+    [fixture] = [each for each in examples if "autouse" in each]
+    examples.remove(fixture)
+    examples.append("def test_is_captured():\n    assert count_pages.enqueue('abc').id\n")
+    (tmp_path / "conftest.py").write_text(fixture)
     (tmp_path / "test_examples.py").write_text("\n".join(examples))
     source = f"pythonpath={ROOT / 'packages/python/src'}"
     command = [sys.executable, "-m", "pytest", "-W", "error", "-o", source]
-    assert "6 passed" in subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT)
+    assert "7 passed" in subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT)
 
 
 @pytest.mark.parametrize("body", [{"cents": [5]}, None, b"\xff"])
