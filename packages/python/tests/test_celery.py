@@ -15,6 +15,8 @@ from cluster import ROOT, TIMEOUT, Cluster
 from migrating import on_celery, on_rrmq
 from migrating.stage import Stage
 
+import rrmq
+
 GUIDE = (ROOT / "docs/guides/migrating-from-celery.md").read_text()
 ROWS = {
     task.strip(): cells
@@ -112,6 +114,26 @@ def test_the_listed_differences_of_schedules_exist(cluster: Cluster, tmp_path: P
         runs = side.list_runs(schedule)
     assert {each.hour for each in runs} == {7}
     assert any(each.day > 7 for each in runs) and any(f"{each:%a}" != "Sat" for each in runs)
+
+
+def test_the_dramatiq_example_is_retried_twenty_times(cluster: Cluster, topic: rrmq.Topic) -> None:
+    [code] = re.findall(r"```py\n(.*?)```", GUIDE, re.S)
+    code = code.replace("http://127.0.0.1:7001", ",".join(cluster.urls)).replace('"emails"', repr(topic.name))
+    program = f"""{code.replace(": ...", ": raise OSError")}
+print(send_receipt.enqueue(42).id)
+with rrmq.testing.eager(propagate=False) as calls:
+    send_receipt.enqueue(42)
+print(calls[0].outcome.runs)"""
+    command = [sys.executable, "-c", f"import rrmq.testing\n{program}"]
+    id, attempts = subprocess.check_output(
+        command, cwd=ROOT / "packages/python/src", text=True, timeout=TIMEOUT
+    ).split()
+    assert attempts == "21"
+    assert cluster.message(topic.name, id)["backoff"] == {
+        "initialMs": 30_000,
+        "maxMs": 604_800_000,
+        "jitter": 0.5,
+    }
 
 
 def test_the_example_runs(cluster: Cluster, tmp_path: Path) -> None:
