@@ -84,10 +84,14 @@ export class TokensClient {
     return body.tokensRequired;
   }
 
-  /** Returns the same as `required`, and also the stored rule if `--require-tokens` overrides it. */
+  /**
+   * Returns the same as `required`, and also the stored rule if `--require-tokens` overrides it. Like `require`, it
+   * sends the admin token if the client has one.
+   */
   async access(options: CallOptions = {}): Promise<AccessInfo> {
     checkOptions('tokens.access()', options, OPTIONS.read);
-    return this.#api.request({ name: 'getAccess' }, options);
+    const headers = this.#api.credentialsFor('putAccess');
+    return this.#api.request({ name: 'getAccess', headers }, options);
   }
 
   /**
