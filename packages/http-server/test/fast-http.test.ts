@@ -196,3 +196,11 @@ describe('Fast HTTP', () => {
     expect(answer.match(/^Date:/gm)).toHaveLength(1);
   });
 });
+
+it('A response that is sent in one write is counted with its status', async () => {
+  await talk(put('a', LAST));
+  expect(fast).toHaveLength(1);
+  const page = await talk(request('GET /metrics', '', LAST));
+  expect(page).toContain('rrmq_http_requests_total{call="seed.publish",status="200"} 1\n');
+  expect(page).not.toContain('status="gone"');
+});

@@ -37,6 +37,16 @@ export class FastHttpResponse extends ServerResponse {
   /** Whether the response is so large that it may still be in transit long after it was written to the socket. */
   isLarge = false;
 
+  static {
+    // Node.js 26 sets `writableFinished` only from `end`, which `sendWhole` does not call.
+    Object.defineProperty(this.prototype, 'writableFinished', {
+      get(this: FastHttpResponse): unknown {
+        if (!this.#isStream) return this.finished;
+        return Reflect.get(ServerResponse.prototype, 'writableFinished', this);
+      },
+    });
+  }
+
   constructor(request: FastHttpRequest, timeouts: IdleTimeouts) {
     super(request);
     this.#socket = request.socket;
