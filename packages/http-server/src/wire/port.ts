@@ -32,6 +32,13 @@ const TIMEOUT_CHECK_MS = 5_000;
  */
 const LISTEN_BACKLOG = 4_096;
 
+/**
+ * Node.js 26 consumes the body of an upgrade request, so `declineUpgrade` cannot replay it. Node.js then has to decline
+ * the upgrade itself. It drops a request that is pipelined behind the offer, which a client should not send before it
+ * knows the protocol.
+ */
+const CAN_REPLAY_UPGRADES = Number.parseInt(process.versions.node, 10) < 26;
+
 /** Health probes are served even above the connection limit, because a failed probe can get the process killed. */
 const PROBES: ReadonlySet<string | undefined> = new Set(['/livez', '/health', '/readyz']);
 
@@ -222,7 +229,7 @@ export class HttpPort {
 
   /**
    * Passes only peer protocol upgrades to the `upgrade` listeners, and serves other upgrade requests as plain HTTP. If
-   * there are no such listeners, Node.js already ignores upgrades.
+   * there are no such listeners, Node.js already ignores upgrades. See also `CAN_REPLAY_UPGRADES`.
    */
   #filterUpgrades(): void {
     const { server } = this;
@@ -230,7 +237,7 @@ export class HttpPort {
     if (listeners.length === 0) return;
     server.removeAllListeners('upgrade');
     server.on('upgrade', (request: IncomingMessage, socket: Duplex, rest: Buffer) => {
-      if (request.headers.upgrade !== PEER_PROTOCOL && socket instanceof Socket) {
+      if (!isPeerUpgrade(request) && socket instanceof Socket) {
         declineUpgrade(request, socket, rest, (again) => this.#nodeListener.call(server, again));
         return;
       }
@@ -274,6 +281,8 @@ export class HttpPort {
   }
 }
 
+const isPeerUpgrade = ({ headers }: IncomingMessage): boolean => headers.upgrade === PEER_PROTOCOL;
+
 /**
  * Handles a request on a connection that exceeds the connection limit. Health probes are let through, and all other
  * requests are rejected. Either way, the connection closes afterward. Returns whether the request was rejected.
@@ -289,7 +298,9 @@ function rejectSurplus(request: IncomingMessage, response: ServerResponse): bool
 
 /** Creates the HTTP or HTTPS server. The TLS handshake has the same timeout as the request headers. */
 function newServer(limits: HttpLimits, tls: PortTls | undefined): Server {
-  const options: ServerOptions = {
+  const options: ServerOptions & { shouldUpgradeCallback: typeof isPeerUpgrade } = {
+    shouldUpgradeCallback: (request) =>
+      (CAN_REPLAY_UPGRADES || isPeerUpgrade(request)) && server.listenerCount('upgrade') > 0,
     maxHeaderSize: limits.headBytesMax,
     headersTimeout: limits.headTimeoutMs,
     connectionsCheckingInterval: Math.min(limits.headTimeoutMs, TIMEOUT_CHECK_MS),
@@ -298,7 +309,14 @@ function newServer(limits: HttpLimits, tls: PortTls | undefined): Server {
     keepAliveTimeout: limits.idleTimeoutMs,
     noDelay: true,
   };
-  if (tls === undefined) return createServer(options);
-  const { key, cert } = tls;
-  return createTlsServer({ ...options, key, cert, handshakeTimeout: limits.headTimeoutMs });
+  const tlsOptions = tls && {
+    key: tls.key,
+    cert: tls.cert,
+    handshakeTimeout: limits.headTimeoutMs,
+  };
+  const server: Server =
+    tlsOptions === undefined
+      ? createServer(options)
+      : createTlsServer({ ...options, ...tlsOptions });
+  return server;
 }
