@@ -39,8 +39,16 @@ export const encodeBase64 = (bytes: Uint8Array): string => asBuffer(bytes).toStr
 
 export const decodeBase64 = (text: string): Uint8Array => Buffer.from(text, 'base64');
 
+/**
+ * A copy of at least this size gets memory of its own, on every version of Node.js. The shared pool of Node.js 26 would
+ * take copies of up to 32 KiB, which then cannot be transferred and keep the whole pool alive.
+ */
+const UNPOOLED_BYTES_MIN = 4096;
+
 export function copyBytes(bytes: Uint8Array): Uint8Array {
-  const copy = Buffer.allocUnsafe(bytes.length);
+  const { length } = bytes;
+  const copy =
+    length < UNPOOLED_BYTES_MIN ? Buffer.allocUnsafe(length) : Buffer.allocUnsafeSlow(length);
   copy.set(bytes);
   return copy;
 }
