@@ -85,6 +85,7 @@ export function hintFor(error: RrmqError, invocation = noInvocation): string {
   if (code === 'step-conflict' && invocation.command === 'rrmq signal')
     return `Send the signal ${invocation.flags.includes('--append') ? 'without' : 'with'} --append.`;
   if (code === 'backup-unavailable' && !error.retryable) return 'Keep your earlier backups.';
+  if (code === 'paused' && error.reason.includes('POST /v1/backup/resume.')) return finishRestore;
   const certificateHint = certificateHints[systemCodeOf(error) ?? ''];
   return (
     certificateHint ??
@@ -198,6 +199,8 @@ function topicHints({ rejectedBy }: RrmqError, { command, names }: Invocation): 
   };
 }
 
+const finishRestore =
+  'Review the jobs and tokens, and send lost signals again. Then run `rrmq backup resume`, which resumes everything that the restore paused.';
 const checkScheme =
   'If the nodes use TLS, use https:// in --url or RRMQ_URL. Otherwise, check that the nodes are running.';
 const waitForLeader =

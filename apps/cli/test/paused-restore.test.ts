@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RealNodes } from './support/real-nodes.ts';
+import { runUntilRefused } from './support/refusals.ts';
 
 let real: RealNodes;
 let folder: string;
@@ -53,7 +54,19 @@ describe('rrmq backup restore --paused', () => {
       receiving: true,
       byRestore: true,
     });
-    expect((await fetch(`${real.url}/message/t`)).status).toBe(404);
+    const popped = await fetch(`${real.url}/message/t`);
+    expect(popped.status).toBe(404);
+    expect(popped.headers.get('RRMQ-Error')).toMatch(/by a restore.*POST \/v1\/backup\/resume/);
+    const receive = async (topic: string) =>
+      (
+        await runUntilRefused(() =>
+          real.run(['receive', topic, '--wait', '1ms', '--timeout', '1s']),
+        )
+      ).err;
+    expect(await receive('t')).toMatch(
+      /^error: Receiving from topic "t" is paused by a restore\..*\nnext: Review .*`rrmq backup resume`/,
+    );
+    expect(await receive('off')).toContain('`rrmq topic resume off`');
 
     expect(await real.run(['backup', 'resume'])).toEqual({
       code: 0,

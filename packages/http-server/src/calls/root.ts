@@ -7,7 +7,7 @@ import { quote } from '../replies/error-text.ts';
 import { JSON_TYPE } from '../json/content.ts';
 import { COPIED_BYTES_MIN } from '../json/message-text.ts';
 import { foundingHead } from '../node/founding.ts';
-import { commandError, queueError } from '../request/queue-errors.ts';
+import { commandError, receivingPaused } from '../request/queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupErrors } from '../replies/errors.ts';
 import { type Reply, jsonReply, jsonTextReply } from '../replies/reply.ts';
 import type { RootHandlers } from '../request/handler-types.ts';
@@ -29,8 +29,8 @@ const PURGING = rootError(
 );
 
 /** Responds with 404, because the root API treats a paused topic as having no messages. */
-const popPaused = (topic: string): Reply =>
-  rootError('paused', queueError('paused', { kind: 'pop', topic }).detail, [], 404);
+const popPaused = (queue: QueueView, topic: string): Reply =>
+  rootError('paused', receivingPaused(queue, topic).detail, [], 404);
 const topicExists = (topic: string): Reply =>
   rootError('topic-exists', `Topic ${quote(topic)} already exists.`);
 const topicMissing = (topic: string): Reply =>
@@ -144,19 +144,23 @@ function pop(call: Call, topic: string): MaybeReply {
     // A pop command skips only a limited number of expired messages. Try again if more messages remain.
     const isNone = !result.ok && result.code === 'no-message';
     if (isNone && !call.isDone && queue.poppable(topic)) return pop(call, topic);
-    return ifStillLeading(call, isNone ? emptyPopReply(queue, topic) : popReply(result, topic));
+    return ifStillLeading(
+      call,
+      isNone ? emptyPopReply(queue, topic) : popReply(queue, result, topic),
+    );
   });
 }
 
 function emptyPopReply(queue: QueueView, topic: string): Reply {
   const stats = queue.stats(topic);
   if (stats === undefined) return topicMissing(topic);
-  if (queue.topic(topic)?.paused.receiving === true) return popPaused(topic);
+  if (queue.topic(topic)?.paused.receiving === true) return popPaused(queue, topic);
   return stats.ready + stats.leased + stats.delayed === 0 ? EMPTY : NONE_AVAILABLE;
 }
 
-function popReply(result: QueueResult, topic: string): Reply {
-  if (!result.ok) return result.code === 'paused' ? popPaused(topic) : errorReply(result, topic);
+function popReply(queue: QueueView, result: QueueResult, topic: string): Reply {
+  if (!result.ok)
+    return result.code === 'paused' ? popPaused(queue, topic) : errorReply(result, topic);
   assert(result.kind === 'popped', 'a successful pop must have a result of kind "popped"');
   return jsonTextReply(200, popped(result.message));
 }

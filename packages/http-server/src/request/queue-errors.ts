@@ -11,6 +11,7 @@ import {
   type PlainCommand,
   type ProducerStep,
   type QueueRefusal,
+  type QueueView,
   type Refused,
   SCHEDULES_MAX,
   messageId,
@@ -173,6 +174,19 @@ export const unknownTopic = (topic: string): ErrorReply => queueError('unknown-t
 
 export const unknownMessage = (topic: string, id: string): ErrorReply =>
   queueError('unknown-message', { topic, id });
+
+/**
+ * Returns the error response for a receive from a paused topic. After a restore, resuming only that topic would skip the
+ * review and leave the schedules paused.
+ */
+export function receivingPaused(queue: QueueView, topic: string): ErrorReply {
+  if (queue.topic(topic)?.paused.byRestore !== true)
+    return queueError('paused', { kind: 'receive', topic });
+  return new ErrorReply(
+    'paused',
+    `Receiving from topic ${quote(topic)} is paused by a restore. Review the jobs and tokens, and send lost signals again. Then resume everything that the restore paused with POST /v1/backup/resume.`,
+  );
+}
 
 /** The problem description and advice to show when a subscriber rejects a published message, by rejection reason. */
 const subscriberProblems: Partial<Record<QueueRefusal, readonly [string, string]>> = {

@@ -34,7 +34,7 @@ import {
   wantsNoLease,
   wantsRawBodies,
 } from '../../request/parameters.ts';
-import { commandError, queueError } from '../../request/queue-errors.ts';
+import { commandError, queueError, receivingPaused } from '../../request/queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
 import { groupError, leadershipMoved } from '../../request/leader-errors.ts';
 import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../replies/reply.ts';
@@ -333,6 +333,7 @@ export function receiveError(
 ): ErrorReply {
   switch (outcome.kind) {
     case 'refused':
+      if (outcome.code === 'paused') return receivingPaused(call.node.queue, topic);
       return queueError(outcome.code, { kind: 'receive', topic });
     case 'group-refused':
       return groupError(call, outcome.reason);
