@@ -3,11 +3,13 @@ import { V1_TIMEOUT_MS } from '@rrmq/contract';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes, toFailure } from '../failure.ts';
-import { repeatedly, write } from '../io.ts';
+import { pause, repeatedly, write } from '../io.ts';
 import type { Output } from '../output.ts';
+import { type MemberReport, reportsByNode } from '../reports.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { printable, capitalize } from '../terminal/text.ts';
+import { formatInstant } from '../time-bounds.ts';
 import { formatBytes, parseInteger, formatQuantity } from '../units.ts';
 import { type WatchOptions, intervalOption, watchOption } from './status.ts';
 
@@ -39,6 +41,9 @@ line per refresh.
 
 The lag column counts log entries. If the cluster has a learner, the last column
 shows the age of the oldest write that each member lacks, in seconds.
+
+If the leader saves automatic backups, a terminal shows the time of the last
+good one. JSON output has it in "lastBackupAt", which is null if none is known.
 
 Examples:
   $ rrmq cluster status
@@ -201,7 +206,7 @@ function allowMoreTime(change: Command): void {
 
 async function showOnce(session: Session): Promise<void> {
   const view = await session.client.cluster.status(session.call);
-  await show(session, view);
+  await show(session, { ...view, ...(await fetchLastBackup(session, view)) });
   if (view.leader !== null) return;
   const hint =
     'Wait for an election, and check with `rrmq status` that a majority of the voters are running.';
@@ -212,21 +217,45 @@ async function showOnce(session: Session): Promise<void> {
   );
 }
 
+type LastBackup = Pick<MemberReport, 'lastBackupAt'>;
+
+/** Fetches the time of the last backup. The result is empty if the leader saves no backups or sends no report. */
+async function fetchLastBackup(session: Session, { leader }: ClusterView): Promise<LastBackup> {
+  const { isInteractive, isJson } = session.output;
+  if (leader === null || !(isInteractive || isJson)) return {};
+  const lastBackupAt = (await reportsByNode(session)).get(leader)?.lastBackupAt;
+  return lastBackupAt === undefined ? {} : { lastBackupAt };
+}
+
+/** How long a refresh waits for the last backup. An unresponsive member delays the reports by seconds. */
+const BACKUP_WAIT_MS = 300;
+
 /** Refreshes the status until stopped. A failed poll is reported and does not end the loop. */
 async function watch(session: Session, intervalMs: number): Promise<void> {
   const { client, call, output, io } = session;
+  let backup: LastBackup = {};
+  let fetching: Promise<void> | undefined;
+  const refreshBackup = async (view: ClusterView): Promise<void> => {
+    backup = await fetchLastBackup(session, view);
+    fetching = undefined;
+  };
   await repeatedly(io, intervalMs, async () => {
     const result = await client.cluster.status(call).catch((error: RrmqError) => error);
+    if (!(result instanceof Error)) {
+      fetching ??= refreshBackup(result);
+      await Promise.race([fetching, pause(BACKUP_WAIT_MS, io.stop)]);
+    }
     if (io.stop.aborted) return;
     await output.clear();
-    if (!(result instanceof Error)) return show(session, result);
+    if (!(result instanceof Error)) return show(session, { ...result, ...backup });
     await write(io.stderr, printable(`error: ${toFailure(result).message}\n`));
   });
 }
 
-async function show({ output }: Session, view: ClusterView): Promise<void> {
+async function show({ output }: Session, view: ClusterView & LastBackup): Promise<void> {
   for (const line of summaryOf(view)) await output.note(line);
   for (const line of versionLines(view)) await output.note(line);
+  if (view.lastBackupAt !== undefined) await output.note(describeBackup(view.lastBackupAt));
   // Only a leader reports the lag, and releases without a cluster version never do.
   const reportsLag = view.role === 'leader' && view.clusterVersion !== undefined;
   const hasLearner = view.members.some(
@@ -245,6 +274,9 @@ async function show({ output }: Session, view: ClusterView): Promise<void> {
   await output.text('\n');
   return output.records(rows, [numeric('id'), ...full.slice(split)]);
 }
+
+const describeBackup = (savedAt: string | null): string =>
+  `Last backup: ${savedAt === null ? 'none is known. Run `rrmq problems` to check for failures.' : formatInstant(new Date(savedAt))}`;
 
 /** Returns the cluster version, and one line for each sentence about an incomplete upgrade. */
 function versionLines({ clusterVersion }: ClusterView): string[] {
