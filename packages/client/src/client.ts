@@ -3,7 +3,7 @@ import { BackupClient } from './admin/backup.ts';
 import { ApiCaller } from './transport/api-caller.ts';
 import type { CallScope } from './transport/call-scope.ts';
 import { EventStreams } from './waiting/event-streams.ts';
-import { requestWith } from './transport/feature-support.ts';
+import { describeOlderNode, requestWith } from './transport/feature-support.ts';
 import { LeaderLocator } from './transport/leader-locator.ts';
 import { NodeTrust } from './transport/node-trust.ts';
 import type { AttemptResult, V1Success } from './transport/reply.ts';
@@ -60,6 +60,14 @@ export type NodeReport =
 export interface ObserveOptions extends CallOptions {
   /** Limits the result to this topic. Default: all topics. */
   readonly topic?: TopicTarget | undefined;
+}
+
+export interface ProblemsOptions extends ObserveOptions {
+  /**
+   * Also returns up to this many problems that ended in the last day, from 1 to 1,000. They are in the `ended` field of
+   * the result, latest first. Default: none.
+   */
+  readonly ended?: number | undefined;
 }
 
 /** A connected worker, with the messages that it holds and its recent activity. */
@@ -245,12 +253,16 @@ export class RrmqClient {
   }
 
   /** Returns what is wrong in the cluster now, worst first. The list is empty while the cluster is healthy. */
-  async problems(options: ObserveOptions = {}): Promise<ProblemList> {
-    checkOptions('problems()', options, OPTIONS.observe);
-    const query = { topic: topicName(options.topic) };
+  async problems(options: ProblemsOptions = {}): Promise<ProblemList> {
+    checkOptions('problems()', options, OPTIONS.problems);
+    const { ended } = options;
+    const query = { topic: topicName(options.topic), ended };
     const prefer = 'problems=all, problem-kinds=2, problem-kinds=3, problem-kinds=4';
     const request = { name: 'listProblems', query, headers: { prefer } } as const;
-    return requestWith(this.#api, 'the list of problems', request, options);
+    const list = await requestWith(this.#api, 'the list of problems', request, options);
+    if (ended !== undefined && list.ended === undefined)
+      throw describeOlderNode('the list of ended problems');
+    return list;
   }
 
   /** Returns up to 1,000 workers that the leader has seen recently. */

@@ -8,6 +8,7 @@ export {
   type NodeReport,
   type ObserveOptions,
   type ProblemList,
+  type ProblemsOptions,
   type RrmqClient,
   type WorkerInfo,
 } from './client.ts';

@@ -218,6 +218,7 @@ interface OptionTypes {
   cancel: sdk.CancelOptions;
   replay: sdk.ReplayOptions;
   observe: sdk.ObserveOptions;
+  problems: sdk.ProblemsOptions;
   ack: sdk.AckOptions;
   release: sdk.ReleaseOptions;
   publishMany: sdk.CallOptions;

@@ -9,6 +9,7 @@ import type { Session } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
 import { type Colors, colorsOf, onOneLine, truncate, warn, wrap } from '../terminal/text.ts';
 import { formatInteger, formatQuantity, formatSince } from '../units.ts';
+import { showEnded } from './ended-problems.ts';
 import { reasonLines } from './row-details.ts';
 
 export function addProblemsCommand(program: RrmqCommand): void {
@@ -21,6 +22,7 @@ export function addProblemsCommand(program: RrmqCommand): void {
         'Exit with code 1 if there is a problem, or one of at least this severity',
       ).choices(['warning', 'critical']),
     )
+    .option('--ended', 'List the problems that ended in the last day instead, latest first')
     .details(`
 Each entry says what is failing, since when and with which error, and what would
 help. The dashboard shows the same list. A problem appears within about a
@@ -30,20 +32,43 @@ Piped output has the severity, kind, start, topic, summary and error of each
 problem, and is empty if there are none. The exit code is 0 in both cases,
 unless you pass --check. Without a leader, the command always fails.
 
+With --ended, a problem that left dead letters has a command that redrives only
+the jobs of that outage. Piped output adds the end time and that command. The
+leader keeps ended problems in memory, so the output says since when the list is
+complete. Piped and JSON output say that on standard error. --check still judges
+only the current problems.
+
 Examples:
   $ rrmq problems
   $ rrmq problems emails
   $ rrmq problems emails --check critical
+  $ rrmq problems --ended
   $ rrmq problems -o json | jq '.[] | select(.severity == "critical")'`)
     .runConnected(listProblems);
 }
 
+interface ListOptions {
+  readonly check?: ClusterProblem['severity'] | true;
+  readonly ended?: true;
+}
+
+/** The most ended problems that a leader remembers. */
+const ENDED_MAX = 1000;
+
 async function listProblems(
-  { io, client, output, call }: Session,
+  session: Session,
   topic: string | undefined,
-  { check }: { readonly check?: ClusterProblem['severity'] | true },
+  { check, ended }: ListOptions,
 ): Promise<void> {
-  const { problems, total } = await client.problems({ ...call, topic });
+  const { client, call } = session;
+  const list = await client.problems({ ...call, topic, ended: ended && ENDED_MAX });
+  await (list.ended === undefined ? showCurrent(session, list) : showEnded(session, list.ended));
+  const failed = list.problems.find(({ severity }) => check !== 'critical' || severity === check);
+  if (check !== undefined && failed !== undefined)
+    throw new Failure(`The check failed. ${failed.summary}`, failed.advice);
+}
+
+async function showCurrent({ io, output }: Session, { problems, total }: ProblemList) {
   if (total > problems.length)
     warn(io, `Only the worst ${problems.length} of ${total} problems are listed.`);
   if (output.isTable) {
@@ -55,9 +80,6 @@ async function listProblems(
       names.map((name) => field(name)),
     );
   }
-  const failed = problems.find(({ severity }) => check !== 'critical' || severity === check);
-  if (check !== undefined && failed !== undefined)
-    throw new Failure(`The check failed. ${failed.summary}`, failed.advice);
 }
 
 const colorOf = (colors: Colors, { severity }: ClusterProblem) =>

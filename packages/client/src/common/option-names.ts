@@ -203,6 +203,7 @@ export const OPTIONS = {
   cancel: { known: { ...CALL, dryRun: true, freeDedupId: true }, policy: 'strict' },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
   observe: { known: { ...CALL, topic: true } },
+  problems: { known: { ...CALL, topic: true, ended: true } },
   ack: { known: { result: true, droppedResult: true, publish: true } },
   release: { known: { delayMs: true } },
   publishMany: {

@@ -1,0 +1,75 @@
+// Shows the problems that have ended. Fixing a cause ends its problem, but its dead letters still need a redrive.
+import type { ProblemList } from '@rrmq/client';
+import { topicArgument } from '../hints.ts';
+import { type Io, write } from '../io.ts';
+import type { Session } from '../session.ts';
+import { type Column, field } from '../terminal/drawing.ts';
+import { colorsOf, onOneLine, wrap } from '../terminal/text.ts';
+import { formatInstant } from '../time-bounds.ts';
+import { formatAge, formatSince } from '../units.ts';
+import { reasonLines } from './row-details.ts';
+
+type EndedList = NonNullable<ProblemList['ended']>;
+
+type EndedProblem = EndedList['problems'][number];
+
+const COLUMNS: readonly Column<EndedProblem>[] = [
+  ...(['severity', 'kind', 'since', 'topic', 'summary', 'error', 'endedAt'] as const).map((name) =>
+    field(name),
+  ),
+  { title: 'redrive', text: (problem) => findRedrive(problem) ?? '-' },
+];
+
+export async function showEnded({ io, output }: Session, ended: EndedList): Promise<void> {
+  const { problems, completeSince } = ended;
+  const limit = `The leader's record is complete since ${formatInstant(new Date(completeSince))}. Problems that ended earlier may be missing.`;
+  if (output.isTable) {
+    const entries = problems.map((problem) => formatProblem(io, problem));
+    if (entries.length === 0) entries.push('No ended problems.');
+    return output.text(`${[...entries, wrap(io, limit)].join('\n\n')}\n`);
+  }
+  await output.records(problems.map(dropOpenRedrive), COLUMNS);
+  await write(io.stderr, `${limit}\n`);
+}
+
+/** Returns whether a redrive would also select later outages, as the ones of an earlier release do. */
+const hasOpenRedrive = ({ action, jobs }: EndedProblem): boolean =>
+  action === 'redrive' && jobs?.until === undefined;
+
+/** Returns the command that redrives the jobs of this outage alone, if there is one. */
+const findRedrive = (problem: EndedProblem): string | undefined =>
+  problem.action === 'redrive' && !hasOpenRedrive(problem) ? problem.command : undefined;
+
+/** Replaces a redrive that would also select later outages with the advice to review the dead letters. */
+function dropOpenRedrive(problem: EndedProblem): EndedProblem {
+  if (!hasOpenRedrive(problem)) return problem;
+  const { action: _action, jobs, ...rest } = problem;
+  return {
+    ...rest,
+    advice:
+      'The leader runs an earlier release, which cannot select the dead letters of this outage alone. Review them before you redrive any.',
+    command: `rrmq dead causes ${topicArgument(jobs?.topic)}`,
+  };
+}
+
+/** Formats a problem as a paragraph. The command stays on one line, so that it can be copied. */
+function formatProblem(io: Io, problem: EndedProblem): string {
+  const colors = colorsOf(io);
+  const { severity, kind, since, endedAt, summary, error = '' } = problem;
+  const duration = formatAge(Date.parse(endedAt) - Date.parse(since));
+  return [
+    onOneLine(`ended ${formatSince(endedAt)} ago: ${kind} for ${duration} (${severity})`),
+    colors.bold(wrap(io, summary)),
+    ...reasonLines(onOneLine(error), colors),
+    ...formatNextStep(io, problem),
+  ].join('\n');
+}
+
+/** Formats what remains to be done about the dead letters. Any other advice applied only while the problem lasted. */
+function formatNextStep(io: Io, problem: EndedProblem): string[] {
+  if (problem.action !== 'redrive') return [];
+  const { advice, command } = hasOpenRedrive(problem)
+    ? dropOpenRedrive(problem)
+    : { ...problem, advice: 'If the cause is fixed, redrive the dead letters of this outage.' };
+  return command === undefined ? [] : [wrap(io, advice), `  $ ${onOneLine(command)}`];
+}
