@@ -255,6 +255,8 @@ async function testBackupAndRecovery(startCommand) {
 /** @param {string} startCommand */
 async function testSecurity(startCommand) {
   const page = new Page('security.md');
+  await execute(page.next('openssl rand'));
+  await distribute('cluster.secret admin.token');
   await startCluster(startCommand);
   await execute(page.next('token create'));
   await execute(page.next('token require on'));
