@@ -13,7 +13,7 @@ import { countIn } from '../topics/counts.ts';
 import { BulkActions } from './bulk-actions.tsx';
 import { type Listed, stateOf } from './content.ts';
 import { MessageTable } from './message-table.tsx';
-import { type Found, filterOf, useSearch } from './use-search.ts';
+import { type Found, filterOf, orderOf, useSearch } from './use-search.ts';
 
 const STATES = [
   'ready',
@@ -119,9 +119,6 @@ export function MessageList({ topic, query }: Props) {
     </section>
   );
 }
-
-const orderOf = ({ state, order }: Query): string =>
-  order ?? (state === 'completed' ? 'newest' : 'oldest');
 
 /** Describes the rows of the page, such as `50 of 271 messages`. */
 function countText({ topic, query }: Props, { messages, cursor, total }: Found): string {

@@ -16,6 +16,10 @@ export const filterOf = ({ state = 'all', search, in: where }: Query) => ({
   ...(search === undefined ? {} : { search, in: where ?? 'anywhere' }),
 });
 
+/** Finished jobs pile up, and the latest matter most. All others are listed in the order of publishing. */
+export const orderOf = ({ state, order }: Query): string =>
+  order ?? (state === 'completed' || state === 'dead' ? 'newest' : 'oldest');
+
 export interface Found {
   readonly messages: readonly Listed[];
   /** The position after the last message scanned, or `null` at the end of the topic. */
@@ -51,7 +55,7 @@ export function useSearch(
         for (let isSearching = true; isSearching;) {
           const range = { cursor: cursor ?? undefined, limit: PAGE_MESSAGES - messages.length };
           const freshness = freshnessOf(topic, query.state === 'leased' ? 'leader' : undefined);
-          const options = { preview: PREVIEW_BYTES, order: query.order, ...freshness };
+          const options = { preview: PREVIEW_BYTES, order: orderOf(query), ...freshness };
           const page: Page = await fetchPage(
             topic.name,
             { ...filterOf(query), ...range, ...options },
