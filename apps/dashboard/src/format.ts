@@ -48,3 +48,26 @@ export const formatLocalTime = (ms: number): string =>
 /** Formats the time of day in the browser's time zone. */
 export const formatClock = (ms: number, withMs = false): string =>
   formatLocalTime(ms).slice(-12, withMs ? undefined : -4);
+
+const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
+
+export const formatDay = (ms: number): string => DAY.format(ms);
+
+/** Formats a timestamp in the browser's time zone, for places that take only text, such as tooltips. */
+export const formatDateTime = (at: string): string =>
+  `${formatDay(Date.parse(at))} ${formatClock(Date.parse(at))}`;
+
+/** Matches a quoted name, or else a timestamp. */
+const NAME_OR_TIME = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)/g;
+
+/** Splits a sentence from a node at its timestamps, and converts those. Quoted names are user text, so they stay as they are. */
+export function convertTimes<Part>(text: string, convert: (at: string) => Part): (string | Part)[] {
+  const parts: (string | Part)[] = [];
+  let end = 0;
+  for (const { 1: at, index } of text.matchAll(NAME_OR_TIME)) {
+    if (at === undefined || Number.isNaN(Date.parse(at))) continue;
+    parts.push(text.slice(end, index), convert(at));
+    end = index + at.length;
+  }
+  return [...parts, text.slice(end)];
+}

@@ -1,6 +1,7 @@
 import type { Diagnosis } from '@rrmq/contract';
 import { messageHref, topicHref } from '../route.ts';
 import { CommandLine } from './notices.tsx';
+import { TextWithTimes } from './time.tsx';
 
 /** Says what holds back a topic or one of its jobs, and what would help. */
 export function DiagnosisBanner({ topic, diagnosis }: { topic: string; diagnosis: Diagnosis }) {
@@ -8,7 +9,10 @@ export function DiagnosisBanner({ topic, diagnosis }: { topic: string; diagnosis
   return (
     <section class={`banner diagnosis ${cause === 'none' ? '' : 'warn'}`} aria-label="Diagnosis">
       <p>
-        <b>{summary}</b> {advice}{' '}
+        <b>
+          <TextWithTimes text={summary} />
+        </b>{' '}
+        <TextWithTimes text={advice ?? ''} />{' '}
         {messageId !== undefined && (
           <a href={messageHref(topic, messageId)}>View job {messageId}</a>
         )}

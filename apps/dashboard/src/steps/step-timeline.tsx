@@ -1,7 +1,7 @@
 import { findStepStart, hasForeignSteps, resolveStepPhase } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
-import { formatCount, formatDuration, plural } from '../format.ts';
+import { formatCount, formatDateTime, formatDuration, plural } from '../format.ts';
 import { may } from '../session.ts';
 import type { Job, JobStep, StepList } from './job-steps.ts';
 import { type Rerun, RerunDialog, findRerun } from './rerun-dialog.tsx';
@@ -114,7 +114,7 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
                     }}
                   />
                 </span>
-                <span class="number" title={`Started at ${findStepStart(step)}`}>
+                <span class="number" title={`Started at ${formatDateTime(findStepStart(step))}`}>
                   {formatDuration(endMs(step) - startMs(step))}
                 </span>
                 <div class="details">

@@ -1,7 +1,7 @@
 import type { TopicPage } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
-import { formatAge, formatCount, formatRate } from '../format.ts';
+import { convertTimes, formatAge, formatCount, formatDateTime, formatRate } from '../format.ts';
 import { labelOf, toneOf } from '../problems/problem-list.tsx';
 import { type Query, topicHref, topicsHref } from '../route.ts';
 import { countIn } from './counts.ts';
@@ -98,7 +98,11 @@ function Marks({ topic: { paused, stats }, problems }: RowProps) {
       {problems
         .filter((each, index) => problems.findIndex(({ kind }) => kind === each.kind) === index)
         .map((each) => (
-          <span key={each.kind} class={`pill ${toneOf(each)}`} title={each.error ?? each.summary}>
+          <span
+            key={each.kind}
+            class={`pill ${toneOf(each)}`}
+            title={each.error ?? convertTimes(each.summary, formatDateTime).join('')}
+          >
             {labelOf(each)}
           </span>
         ))}
