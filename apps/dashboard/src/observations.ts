@@ -31,8 +31,12 @@ export const fetchProblems = (topic: string | undefined, signal: AbortSignal) =>
   attempt(call<'listProblems'>('problems', { query: { topic, timeoutMs: TIMEOUT_MS }, signal }));
 
 /** Loads all current problems, and up to `ended` of the last day if the leader's release has them. */
-export async function fetchProblemsWithEnded(ended: number, signal: AbortSignal) {
-  const query = { ended, timeoutMs: TIMEOUT_MS };
+export async function fetchProblemsWithEnded(
+  topic: string | undefined,
+  ended: number,
+  signal: AbortSignal,
+) {
+  const query = { topic, ended, timeoutMs: TIMEOUT_MS };
   const list = await attempt(call<'listProblems'>('problems', { query, signal }));
-  return hasCode(list.error, 'invalid-parameter') ? fetchProblems(undefined, signal) : list;
+  return hasCode(list.error, 'invalid-parameter') ? fetchProblems(topic, signal) : list;
 }

@@ -1,8 +1,18 @@
 import type { WatchedMember } from '@rrmq/contract';
-import { formatAge, formatBytes, formatCount, formatDuration } from '../format.ts';
+import { formatAge, formatBytes, formatCount, formatDateTime, formatDuration } from '../format.ts';
 import { Problem } from '../components/notices.tsx';
+import { fetchProblems } from '../observations.ts';
+import { usePoll } from '../polling.ts';
+import { ProblemList, labelOf, toneOf } from '../problems/problem-list.tsx';
+import { dropRepeats } from '../problems/problem-groups.ts';
 import { isAdmin } from '../session.ts';
-import { Health, leaderOf } from './health.tsx';
+import {
+  Health,
+  type KnownProblems,
+  findTone,
+  leaderOf,
+  selectClusterProblems,
+} from './health.tsx';
 import { ClusterActions, MemberActions } from './operations.tsx';
 import { Timeline } from './timeline.tsx';
 import { Upgrade } from './upgrade.tsx';
@@ -11,22 +21,27 @@ import { useWatch } from './use-watch.ts';
 export function ClusterPage() {
   const { sample, events, error } = useWatch();
   const leader = sample && leaderOf(sample);
+  const list = selectClusterProblems(
+    usePoll((signal) => fetchProblems(undefined, signal), []).value,
+  );
+  const problems = list.value?.problems;
   return (
     <>
       <div class="heading">
         <h1>Cluster</h1>
-        {sample && <Health sample={sample} />}
+        {sample && <Health sample={sample} problems={problems} />}
         {sample && <p class="pill">Cluster version {sample.clusterVersion.current}</p>}
-        <LastBackup at={leader?.report?.lastBackupAt} />
+        <LastBackup at={leader?.report?.lastBackupAt} problems={problems} />
         {isAdmin() && <ClusterActions />}
       </div>
       <Problem error={error} />
+      <ProblemList list={list} isHiddenIfEmpty />
       {sample && <Upgrade version={sample.clusterVersion} />}
       {sample && (
         <>
           <ul class="nodes" aria-label="Nodes">
             {sample.members.map((member) => (
-              <NodeCard key={member.id} member={member} leader={leader} />
+              <NodeCard key={member.id} member={member} leader={leader} problems={problems} />
             ))}
           </ul>
           <Timeline sample={sample} events={events} />
@@ -36,11 +51,13 @@ export function ClusterPage() {
   );
 }
 
-function LastBackup({ at }: { at: string | null | undefined }) {
+function LastBackup({ at, problems }: { at: string | null | undefined; problems: KnownProblems }) {
   if (at === undefined) return null;
-  if (at === null) return <p class="pill warn">No backup yet</p>;
+  const worst = problems?.find(({ kind }) => kind.startsWith('backup-'));
+  const tone = worst && toneOf(worst);
+  if (at === null) return <p class={`pill ${tone ?? 'warn'}`}>No backup yet</p>;
   return (
-    <p class="pill" title={at}>
+    <p class={`pill ${tone ?? ''}`} title={formatDateTime(at)}>
       Last backup {formatAge(at)} ago
     </p>
   );
@@ -49,16 +66,21 @@ function LastBackup({ at }: { at: string | null | undefined }) {
 function NodeCard({
   member,
   leader,
+  problems,
 }: {
+  problems: KnownProblems;
   member: WatchedMember;
   leader: WatchedMember | undefined;
 }) {
   const { id, url, report, problem, role, room } = member;
   const state = report?.role ?? (problem === undefined ? 'checking' : 'no status');
   const lagMs = leader?.report?.learnerLags?.find((each) => each.id === id)?.lagMs;
-  const tone = { leader: 'good', follower: '', 'no status': 'bad' }[state as string] ?? 'warn';
+  const leaderTone = findTone(problems) === 'good' ? 'good' : '';
+  const tone = { leader: leaderTone, follower: '', 'no status': 'bad' }[state as string] ?? 'warn';
+  const own = dropRepeats(problems?.filter(({ node }) => node === id) ?? [], ({ kind }) => kind);
+  const isCritical = own.some(({ severity }) => severity === 'critical');
   return (
-    <li class={`card node ${tone}`}>
+    <li class={`card node ${isCritical ? 'bad' : tone}`}>
       <div class="heading">
         <h2>Node {id}</h2>
         <span class={`pill ${tone}`}>{state}</span>
@@ -68,7 +90,14 @@ function NodeCard({
             {lagMs === 0 ? 'caught up' : `${formatDuration(lagMs)} behind`}
           </span>
         )}
-        {room === false && <span class="pill bad">disk full</span>}
+        {room === false && !own.some(({ kind }) => kind === 'disk-full') && (
+          <span class="pill bad">disk full</span>
+        )}
+        {own.map((each) => (
+          <span key={each.kind} class={`pill ${toneOf(each)}`}>
+            {labelOf(each)}
+          </span>
+        ))}
       </div>
       <p class="muted">
         {new URL(url).host}

@@ -1,5 +1,8 @@
-import type { ClusterSample, WatchedMember } from '@rrmq/contract';
+import type { ClusterSample, V1ReplyOf, WatchedMember } from '@rrmq/contract';
+import type { ClusterProblem } from '@rrmq/contract/internal';
 import { plural } from '../format.ts';
+import type { Attempt } from '../observations.ts';
+import { toneOf } from '../problems/problem-list.tsx';
 import { CLUSTER_HREF } from '../route.ts';
 import { useWatch } from './use-watch.ts';
 
@@ -11,7 +14,25 @@ export function leaderOf({ members }: ClusterSample): WatchedMember | undefined 
   return leaders.toSorted((a, b) => (b.report?.term ?? 0) - (a.report?.term ?? 0))[0];
 }
 
-function healthOf(sample: ClusterSample) {
+type ProblemsAttempt = Attempt<V1ReplyOf<'listProblems'>>;
+
+/** Keeps the problems that belong to no topic. */
+export function selectClusterProblems(list: ProblemsAttempt = {}): ProblemsAttempt {
+  if (list.value === undefined) return list;
+  const problems = list.value.problems.filter(({ topic }) => topic === undefined);
+  return { value: { problems, total: problems.length } };
+}
+
+/** The cluster's own problems, worst first, or `undefined` while they are unknown. */
+export type KnownProblems = readonly ClusterProblem[] | undefined;
+
+/** Returns the tone of the worst problem. The tone is good only if the cluster is known to have none. */
+export function findTone(problems: KnownProblems): string {
+  if (problems === undefined) return '';
+  return problems[0] === undefined ? 'good' : toneOf(problems[0]);
+}
+
+function healthOf(sample: ClusterSample, problems: KnownProblems) {
   const { members } = sample;
   const leader = leaderOf(sample);
   const online = members.filter(({ report }) => report !== undefined).length;
@@ -19,12 +40,16 @@ function healthOf(sample: ClusterSample) {
   if (leader === undefined) {
     return { tone: 'bad', text: `No leader. Jobs cannot be published or received. ${count}.` };
   }
-  const tone = online < members.length ? 'warn' : 'good';
-  return { tone, count, text: `Node ${leader.id} is the leader. ${count}.` };
+  const worst = findTone(problems);
+  const tone = online < members.length && worst !== 'bad' ? 'warn' : worst;
+  const state = problems?.length
+    ? `${count}, ${plural(problems.length, 'cluster problem')}`
+    : count;
+  return { tone, count: state, text: `Node ${leader.id} is the leader. ${state}.` };
 }
 
-export function Health({ sample }: { sample: ClusterSample }) {
-  const { tone, text } = healthOf(sample);
+export function Health({ sample, problems }: { sample: ClusterSample; problems: KnownProblems }) {
+  const { tone, text } = healthOf(sample, problems);
   return (
     <p class={`pill ${tone}`} role="status">
       {text}
@@ -33,10 +58,10 @@ export function Health({ sample }: { sample: ClusterSample }) {
 }
 
 /** Summarizes the cluster's health, and links to the cluster page. */
-export function HealthLink() {
+export function HealthLink({ problems }: { problems: KnownProblems }) {
   const { sample } = useWatch();
   if (sample === undefined) return null;
-  const { tone, count, text } = healthOf(sample);
+  const { tone, count, text } = healthOf(sample, problems);
   return (
     <p class="actions" role="status">
       <a class={`pill ${tone}`} href={CLUSTER_HREF}>

@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
 import { curlLine } from '../api.ts';
 import { Charts } from '../charts/charts.tsx';
-import { HealthLink } from '../cluster/health.tsx';
+import { HealthLink, selectClusterProblems } from '../cluster/health.tsx';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import { usePoll } from '../polling.ts';
-import { EndedProblems } from '../problems/ended-problems.tsx';
+import { EndedProblems, useEndedLimit } from '../problems/ended-problems.tsx';
 import { ProblemList } from '../problems/problem-list.tsx';
 import { topicsHref } from '../route.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
@@ -16,13 +16,9 @@ import { workLine } from '../workers/workers-page.tsx';
 import { type CauseCache, type Overview, fetchOverview } from './overview.ts';
 import { RootCauses } from './panels.tsx';
 
-/** How many ended problems are shown at first, and how many the leader keeps. */
-const ENDED_AT_FIRST = 3;
-const ENDED_MAX = 1000;
-
 export function OverviewPage() {
   const [cache] = useState<CauseCache>({});
-  const [endedMax, setEndedMax] = useState(ENDED_AT_FIRST);
+  const [endedMax, showAllEnded] = useEndedLimit();
   const { value: overview, error } = usePoll(
     (signal) => fetchOverview(cache, endedMax, signal),
     [endedMax],
@@ -36,14 +32,14 @@ export function OverviewPage() {
     <>
       <div class="heading">
         <h1>Overview</h1>
-        <HealthLink />
+        <HealthLink problems={selectClusterProblems(overview?.problems).value?.problems} />
       </div>
       {(overview === undefined || isUnused) && <Problem error={error} />}
       {overview?.busiest.isStale && <Stale />}
       {overview && !isUnused && (
         <ProblemList list={error === undefined ? overview.problems : { error }} />
       )}
-      {ended && <EndedProblems {...ended} onShowAll={() => setEndedMax(ENDED_MAX)} />}
+      <EndedProblems ended={ended} limit={endedMax} onShowAll={showAllEnded} />
       {overview &&
         (overview.busiest.total === 0 ? (
           <FirstSteps />

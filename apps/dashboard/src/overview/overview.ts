@@ -43,7 +43,7 @@ export type Overview = Awaited<ReturnType<typeof fetchOverview>>;
 /** Loads everything on the page. A part that fails, for example because the leader runs an older release, is left out. */
 export async function fetchOverview(cache: CauseCache, endedMax: number, signal: AbortSignal) {
   const [problems, busiest, history, causes] = await Promise.all([
-    fetchProblemsWithEnded(endedMax, signal),
+    fetchProblemsWithEnded(undefined, endedMax, signal),
     fetchTopics({ sort: 'published' }, signal),
     attempt(fetchHistory(undefined, signal)),
     attempt(groupFailures(cache, signal)),

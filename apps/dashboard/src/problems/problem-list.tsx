@@ -1,26 +1,24 @@
-// Shows the leader's list of what is wrong now. The dashboard adds only links and buttons to it.
+// Shows the leader's list of what is wrong now, with one entry for each topic.
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
+import { type ComponentChildren, Fragment } from 'preact';
 import { useId, useState } from 'preact/hooks';
-import { call, topicPath } from '../api.ts';
-import { act } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
-import { formatAge, formatCount, plural } from '../format.ts';
+import { TextWithTimes } from '../components/time.tsx';
+import { formatAge, formatCount, formatDateTime, plural } from '../format.ts';
 import { firstLineOf, printable } from '../messages/reason.tsx';
 import type { Attempt } from '../observations.ts';
-import {
-  CLUSTER_HREF,
-  messageHref,
-  scheduleHref,
-  schedulesHref,
-  searchHref,
-  topicHref,
-  workersHref,
-} from '../route.ts';
-import { mayOpenSchedule } from '../schedules/schedule.tsx';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
-import { may } from '../session.ts';
-import { type Threshold, ThresholdDialog, findThreshold } from './threshold-dialog.tsx';
+import { Actions, Links, listLinks } from './problem-actions.tsx';
+import {
+  type Group,
+  type Problem,
+  dropRepeats,
+  groupByCause,
+  groupByOutage,
+  mergeAdvice,
+} from './problem-groups.ts';
+import { type Thresholds, ThresholdDialog, findThresholds } from './threshold-dialog.tsx';
 
 export const labelOf = ({ kind }: ClusterProblem): string =>
   kind === 'dead-hook-failing' ? 'onDead failing' : kind.replaceAll('-', ' ');
@@ -28,26 +26,29 @@ export const labelOf = ({ kind }: ClusterProblem): string =>
 export const toneOf = ({ severity }: ClusterProblem): string =>
   severity === 'critical' ? 'bad' : 'warn';
 
-/** A longer list would push the rest of the page out of sight. */
-const SHOWN_AT_FIRST = 8;
+/** More entries, or more causes in one entry, would push the rest of the page out of sight. */
+const ENTRIES_AT_FIRST = 8;
+const CAUSES_AT_FIRST = 3;
 
 interface Props {
   readonly list: Attempt<V1ReplyOf<'listProblems'>>;
-  /** The topic whose page shows the list. Such a list is hidden while it is empty. */
-  readonly topic?: string;
+  readonly isHiddenIfEmpty?: boolean;
 }
 
-export function ProblemList({ list: { value, error }, topic }: Props) {
+export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false }: Props) {
   const id = useId();
-  const [shown, setShown] = useState(SHOWN_AT_FIRST);
+  const [showsAll, setShowsAll] = useState(false);
   // The dialogs live here, because their actions remove the entry that opened them.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
-  const [threshold, setThreshold] = useState<Threshold | undefined>(undefined);
+  const [thresholds, setThresholds] = useState<Thresholds | undefined>(undefined);
   const { problems = [], total = 0 } = value ?? {};
-  const more = problems.length - shown;
+  const entries = groupByOutage(problems)
+    .slice(0, showsAll ? Infinity : ENTRIES_AT_FIRST)
+    .map((outage) => groupByCause(outage).slice(0, showsAll ? Infinity : CAUSES_AT_FIRST));
+  const more = problems.length - entries.flat(2).length;
   return (
     <>
-      {(topic === undefined || total > 0 || error !== undefined) && (
+      {(!isHiddenIfEmpty || total > 0 || error !== undefined) && (
         <section class="card flush panel problems" aria-labelledby={id}>
           <header>
             <h2 id={id}>Problems</h2>
@@ -59,20 +60,23 @@ export function ProblemList({ list: { value, error }, topic }: Props) {
           {value?.total === 0 && <p class="all-clear">No problems.</p>}
           {total > 0 && (
             <ul>
-              {problems.slice(0, shown).map((problem) => (
-                <Entry
-                  key={problem.id}
-                  problem={problem}
-                  page={topic}
-                  onChange={setChange}
-                  onThreshold={setThreshold}
-                />
+              {entries.map((causes) => (
+                <li key={causes[0]?.[0].topic ?? causes[0]?.[0].id}>
+                  {causes.map((cause) => (
+                    <Cause
+                      key={cause[0].id}
+                      problems={cause}
+                      onChange={setChange}
+                      onThresholds={setThresholds}
+                    />
+                  ))}
+                </li>
               ))}
             </ul>
           )}
           {more > 0 && (
             <div class="pager">
-              <button class="quiet" onClick={() => setShown(Infinity)}>
+              <button class="quiet" onClick={() => setShowsAll(true)}>
                 Show {plural(more, 'more problem')}
               </button>
             </div>
@@ -80,92 +84,66 @@ export function ProblemList({ list: { value, error }, topic }: Props) {
         </section>
       )}
       {change && <FilterDialog {...change} onClose={() => setChange(undefined)} />}
-      {threshold && <ThresholdDialog {...threshold} onClose={() => setThreshold(undefined)} />}
+      {thresholds && <ThresholdDialog {...thresholds} onClose={() => setThresholds(undefined)} />}
     </>
   );
 }
 
-interface EntryProps {
-  readonly problem: ClusterProblem;
-  readonly page: string | undefined;
+interface CauseProps {
+  readonly problems: Group;
   readonly onChange: (change: FilterChange) => void;
-  readonly onThreshold: (threshold: Threshold) => void;
+  readonly onThresholds: (thresholds: Thresholds) => void;
 }
 
-function Entry({ problem, page, onChange, onThreshold }: EntryProps) {
-  const { summary, since, error, advice } = problem;
-  const threshold = findThreshold(problem);
+function Cause({ problems, onChange, onThresholds }: CauseProps) {
+  const thresholds = findThresholds(problems);
   return (
-    <li>
+    <div class="cause">
       <div>
-        <p class="summary">
-          <span class={`pill ${toneOf(problem)}`}>{labelOf(problem)}</span>{' '}
-          <b>{printable(summary)}</b>{' '}
-          <time class="muted" dateTime={since} title={since}>
-            Started {formatAge(since)} ago
-          </time>
-        </p>
-        {error !== undefined && <p class="reason">{firstLineOf(error)}</p>}
-        <p class="muted">{printable(advice)}</p>
+        <Statements problems={problems} errorClass="reason" render={renderSummary} />
+        {mergeAdvice(problems).map((advice) => (
+          <p key={advice} class="muted">
+            <TextWithTimes text={printable(advice)} />
+          </p>
+        ))}
       </div>
       <div class="actions">
-        {Object.entries(linksOf(problem, page)).map(
-          ([text, href]) =>
-            href && (
-              <a key={text} href={href}>
-                {text}
-              </a>
-            ),
-        )}
-        {threshold && <button onClick={() => onThreshold(threshold)}>Change threshold</button>}
-        <Action problem={problem} onChange={onChange} />
+        <Links links={listLinks(problems)} />
+        {thresholds && <button onClick={() => onThresholds(thresholds)}>Change threshold</button>}
+        <Actions problems={problems} onChange={onChange} />
       </div>
-    </li>
+    </div>
   );
 }
 
-const ABOUT_WORKERS = new Set(['workers-crashing', 'no-worker', 'job-stuck', 'backlog-growing']);
+const renderSummary = (problem: Problem) => (
+  <p key={problem.id} class="summary">
+    <span class={`pill ${toneOf(problem)}`}>{labelOf(problem)}</span>{' '}
+    <b>
+      <TextWithTimes text={printable(problem.summary)} />
+    </b>{' '}
+    <time class="muted age" dateTime={problem.since} title={formatDateTime(problem.since)}>
+      Started {formatAge(problem.since)} ago
+    </time>
+  </p>
+);
 
-function linksOf(problem: ClusterProblem, page: string | undefined) {
-  const { kind, topic, jobs, messageId, schedule, node } = problem;
-  if (topic === undefined) return { Cluster: node !== undefined && CLUSTER_HREF };
-  return {
-    Schedule:
-      schedule !== undefined &&
-      (mayOpenSchedule(topic) ? scheduleHref(schedule) : schedulesHref({ topic })),
-    Jobs: jobs && jobsHref(jobs),
-    [`Job ${messageId}`]: messageId !== undefined && messageHref(topic, messageId),
-    Workers: ABOUT_WORKERS.has(kind) && workersHref({ search: topic }),
-    Topic: page === undefined && schedule === undefined && topicHref(topic),
-  };
+interface StatementProps {
+  readonly problems: readonly Problem[];
+  readonly errorClass: string;
+  readonly render: (problem: Problem) => ComponentChildren;
 }
 
-/** Only the search page has filters, and finds the jobs that were moved to a dead-letter topic. */
-function jobsHref({ topic, state, ...filter }: NonNullable<ClusterProblem['jobs']>): string {
-  const inState = state === 'all' ? {} : { state };
-  return state === 'dead' || state === 'step-retrying' || Object.keys(filter).length > 0
-    ? searchHref({ topic, ...inState, ...filter, only: 'jobs' })
-    : topicHref(topic, inState);
-}
-
-function Action({
-  problem: { action, topic, jobs },
-  onChange,
-}: Pick<EntryProps, 'problem' | 'onChange'>) {
-  if (topic === undefined || !may('manage', topic)) return null;
-  if (action === 'resume-receiving' || action === 'resume-publishing') {
-    const side = action.replace('resume-', '');
-    const resume = async () => {
-      const body = { [side]: true };
-      await call(`${topicPath(topic)}/resume`, { method: 'POST', body, isRepeatable: true });
-      return `Resumed ${side}.`;
-    };
-    return <button onClick={() => act(resume)}>Resume {side}</button>;
-  }
-  if (jobs === undefined || (action !== 'run-now' && action !== 'redrive')) return null;
+/** Shows each error once, below the problems that have it. */
+export function Statements({ problems, errorClass, render }: StatementProps) {
   return (
-    <button onClick={() => onChange({ action, query: jobs })}>
-      {action === 'redrive' ? 'Redrive jobs' : 'Run jobs now'}
-    </button>
+    <>
+      {dropRepeats(problems, ({ error }) => error).map(({ error }) => (
+        <Fragment key={error}>
+          {problems.filter((each) => each.error === error).map((each) => render(each))}
+          {error !== undefined && <p class={errorClass}>{firstLineOf(error)}</p>}
+        </Fragment>
+      ))}
+    </>
   );
 }

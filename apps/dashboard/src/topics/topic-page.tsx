@@ -13,10 +13,11 @@ import {
   attempt,
   fetchDiagnosis,
   fetchHistory,
-  fetchProblems,
+  fetchProblemsWithEnded,
   fetchWorkers,
 } from '../observations.ts';
 import { usePoll } from '../polling.ts';
+import { EndedProblems, useEndedLimit } from '../problems/ended-problems.tsx';
 import { ProblemList } from '../problems/problem-list.tsx';
 import { type Query, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
@@ -28,13 +29,13 @@ import { Subscriptions, fetchSubscriptions } from './subscriptions.tsx';
 import { countIn } from './counts.ts';
 import { TopicActions } from './topic-actions.tsx';
 
-async function fetchTopic(name: string, signal: AbortSignal) {
+async function fetchTopic(name: string, endedMax: number, signal: AbortSignal) {
   const topic = await read<'getTopic'>(topicPath(name), { signal });
   const copyTopic = topic.settings.copyDeadTo?.topic;
   const [subscriptions, problems, history, workers, diagnosis, move, copyTarget] =
     await Promise.all([
       fetchSubscriptions(topic, signal),
-      topic.isStale ? undefined : fetchProblems(name, signal),
+      topic.isStale ? undefined : fetchProblemsWithEnded(name, endedMax, signal),
       topic.isStale ? undefined : attempt(fetchHistory(name, signal)),
       topic.isStale ? undefined : attempt(fetchWorkers(name, signal)),
       topic.isStale ? undefined : attempt(fetchDiagnosis(topicPath(name), signal)),
@@ -57,7 +58,11 @@ async function fetchTopic(name: string, signal: AbortSignal) {
 }
 
 export function TopicPage({ name, query }: { name: string; query: Query }) {
-  const { value: topic, error } = usePoll((signal) => fetchTopic(name, signal), []);
+  const [endedMax, showAllEnded] = useEndedLimit();
+  const { value: topic, error } = usePoll(
+    (signal) => fetchTopic(name, endedMax, signal),
+    [endedMax],
+  );
   const isGone = hasCode(error, 'unknown-topic');
   return (
     <>
@@ -81,6 +86,11 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
           )}
           <Ongoing {...topic} />
           {topic.move && <LastMove topic={topic.name} task={topic.move} />}
+          <EndedProblems
+            ended={topic.problems?.value?.ended}
+            limit={endedMax}
+            onShowAll={showAllEnded}
+          />
           <section class="card flush" aria-label="Statistics">
             <Stats {...topic.stats} />
             {topic.workers && <TopicWorkers {...topic.workers} />}
@@ -120,7 +130,7 @@ function Health({
   ] as const;
   return (
     <>
-      <ProblemList list={problems} topic={name} />
+      <ProblemList list={problems} isHiddenIfEmpty />
       {shown && <DiagnosisBanner topic={name} diagnosis={shown} />}
       {pauses
         .filter(([side]) => paused[side] && side !== diagnosed && !isListed(side))

@@ -1,0 +1,97 @@
+import { expect, it } from '@jest/globals';
+import { convertTimes } from '../src/format.ts';
+import {
+  type Problem,
+  groupByCause,
+  groupByOutage,
+  mergeAdvice,
+  mergeFilters,
+} from '../src/problems/problem-groups.ts';
+
+const at = (hour: number): string => new Date(Date.UTC(2027, 0, 3, hour)).toISOString();
+
+/** Creates a problem of one topic that offers a redrive of the hours from `start` to `end`. */
+function create(
+  id: string,
+  [start, end]: [number, number?],
+  fields: Partial<Problem> = {},
+): Problem {
+  const until = end === undefined ? undefined : at(end);
+  const attribute = fields.name && `name=${fields.name}`;
+  return {
+    id,
+    kind: 'jobs-failing',
+    severity: 'critical',
+    summary: '',
+    advice: `Redrive the jobs since ${at(start)}.`,
+    error: 'Timeout',
+    topic: 'a',
+    since: at(start),
+    action: 'redrive',
+    jobs: {
+      topic: 'a',
+      state: 'dead',
+      since: at(start),
+      ...(until && { until }),
+      ...(attribute && { attribute }),
+    },
+    ...(until && { endedAt: until }),
+    ...fields,
+  };
+}
+
+/** Writes the IDs of a cause together, with `+` between causes and a space between entries. */
+const arrange = (problems: Problem[]): string =>
+  groupByOutage(problems)
+    .map((outage) =>
+      groupByCause(outage)
+        .map((cause) => cause.map(({ id }) => id).join(''))
+        .join('+'),
+    )
+    .join(' ');
+
+const { topic: _, ...OF_CLUSTER } = create('c', [1]);
+
+it.each<[string, Problem[], string]>([
+  ['one error', [create('x', [1]), create('y', [1], { topic: 'b' }), create('z', [2])], 'xz y'],
+  ['two errors', [create('x', [1]), create('y', [2], { error: 'Refused' })], 'x+y'],
+  ['two errors and one redrive', [create('x', [1]), create('y', [1], { error: 'Refused' })], 'xy'],
+  ['two job names', [create('x', [1], { name: 'p' }), create('y', [1], { name: 'q' })], 'x+y'],
+  ['no topic', [OF_CLUSTER, OF_CLUSTER], 'c c'],
+  ['one start', [create('x', [1, 4], { since: at(3) }), create('y', [1, 2])], 'xy'],
+  ['a gap between them', [create('x', [3, 4]), create('y', [1, 2])], 'x y'],
+  [
+    'a gap that a longer problem spans',
+    [create('w', [0, 5], { error: 'Full' }), create('x', [3, 4]), create('y', [1, 2])],
+    'w+x+y',
+  ],
+])('arranges problems with %s', (_title, problems, expected) => {
+  expect(arrange(problems)).toBe(expected);
+});
+
+it('merges any three filters without adding or losing a job', () => {
+  const periods: [number, number?][] = [[0, 1], [0, 3], [1, 2], [2, 4], [3, 4], [2], [4]];
+  const all = periods.flatMap((each) => [create('x', each), create('x', each, { name: 'p' })]);
+  const jobs = [0, 1, 2, 3, 4].flatMap((hour) => ['p', 'q'].map((name) => ({ hour, name })));
+  const select = (filters: Problem['jobs'][]) =>
+    jobs.filter(({ hour, name }) =>
+      filters.some(
+        ({ since = '', until = '9', attribute = `name=${name}` } = { topic: '', state: 'dead' }) =>
+          since <= at(hour) && at(hour) < until && attribute === `name=${name}`,
+      ),
+    );
+  for (const three of all.flatMap((a) => all.flatMap((b) => all.map((c) => [a, b, c]))))
+    expect(select(mergeFilters(three))).toEqual(select(three.map((each) => each.jobs)));
+});
+
+it('offers one redrive and one piece of advice for overlapping periods', () => {
+  const problems = [create('x', [2, 4]), create('y', [1, 3])];
+  expect(mergeFilters(problems)).toEqual([create('z', [1, 4]).jobs]);
+  expect(mergeAdvice(problems)).toEqual([`Redrive the jobs since ${at(1)}.`]);
+});
+
+it('converts the times of a sentence, but not those in quoted names', () => {
+  const name = JSON.stringify(`a "b ${at(1)}`);
+  const parts = convertTimes(`Token ${name} expires at ${at(2)}.`, (time) => ({ time }));
+  expect(parts).toEqual([`Token ${name} expires at `, { time: at(2) }, '.']);
+});
