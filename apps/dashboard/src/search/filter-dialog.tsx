@@ -134,7 +134,7 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
       onClose={onClose}
     >
       {action !== 'redrive' && <p>{meaning}</p>}
-      <div class="fields" hidden={done !== undefined}>
+      <div class={action === 'redrive' ? 'fields times' : 'fields'} hidden={done !== undefined}>
         {action === 'redrive' && timeField('since', 'Failed since', TIME_EXAMPLES)}
         {action === 'redrive' && timeField('until', 'Failed before', 'Now')}
         {action === 'reject' ? (
