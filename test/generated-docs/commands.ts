@@ -3,7 +3,13 @@ import type { Io } from '../../apps/cli/src/io.ts';
 import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
 import { pathOf } from '../../apps/cli/src/command.ts';
 import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
-import { table } from '../../packages/contract/src/openapi/markdown.ts';
+import {
+  type Row,
+  anchorOf,
+  rowTable,
+  table,
+} from '../../packages/contract/src/openapi/markdown.ts';
+import { SharedRows, type SharedSection } from '../../packages/contract/src/openapi/shared-rows.ts';
 
 type Command = ReturnType<typeof buildCli>;
 
@@ -18,6 +24,30 @@ const CAPTURES: Readonly<Record<string, string>> = {
   'rrmq bench put': 'bench.svg',
   'rrmq bench failover': 'failover.svg',
 };
+
+/** Any other option is described at the first command that accepts it. */
+const SHARED_SECTIONS: readonly SharedSection[] = [
+  {
+    title: 'Filters',
+    names: [
+      '--all-topics',
+      '--search <text>',
+      '--in <part>',
+      '--since <time>',
+      '--until <time>',
+      '--reason <text>',
+      '--cause <text>',
+      '-k, --key <key>',
+      '-a, --attribute <filter>',
+      '--waits-for <name>',
+    ],
+  },
+  { title: 'Waiting', names: ['--wait-timeout <duration>'] },
+];
+
+const SHARED_FILE = 'shared-options.md';
+const SHARED_SUMMARY = 'Look up the options that many commands accept';
+const OPTION_HEAD = ['Option', 'Description'];
 
 /** Matches code in backticks, and the flags and variables that help text leaves unmarked. */
 const CODE = /(`[^`]+`|(?<![\w-])--?[a-z][\w*-]*|\bRRMQ_\w+(?:<\w+>)?)/;
@@ -58,16 +88,26 @@ function renderNote(note: string): string[] {
     });
 }
 
-function renderOptions(command: Command, group?: string): string[] {
+function listOptions(command: Command, group?: string): Row[] {
   const help = command.createHelp();
-  const rows = command.options
+  return command.options
     .filter(({ hidden, helpGroupHeading }) => !hidden && helpGroupHeading === group)
-    .map((option) => [`\`${option.flags}\``, toMarkdown(help.optionDescription(option))]);
-  return rows.length === 0 ? [] : [table(['Option', 'Description'], rows)];
+    .map((option) => ({
+      name: option.flags,
+      cells: [toMarkdown(help.optionDescription(option))],
+      isRequired: option.mandatory,
+    }));
 }
 
+const renderOptions = (command: Command, group?: string): string[] =>
+  rowTable(OPTION_HEAD, listOptions(command, group));
+
 /** Renders a command and its subcommands under a heading of the given level. */
-function renderCommand(command: Command, level: number): string[] {
+function renderCommand(
+  command: Command,
+  level: number,
+  renderOwnOptions: (command: Command) => string[] = renderOptions,
+): string[] {
   const help = command.createHelp();
   const subcommands = listCommands(command);
   const path = pathOf(command);
@@ -81,10 +121,10 @@ function renderCommand(command: Command, level: number): string[] {
     `${toMarkdown(command.description())}.`,
     ...(subcommands.length === 0 ? [fenced('text', help.commandUsage(command))] : []),
     ...(rows.length === 0 ? [] : [table(['Argument', 'Description'], rows)]),
-    ...renderOptions(command),
+    ...renderOwnOptions(command),
     ...readNotes(command).flatMap(renderNote),
     ...(capture === undefined ? [] : [`![Example output of ${path}](../../captures/${capture})`]),
-    ...subcommands.flatMap((each) => renderCommand(each, level + 1)),
+    ...subcommands.flatMap((each) => renderCommand(each, level + 1, renderOwnOptions)),
   ];
 }
 
@@ -100,19 +140,47 @@ function renderExitCodes(program: Command): string[] {
   return [table(['Code', 'Meaning'], rows)];
 }
 
-/** The page of each top-level command of `rrmq`, by file name. */
-export const cliPages = new Map(
-  listCommands(cli).map((command) => [`${command.name()}.md`, renderCommand(command, 1)]),
-);
+const listAllOptions = (command: Command): Row[] =>
+  listCommands(command).flatMap((each) => listOptions(each).concat(listAllOptions(each)));
+
+const linkTo = (title: string, file: string): string => `[${title}](${file}#${anchorOf(title)})`;
+
+function renderCliPages(): Map<string, string[]> {
+  const shared = new SharedRows();
+  const allRows = listAllOptions(cli);
+  const pages = new Map<string, string[]>();
+  pages.set(SHARED_FILE, [
+    '# Shared options',
+    `${SHARED_SUMMARY}. The section for each command names the ones that apply to it. Every command also accepts the [global options](../cli.md#global-options).`,
+    ...SHARED_SECTIONS.flatMap((section) =>
+      shared.renderShared(section, linkTo(section.title, SHARED_FILE), OPTION_HEAD, allRows),
+    ),
+  ]);
+  // Readers expect the options of a job at `rrmq publish`, although `rrmq schedule` is listed earlier.
+  const isPublish = (command: Command): number => Number(command.name() === 'publish');
+  for (const command of listCommands(cli).toSorted((a, b) => isPublish(b) - isPublish(a))) {
+    const file = `${command.name()}.md`;
+    const renderOwnOptions = (each: Command): string[] =>
+      shared.render(linkTo(`\`${pathOf(each)}\``, file), OPTION_HEAD, listOptions(each));
+    pages.set(file, renderCommand(command, 1, renderOwnOptions));
+  }
+  return pages;
+}
+
+/** The page of each top-level command of `rrmq` and the page of shared options, by file name. */
+export const cliPages = renderCliPages();
 
 export const cliSections = {
   commands: [
     table(
       ['Command', 'Description'],
-      listCommands(cli).map((each) => [
-        `[\`${pathOf(each)}\`](cli/${each.name()}.md)`,
-        toMarkdown(each.description()),
-      ]),
+      [
+        ...listCommands(cli).map((each) => [
+          `[\`${pathOf(each)}\`](cli/${each.name()}.md)`,
+          toMarkdown(each.description()),
+        ]),
+        [`[Shared options](cli/${SHARED_FILE})`, SHARED_SUMMARY],
+      ],
     ),
   ],
   options: renderOptions(cli),

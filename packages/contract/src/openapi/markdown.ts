@@ -40,46 +40,63 @@ const common: Readonly<Record<string, string>> = {
 };
 const COMMON_PARAMETERS = [...Object.keys(common), headers.timeoutMs];
 
+/** A parameter, body field or option in a table. */
+export interface Row {
+  readonly name: string;
+  /** The cells that follow the name. */
+  readonly cells: readonly string[];
+  readonly isRequired?: boolean;
+}
+
+export const PARAMETER_HEAD = ['Parameter', 'In', 'Type', 'Description'];
+const BODY_HEAD = ['Body field', 'Type', 'Description'];
+
+/** Renders a table, or nothing if there are no rows. */
+export function rowTable(head: readonly string[], rows: readonly Row[]): string[] {
+  const lines = rows.map(({ name, cells }) => [quoted(name)].concat(cells));
+  return rows.length === 0 ? [] : [table(head, lines)];
+}
+
 /** Renders the section for one endpoint. */
-export function sectionOf(place: Place, schemas: Schemas, level: '##' | '###'): string[] {
+export function sectionOf(
+  place: Place,
+  schemas: Schemas,
+  level: '##' | '###',
+  renderRows = rowTable,
+): string[] {
   const { method, path, operation } = place;
   const { operationId, summary, description = '' } = operation;
   return [
     `${level} ${titleOf(operationId)}`,
     `\`${method} ${path}\``,
     ...wrapped([summary, description].join(' ').trim()),
-    ...parameterTable(operation, schemas),
-    ...bodyTable(operation, schemas),
+    ...renderRows(PARAMETER_HEAD, parameterRows(operation, schemas)),
+    ...renderRows(BODY_HEAD, bodyRows(operation, schemas)),
     ...commonParameters(operation),
     ...examplesOf(operationId).flatMap((example) => exampleOf(place, example)),
     ...errorList(operation),
   ];
 }
 
-function parameterTable({ parameters = [] }: Operation, schemas: Schemas): string[] {
-  const own = parameters.filter(
-    ({ name, in: where }) => where !== 'path' && !COMMON_PARAMETERS.includes(name),
-  );
-  if (own.length === 0) return [];
-  const rows = own.map((parameter) => [
-    `\`${parameter.name}\``,
-    parameter.in,
-    describeType(parameter.schema, schemas),
-    parameter.description,
-  ]);
-  return [table(['Parameter', 'In', 'Type', 'Description'], rows)];
+export function parameterRows({ parameters = [] }: Operation, schemas: Schemas): Row[] {
+  return parameters
+    .filter(({ name, in: where }) => where !== 'path' && !COMMON_PARAMETERS.includes(name))
+    .map((parameter) => ({
+      name: parameter.name,
+      cells: [parameter.in, describeType(parameter.schema, schemas), parameter.description],
+      isRequired: parameter.required === true,
+    }));
 }
 
 /**
- * Renders the table of request body fields. If the body is a union, the table shows only the last variant. For a
+ * Returns the rows of the request body's fields. If the body is a union, they show only the last variant. For a
  * publish request, that is the single message rather than the batch.
  */
-function bodyTable({ requestBody }: Operation, schemas: Schemas): string[] {
+function bodyRows({ requestBody }: Operation, schemas: Schemas): Row[] {
   const schema = requestBody?.content['application/json']?.schema;
   if (schema === undefined) return [];
   const one = resolved(schema, schemas).anyOf?.at(-1) ?? schema;
-  const rows = fieldRows(one, schemas);
-  return rows.length === 0 ? [] : [table(['Body field', 'Type', 'Description'], rows)];
+  return fieldRows(one, schemas);
 }
 
 function commonParameters({ parameters = [] }: Operation): string[] {
@@ -108,18 +125,19 @@ function exampleOf(place: Place, example: Example): string[] {
 }
 
 /** Returns a table row for each field. Nested fields are written `outer.inner`, and array item fields `list[].inner`. */
-function fieldRows(schema: JsonSchema, schemas: Schemas, at = ''): string[][] {
+function fieldRows(schema: JsonSchema, schemas: Schemas, at = ''): Row[] {
   const { properties = {}, required = [] } = resolved(schema, schemas);
   return Object.entries(properties).flatMap(([name, field]) => {
     const place = at + name;
-    const words = `${required.includes(name) && at === '' ? '**Required.** ' : ''}${field.description ?? ''}`;
+    const isRequired = required.includes(name) && at === '';
+    const words = `${isRequired ? '**Required.** ' : ''}${field.description ?? ''}`;
     // A referenced schema has its own table elsewhere, so its fields are not repeated.
     const inner = field.$ref === undefined ? innerRows(field, schemas, place) : [];
-    return [[quoted(place), describeType(field, schemas), words], ...inner];
+    return [{ name: place, cells: [describeType(field, schemas), words], isRequired }, ...inner];
   });
 }
 
-function innerRows(field: JsonSchema, schemas: Schemas, place: string): string[][] {
+function innerRows(field: JsonSchema, schemas: Schemas, place: string): Row[] {
   const { items, properties } = field;
   if (properties !== undefined) return fieldRows(field, schemas, `${place}.`);
   if (items === undefined) return [];

@@ -1,4 +1,14 @@
-import { anchorOf, errorTables, sectionOf, table, titleOf, wrapped } from './markdown.ts';
+import {
+  PARAMETER_HEAD,
+  anchorOf,
+  errorTables,
+  parameterRows,
+  sectionOf,
+  table,
+  titleOf,
+  wrapped,
+} from './markdown.ts';
+import { SharedRows, type SharedSection } from './shared-rows.ts';
 import { type OpenApiDocument, type Place, placesOf } from './specification.ts';
 
 interface Page {
@@ -64,6 +74,34 @@ const PAGES: readonly Page[] = [
   { file: 'root-api.md', title: 'Root API', tag: 'Seed' },
 ];
 
+/** Any other parameter or field is described at the first endpoint that accepts it. */
+const SHARED_SECTIONS: readonly SharedSection[] = [
+  { title: 'Read consistency', names: ['consistency', 'minIndex'] },
+  { title: 'Pagination', names: ['limit', 'cursor'] },
+  {
+    title: 'Filters',
+    names: [
+      'topic',
+      'search',
+      'in',
+      'since',
+      'until',
+      'reason',
+      'cause',
+      'key',
+      'attribute',
+      'waitsFor',
+    ],
+  },
+  { title: 'Preconditions', names: ['If-Match', 'If-None-Match'] },
+  { title: 'Dry runs', names: ['dryRun'] },
+  { title: 'Worker names', names: ['RRMQ-Worker'] },
+  { title: 'Compact responses', names: ['Prefer'] },
+];
+
+const SHARED_FILE = 'shared-parameters.md';
+const SHARED_INTRODUCTION =
+  'Look up the parameters that many endpoints accept. The section for each endpoint names the ones that apply to it.';
 const ERRORS_FILE = 'errors.md';
 const ERRORS_INTRODUCTION = 'Look up the status and meaning of an error.';
 /** The handwritten page that explains the conventions. */
@@ -75,20 +113,30 @@ export function renderReferencePages(document: OpenApiDocument): Map<string, str
   const places = placesOf(document);
   const files = new Map([
     ['error-codes', ERRORS_FILE],
+    ...SHARED_SECTIONS.map(({ title }) => [anchorOf(title), SHARED_FILE] as const),
     ...places.map((place) => [findAnchor(place), findPage(place).file] as const),
   ]);
+  const shared = new SharedRows();
+  const allRows = places.flatMap(({ operation }) =>
+    parameterRows(operation, document.components.schemas),
+  );
+  const sharedBlocks = SHARED_SECTIONS.flatMap((section) =>
+    shared.renderShared(section, linkTo(section.title), PARAMETER_HEAD, allRows),
+  );
   const pages = PAGES.map((page) => {
     const own = places.filter((place) => findPage(place) === page);
-    return [page.file, renderPage(page, own, document)] as const;
+    return [page.file, renderPage(page, own, document, shared)] as const;
   });
   return new Map(
     [
       ...pages,
+      [SHARED_FILE, ['# Shared parameters', SHARED_INTRODUCTION, ...sharedBlocks]] as const,
       [ERRORS_FILE, ['# Error codes', ERRORS_INTRODUCTION, ...errorTables()]] as const,
     ].map(([file, blocks]) => [file, `${relink([NOTICE, ...blocks].join('\n\n'), file, files)}\n`]),
   );
 }
 
+const linkTo = (title: string): string => `[${title}](#${anchorOf(title)})`;
 const findAnchor = ({ operation }: Place): string => anchorOf(titleOf(operation.operationId));
 
 function findPage({ operation: { operationId, tags } }: Place): Page {
@@ -99,17 +147,26 @@ function findPage({ operation: { operationId, tags } }: Place): Page {
   return page;
 }
 
-function renderPage(page: Page, places: readonly Place[], document: OpenApiDocument): string[] {
+function renderPage(
+  page: Page,
+  places: readonly Place[],
+  document: OpenApiDocument,
+  shared: SharedRows,
+): string[] {
   const tag = document.tags.find(({ name }) => name === page.tag);
   const index = places.map((place) => [
-    `[${titleOf(place.operation.operationId)}](#${findAnchor(place)})`,
+    linkTo(titleOf(place.operation.operationId)),
     `\`${place.method} ${place.path}\``,
   ]);
   return [
     `# ${page.title}`,
     ...wrapped(page.introduction ?? tag?.description ?? ''),
     ...(index.length > 1 ? [table(['Operation', 'Endpoint'], index)] : []),
-    ...places.flatMap((place) => sectionOf(place, document.components.schemas, '##')),
+    ...places.flatMap((place) =>
+      sectionOf(place, document.components.schemas, '##', (head, rows) =>
+        shared.render(linkTo(titleOf(place.operation.operationId)), head, rows),
+      ),
+    ),
   ];
 }
 
