@@ -44,7 +44,8 @@ Examples:
     .details(`
 Examples:
   $ rrmq token ls
-  $ rrmq token ls -o jsonl | jq -r 'select(.expired).id' | xargs rrmq token rm`)
+  $ rrmq token ls -o jsonl | jq -r 'select(.expired).id' \\
+      | xargs -r rrmq token rm`)
     .runConnected(async ({ client, output, call }) => {
       const tokens: TokenInfo[] = [];
       for await (const each of client.tokens.list(call)) tokens.push(each);
