@@ -198,7 +198,7 @@ export const observationEndpoints = {
     path: '/v1/problems',
     summary: 'Lists what is wrong now, worst first.',
     notes:
-      'A problem appears within about a minute, and disappears when its cause is fixed. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of the cluster and of its own topics. Errors, job names, keys and job IDs need the `read` scope, and the names of tokens need `admin`. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/notifications.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
+      'A problem appears within about a minute. A problem that counts recent failures can outlast its cause. In a quiet topic, `jobs-dying` stays for up to a day, unless you redrive or purge the dead letters. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of the cluster and of its own topics. Errors, job names, keys and job IDs need the `read` scope, and the names of tokens need `admin`. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/notifications.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
     access: 'any-token',
     answeredBy: 'leader',
     parameters: ['ofTopic', 'check', 'ended', 'timeoutMs'],
