@@ -26,7 +26,9 @@ export function addProblemsCommand(program: RrmqCommand): void {
     .details(`
 Each entry says what is failing, since when and with which error, and what would
 help. The dashboard shows the same list. A problem appears within about a
-minute, and disappears when its cause is fixed.
+minute. A problem that counts recent failures can outlast its cause. In a quiet
+topic, \`jobs-dying\` stays for up to a day, unless you redrive or purge the dead
+letters.
 
 Piped output has the severity, kind, start, topic, summary and error of each
 problem, and is empty if there are none. The exit code is 0 in both cases,
