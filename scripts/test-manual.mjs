@@ -55,6 +55,13 @@ class Page {
     return block;
   }
 
+  /** Returns the first block that contains `expected`. @param {string} expected */
+  find(expected) {
+    const block = this.#blocks.find((each) => each.includes(expected));
+    assert(block !== undefined, `expected "${expected}" in a code block`);
+    return block;
+  }
+
   finish() {
     assert.deepEqual(this.#blocks, [], 'some code blocks were not run');
   }
@@ -178,7 +185,9 @@ async function testDeploy() {
 async function testMonitoring() {
   const page = new Page('monitoring.md');
   assert.match(await execute(page.next('/metrics')), /"ready":true[^]*rrmq_raft_leader/);
-  await execute(`rrmq topic create emails\n${page.next('--alert-dead-share')}`);
+  const problems = new Page('problems.md');
+  await execute(`rrmq topic create emails\n${problems.find('--alert-dead-share')}`);
+  await execute(problems.find('--ended'));
   const events = shell(`exec ${page.next('/v1/cluster/events')}`);
   await waitForOutput(events, /event: status/);
   events.child.kill('SIGTERM');

@@ -105,7 +105,7 @@ export const monitoringEndpoints = {
     path: '/v1/cluster/test-notice',
     title: 'Send a test notice',
     summary: 'Makes the leader post a test notice to its alert URL, and reports the result.',
-    notes: 'The notice is not retried. See [Get notified](../operate/notifications.md).',
+    notes: 'The notice is not retried. See [Problems and notices](../operate/problems.md).',
     access: 'admin',
     answeredBy: 'leader',
     parameters: ['timeoutMs'],

@@ -126,7 +126,7 @@ const clusterProblemSchema = object({
   id: [anyString, 'Opaque ID that stays the same while the problem lasts.'],
   kind: [
     z.enum(PROBLEM_KINDS),
-    'See [Problems](../operate/monitoring.md#problems). Later releases can add kinds.',
+    'See [Problems](../operate/problems.md#kinds-of-problems). Later releases can add kinds.',
   ],
   severity: z.enum(['critical', 'warning']),
   summary: [anyString, 'What is failing, in one or two sentences.'],
@@ -198,7 +198,7 @@ export const observationEndpoints = {
     path: '/v1/problems',
     summary: 'Lists what is wrong now, worst first.',
     notes:
-      'A problem appears within about a minute. A problem that counts recent failures can outlast its cause. In a quiet topic, `jobs-dying` stays for up to a day, unless you redrive or purge the dead letters. See [Problems](../operate/monitoring.md#problems) for the rules. A client token sees the problems of the cluster and of its own topics. Errors, job names, keys and job IDs need the `read` scope, and the names of tokens need `admin`. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/notifications.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
+      'A problem appears within about a minute. A problem that counts recent failures can outlast its cause. In a quiet topic, `jobs-dying` stays for up to a day, unless you redrive or purge the dead letters. See [Problems](../operate/problems.md#kinds-of-problems) for the rules. A client token sees the problems of the cluster and of its own topics. Errors, job names, keys and job IDs need the `read` scope, and the names of tokens need `admin`. With `topic`, the list has only the problems of that topic and its schedules.\n\nWith `check`, an [uptime monitor](../operate/problems.md#use-an-uptime-monitor) gets status 503 while the list has such a problem or the cluster has no leader.',
     access: 'any-token',
     answeredBy: 'leader',
     parameters: ['ofTopic', 'check', 'ended', 'timeoutMs'],
@@ -245,7 +245,7 @@ export const observationEndpoints = {
     title: 'Get the last hour',
     summary: 'Returns the throughput, backlog, wait time and run time of the last hour.',
     notes:
-      'Without `topic`, the figures cover all topics that your token can access. See [Monitoring](../reference/problems.md#workers-and-history) for the limits.',
+      'Without `topic`, the figures cover all topics that your token can access. See [Monitoring](../operate/monitoring.md#workers-and-history) for the limits.',
     access: 'any-token',
     answeredBy: 'leader',
     parameters: ['ofTopic', 'timeoutMs'],

@@ -1,4 +1,4 @@
-// Applies the rule for jobs that have been ready for too long. See `docs/operate/monitoring.md`.
+// Applies the rule for jobs that have been ready for too long. See `docs/operate/problems.md`.
 import { type Diagnosis, durationText } from '@rrmq/contract';
 import { messageId } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
