@@ -1,30 +1,18 @@
-/** Checks docs/reference/metrics.md against `/metrics`. With `RRMQ_UPDATE=1`, as in `pnpm docs:api`, the test rewrites the page. */
+/**
+ * Checks the list of metrics in docs/operate/monitoring.md against `/metrics`. With `RRMQ_UPDATE=1`,
+ * as in `pnpm docs:api`, the test rewrites that list.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
 import { type Family, parseExposition } from './support/exposition.ts';
 import { startNode } from './support/node-under-test.ts';
 
-const PAGE = new URL('../../../docs/reference/metrics.md', import.meta.url);
+const PAGE = new URL('../../../docs/operate/monitoring.md', import.meta.url);
 
-const INTRODUCTION = `<!-- \`pnpm docs:api\` generates this page. Do not edit it. -->
+const SECTION = /(?<=generates the section "metrics".*-->\n\n)[^]*?(?=\n<!-- End)/;
 
-# Metrics
-
-Every node serves these metrics at \`/metrics\`, along with the standard \`process_*\` and \`nodejs_*\` metrics.
-[Monitor a cluster](../operate/monitoring.md#alerts) shows how to scrape them. When you write your own queries:
-
-- Aggregate topic metrics with \`max by (topic)\`, because every node reports the same values. Use \`sum\` for the metrics
-  that only the leader measures, such as wait and run times.
-- Alert on \`rrmq_topic_oldest_ready_age_seconds\` instead of the age of the oldest job, which may just be delayed or
-  sleeping.
-- Run times include the time in a worker's prefetch buffer, unless the topic has retention.
-- Only the first 100 topics get their own label. The rest are summed as \`other\`, and do not trigger \`RRMQNoConsumers\`.
-- A forwarded request counts on both the follower and the leader.
-
-| Metric | Type | Description |
-| --- | --- | --- |
-`;
+const HEADER = '| Metric | Type | Description |\n| --- | --- | --- |\n';
 
 /** Labels for which a node always reports every possible value. */
 const ENUMERATED_LABELS = new Set(['state', 'cause', 'outcome', 'reason']);
@@ -79,13 +67,17 @@ function formatRow([name, { type, help, samples }]: [string, Family]): string {
 /** Strips the whitespace and table rules that the formatter changes. */
 const bare = (text: string): string => text.replaceAll(/\s+|-{3,}/g, '');
 
-it('the reference lists every metric with its labels and help text (run pnpm docs:api)', async () => {
+it('the manual lists every metric with its labels and help text (run pnpm docs:api)', async () => {
   const families = await scrapeEverything();
   const withoutSamples = families.filter(([, { samples }]) => samples.length === 0);
   expect(withoutSamples.map(([name]) => name)).toEqual([]);
 
   const sorted = families.toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const page = INTRODUCTION + sorted.map((family) => formatRow(family)).join('');
-  if (process.env['RRMQ_UPDATE'] === '1') writeFileSync(PAGE, page);
-  expect(bare(readFileSync(PAGE, 'utf8'))).toBe(bare(page));
+  const table = HEADER + sorted.map((family) => formatRow(family)).join('');
+  if (process.env['RRMQ_UPDATE'] === '1') {
+    const page = readFileSync(PAGE, 'utf8').replace(SECTION, () => table);
+    writeFileSync(PAGE, page);
+  }
+  const [section = ''] = SECTION.exec(readFileSync(PAGE, 'utf8')) ?? [];
+  expect(bare(section)).toBe(bare(table));
 });
