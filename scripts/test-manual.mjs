@@ -171,7 +171,7 @@ async function testGrowth(page, startCommand) {
 /** Leaves the first cluster running and returns the command that starts its nodes. */
 async function testDeploy() {
   const page = new Page('deploy.md');
-  await execute(page.next('openssl rand'));
+  await execute(new Page('security.md').next('openssl rand'));
   await distribute('cluster.secret admin.token');
   const startCommand = page.next('--peers');
   const publish = page.next('rrmq publish');
@@ -202,8 +202,8 @@ async function testTroubleshooting() {
   page.finish();
 }
 
-/** @param {string} startCommand */
-async function testScaleAndUpgrade(startCommand) {
+/** @param {string} startCommand @param {Page} lostNodes */
+async function testScaleAndUpgrade(startCommand, lostNodes) {
   const page = new Page('scale-and-upgrade.md');
   const setup = page.next('export');
   await execute(setup);
@@ -236,13 +236,13 @@ async function testScaleAndUpgrade(startCommand) {
   await asAdmin(page.next('cluster transfer'));
 
   await stop([3]);
-  await startHere(7, page.next('--replaces 3'));
+  await startHere(7, lostNodes.next('--replaces 3'));
   assert.match(await execute('rrmq cluster status | cut -f 1 | xargs'), /^1 2 7$/m);
   page.finish();
 }
 
-/** @param {string} startCommand */
-async function testBackupAndRecovery(startCommand) {
+/** @param {string} startCommand @param {Page} lostNodes */
+async function testBackupAndRecovery(startCommand, lostNodes) {
   const page = new Page('backup-and-recovery.md');
   await execute(page.next('backup save'));
   await destroyCluster();
@@ -253,8 +253,8 @@ async function testBackupAndRecovery(startCommand) {
   for (const words of ['--restore-from', '--export', '--messages']) page.next(words);
 
   await stop();
-  await execute(page.next('rrmq-node verify'));
-  await execute(page.next('--confirm'));
+  await execute(lostNodes.next('rrmq-node verify'));
+  await execute(lostNodes.next('--confirm'));
   await start(1, startCommand);
   assert.match(await execute('rrmq peek orders'), /hello/);
   await destroyCluster();
@@ -303,8 +303,10 @@ symlinkSync(join(root, 'apps/node/bin/rrmq-node.js'), join(folder, 'bin/rrmq-nod
 const clusterCommand = await testDeploy();
 await testMonitoring();
 await testTroubleshooting();
-await testScaleAndUpgrade(clusterCommand);
-await testBackupAndRecovery(clusterCommand);
+const lostNodesPage = new Page('damaged-data.md');
+await testScaleAndUpgrade(clusterCommand, lostNodesPage);
+await testBackupAndRecovery(clusterCommand, lostNodesPage);
+lostNodesPage.finish();
 await testSecurity(clusterCommand);
 new Page('proxies.md').finish();
 console.log('All commands behaved as documented.');

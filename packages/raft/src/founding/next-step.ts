@@ -80,7 +80,7 @@ export const isSameAddress = (a: NodeAddress, b: NodeAddress): boolean =>
   addressText(a) === addressText(b);
 
 const NO_LEADER =
-  'the cluster has lost its leader, and a node without data cannot vote. Start the other members, or see "Recover from a lost majority" in docs/operate/backup-and-recovery.md';
+  'the cluster has lost its leader, and a node without data cannot vote. Start the other members, or see "Recover from a lost majority" in docs/operate/damaged-data.md';
 
 /** Returns whether the peer belongs to a cluster that has had a leader. */
 export const hasHadLeader = (seen: PeerProbe): boolean =>
