@@ -1,20 +1,11 @@
 import type { Logger } from 'pino';
 import { type Redrive, widenRedrive } from './ended-redrives.ts';
-import type { Problem } from './problems.ts';
+import type { Check, Problem } from './problems.ts';
 
 const DAY_MS = 86_400_000;
 
 /** Maximum number of ended problems that are kept. This many take about 1 MB. */
 const ENDED_MAX = 1000;
-
-/** The result of one check for problems. `term` is 0 on a node that is not the leader. */
-export interface Check {
-  readonly term: number;
-  readonly now: number;
-  readonly problems: readonly Problem[];
-  /** Returns the latest time at which a worker is known to have served a topic, or 0. */
-  readonly findAttendance?: (topic: string) => number;
-}
 
 /** A problem as it was at its worst. */
 interface RecordedProblem extends Problem {

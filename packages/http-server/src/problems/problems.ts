@@ -10,7 +10,6 @@ import { findDyingJobs } from './dying-jobs.ts';
 import { findFailingJobs } from './failing-jobs.ts';
 import { DEPLOY_MS, type Finding } from './finding.ts';
 import { OutageStarts } from './outage-starts.ts';
-import type { Check } from './problem-history.ts';
 import { findStalls } from './stalled-topics.ts';
 import { findUnfinishedRestore } from './unfinished-restore.ts';
 
@@ -48,7 +47,15 @@ export interface Problem extends Finding {
   readonly since: number;
 }
 
-/** Receives the result of every check. `term` is 0 on a node that is not the leader. */
+/** The result of one check for problems. `term` is 0 on a node that is not the leader. */
+export interface Check {
+  readonly term: number;
+  readonly now: number;
+  readonly problems: readonly Problem[];
+  /** Returns the latest time at which a worker is known to have served a topic, or 0. */
+  readonly findAttendance?: (topic: string) => number;
+}
+
 type CheckListener = (check: Check) => void;
 
 /** What the latest check has left of a topic. */
