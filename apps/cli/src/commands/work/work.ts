@@ -95,7 +95,7 @@ has no SIGTERM, so a handler that must stop is terminated at once.
 
 Examples:
   $ rrmq work orders -c 8 -- ./handler
-  $ rrmq work emails -- sh -c 'jq -r .to | xargs -I{} ./send-email {}'
+  $ rrmq work emails -- sh -c 'to=$(jq -er .to) && ./send-email "$to"'
   $ rrmq work totals --result -- sh -c 'jq add "$RRMQ_RESULTS_FILE"'
   $ rrmq work builds --keep-output -- ./build.sh
   $ rrmq work jobs --until-empty -- python3 job.py`;
