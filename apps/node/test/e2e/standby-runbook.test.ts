@@ -155,7 +155,8 @@ const canRun = process.platform === 'linux' && Authority.isPossible;
     await startFirstSite(machines);
     const urls = [...VOTERS, STANDBY].map((host) => machines.local(`https://${host}:7001`));
     const ca = readFileSync(machines.path(WORKSTATION, 'ca.crt'));
-    await using client = connect(urls, { ca, timeoutMs: 60_000 });
+    const token = readFileSync(machines.path(WORKSTATION, 'admin.token'), 'utf8').trim();
+    await using client = connect(urls, { ca, token, timeoutMs: 60_000 });
     await client.topics.create('orders');
     const orders = client.topic('orders');
 
