@@ -50,6 +50,18 @@ describe('links', () => {
     expect(broken).toEqual([]);
   });
 
+  it.each([
+    'docs/operate/backup-and-recovery.md#recover-from-a-lost-majority',
+    'docs/operate/damaged-data.md',
+    'docs/operate/monitoring.md#problems',
+    'docs/operate/notifications.md#use-an-uptime-monitor',
+    'docs/operate/troubleshooting.md#a-second-cluster',
+    'docs/operate/troubleshooting.md#a-node-cannot-apply-a-log-entry',
+    'docs/reference/problems.md#workers-and-history',
+  ])('%s, which released programs name, still exists', (link) => {
+    expect(resolves(link)).toBe(true);
+  });
+
   it('the tables of contents list every page of the manual', () => {
     const listed = [
       'README.md',
@@ -57,11 +69,11 @@ describe('links', () => {
       'docs/decisions/README.md',
       'docs/internals/README.md',
       'docs/reference/cli.md',
-      'docs/reference/cli.md',
       'docs/reference/http-api.md',
       'docs/reference/semantics.md',
     ].flatMap(linksOf);
-    const manual = pages.filter((page) => page.startsWith('docs/'));
+    const isPointer = (page: string): boolean => read(page).includes('This page has moved to');
+    const manual = pages.filter((page) => page.startsWith('docs/') && !isPointer(page));
     expect(manual.filter((page) => !listed.includes(page))).toEqual([]);
   });
 });
