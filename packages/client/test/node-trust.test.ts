@@ -71,9 +71,9 @@ async function startNewCluster() {
     learned,
     client,
     /** Waits until the client has received a view that the given node sends after this call. */
-    async waitForView(): Promise<void> {
+    async waitForView(withinMs?: number): Promise<void> {
       const sent = given.seen.filter(({ call }) => call === 'GET /v1/cluster').length;
-      await until('a view', () => viewsReceived > sent || undefined);
+      await until('a view', () => viewsReceived > sent, withinMs);
     },
     elect(own: string, its: string): void {
       given.founding = own;
@@ -131,6 +131,31 @@ describe('a client that arrives before the first election', () => {
     expect(learned.seen).toEqual([]);
   });
 
+  it('fails over although a request for the founding was lost', async () => {
+    await using cluster = await startNewCluster();
+    const { client, given, learned } = cluster;
+    const consumer = client
+      .topic('orders')
+      .consume(() => undefined, { onReceiveError: () => undefined });
+    consumer.done.catch(() => undefined);
+    await until('a receive', () => given.seen.find(({ call }) => call.includes('/orders')));
+    await until('a probe of the member', () => learned.credentials.length > 0);
+    const { script } = given;
+    given.script = (seen, response) => {
+      if (seen.call !== 'GET /v1/cluster') return script(seen, response);
+      given.script = script;
+      response.writeHead(200, { 'content-length': 100 });
+      response.write('{', () => response.destroy());
+    };
+    await until('a lost request', () => given.script === script);
+    cluster.elect('f00d', 'f00d');
+    // The unanswered receive leads to a probe after a while, which would hide the end of the wait.
+    await cluster.waitForView(3000);
+
+    await cluster.failOver();
+    await expect(client.topics.delete('emails')).rejects.toMatchObject({ status: 403 });
+  });
+
   it('accepts the status of another member right after the election', async () => {
     await using cluster = await startNewCluster();
     await cluster.client.status();
@@ -172,10 +197,10 @@ describe('the wait for a founding', () => {
     ['a founding', succeed({ ...view, ready: false, foundingId: 'f00d' })],
     ['a ready cluster that predates foundings', succeed(view)],
     ['a refusal', fail({})],
-    ['a lost connection', lost],
+    ['a failure that would repeat', fail({ code: 'unreachable', status: undefined })],
   ])('ends with %s', async (_, last) => {
     const busy = fail({ code: 'no-leader', status: 503, retryable: true });
-    const results = [succeed({ ...view, ready: false }), busy, last, lost];
+    const results = [succeed({ ...view, ready: false }), busy, lost, last, lost];
     const trust = new NodeTrust([url], () => Promise.resolve());
     trust.observeView(url, { ready: false });
     const askView = () => Promise.resolve(results.shift() ?? lost);

@@ -90,7 +90,7 @@ export class NodeTrust {
 
   /**
    * Asks a configured node until its founding is known. Ordinary responses do not carry the ID, and
-   * an idle consumer gets none. If the node stops responding, its next probe starts another wait.
+   * an idle consumer gets none. A lost request does not end the wait, because no probe may follow.
    */
   async awaitFounding(url: string, askView: AskView, signal: AbortSignal): Promise<void> {
     let pauseMs: number = PAUSE.firstMs;
@@ -100,7 +100,7 @@ export class NodeTrust {
       try {
         await this.#ask(url, askView);
       } catch (error) {
-        if (!(error instanceof RrmqError) || error.status === undefined) return;
+        if (!(error instanceof RrmqError) || !error.retryable) return;
       }
       pauseMs = Math.min(pauseMs * PAUSE.growth, PAUSE.maxMs);
     }
