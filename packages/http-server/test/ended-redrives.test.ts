@@ -93,7 +93,67 @@ describe.each([
   });
 });
 
+describe('a second outage, while the deaths of the first are still counted,', () => {
+  async function playTwo(alerts: object, first: (t: JobCalls) => Promise<void>) {
+    await using t = await JobCalls.start({ maxFailures: 1, alerts });
+    await first(t);
+    await pass(t, 3 * HOUR_MS, 5 * MINUTE_MS);
+    const earlier = (await list(t)).ended?.problems ?? [];
+    await run(t, 'nack', 25);
+    await recover(t);
+    const { problems = [] } = (await list(t)).ended ?? {};
+    const later = problems.filter(({ id }) => !earlier.some((each) => each.id === id));
+    return { earlier, later, counts: (await countSelected(t, later)).toSorted() };
+  }
+
+  it('is redriven alone if the topic does not watch its deaths', async () => {
+    const { counts } = await playTwo({ maxDeadShare: null }, async (t) => {
+      await run(t, 'nack', 30);
+      await run(t, 'ack', 20);
+    });
+    expect(counts).toEqual(['jobs-failing 25']);
+  });
+
+  it('is redriven alone if the first affected only a rare job name', async () => {
+    const { counts } = await playTwo({}, async (t) => {
+      await run(t, 'ack', 100);
+      await run(t, 'nack', 8, 'refund');
+      await run(t, 'ack', 20, 'refund');
+    });
+    expect(counts).toEqual(['jobs-dying 25', 'jobs-failing 25']);
+  });
+
+  it('has a redrive of its own if the first is still listed for its deaths', async () => {
+    const { counts } = await playTwo({}, async (t) => {
+      await run(t, 'nack', 30);
+      await run(t, 'ack', 20);
+    });
+    expect(counts).toEqual(['jobs-dying 55', 'jobs-failing 25']);
+  });
+
+  // The dashboard joins the redrives whose periods overlap.
+  it('starts after the first has ended', async () => {
+    const { earlier, later } = await playTwo({}, async (t) => {
+      await run(t, 'nack', 3);
+      await recover(t, 40);
+    });
+    const endedAt = Math.max(...earlier.map((each) => Date.parse(each.endedAt)));
+    expect(later.map(({ jobs }) => Date.parse(jobs?.since ?? '') > endedAt)).toEqual([true, true]);
+  });
+});
+
 describe('an ended problem', () => {
+  it('redrives the deaths of an earlier outage if only they caused it', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxDeadShare: null } });
+    await run(t, 'nack', 30);
+    await run(t, 'ack', 20);
+    await pass(t, HOUR_MS, 5 * MINUTE_MS);
+    await t.ok('PATCH', 'topics/orders', { alerts: { maxDeadShare: 0.1 } });
+    await pass(t, MINUTE_MS);
+    await recover(t);
+    expect(await countEnded(t)).toEqual(['jobs-dying 30', 'jobs-failing 30']);
+  });
+
   it('keeps a redrive that it offered only after its worst moment', async () => {
     const backoff = { initialMs: 2 * MINUTE_MS, maxMs: 2 * MINUTE_MS, jitter: 0 };
     await using t = await JobCalls.start({ backoff, alerts: { maxDeadShare: null } });

@@ -10,13 +10,12 @@ const DEATH_MS = 86_400_000;
  */
 export class OutageStarts {
   readonly #outages = new Map<string, Outage>();
-  /** When each topic last had too many deaths, if that outage is over. */
-  readonly #recoveries = new Map<string, number>();
+  /** The end of each topic's latest outage that has not returned, by topic number. */
+  readonly #recoveries = new Map<number, number>();
 
   /** Returns the start of a topic's counted deaths, without those of an outage that is over. */
   dateDeaths(topicNumber: number, firstAt: number): number {
-    const recoveredAt = this.#recoveries.get(toKey({ topicNumber, counts: 'deaths' }));
-    return Math.max(firstAt, (recoveredAt ?? -Infinity) + 1);
+    return Math.max(firstAt, (this.#recoveries.get(topicNumber) ?? -Infinity) + 1);
   }
 
   /**
@@ -30,24 +29,31 @@ export class OutageStarts {
       if (known !== undefined && firstAt - known.seenAt < QUIET_MS)
         startedAt = Math.min(startedAt, known.startedAt);
     }
-    this.#outages.set(toKey(scope), { startedAt, seenAt: now, counts: scope.counts });
+    this.#outages.set(toKey(scope), { topicNumber: scope.topicNumber, startedAt, seenAt: now });
     return startedAt;
   }
 
-  forgetEnded(now: number): void {
-    for (const [key, { seenAt, counts }] of this.#outages) {
+  /** Runs after each check. `wasRead` returns whether that check has examined a topic. */
+  forgetEnded(now: number, wasRead: (topicNumber: number) => boolean): void {
+    for (const [key, outage] of this.#outages) {
+      const { topicNumber, seenAt } = outage;
+      if (seenAt < now && wasRead(topicNumber)) outage.endedAt ??= now;
       if (now - seenAt < QUIET_MS) continue;
       this.#outages.delete(key);
-      if (counts === 'deaths') this.#recoveries.set(key, seenAt);
+      const known = this.#recoveries.get(topicNumber) ?? 0;
+      this.#recoveries.set(topicNumber, Math.max(known, outage.endedAt ?? seenAt));
     }
-    for (const [key, seenAt] of this.#recoveries)
-      if (now - seenAt > DEATH_MS) this.#recoveries.delete(key);
+    for (const [topicNumber, endedAt] of this.#recoveries)
+      if (now - endedAt > DEATH_MS) this.#recoveries.delete(topicNumber);
   }
 }
 
-interface Outage extends Pick<OutageScope, 'counts'> {
+interface Outage {
+  readonly topicNumber: number;
   readonly startedAt: number;
   readonly seenAt: number;
+  /** The time of the first check that no longer found the outage. Its redrive stops there. */
+  endedAt?: number;
 }
 
 interface OutageScope {

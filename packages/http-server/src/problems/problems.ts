@@ -155,7 +155,7 @@ export class Problems {
     }
     this.#topicFindings = findings.filter(({ fields }) => fields.topic !== undefined);
     this.#record(findings, now, isNewTerm);
-    this.#outages.forgetEnded(now);
+    this.#outages.forgetEnded(now, (number) => this.#topics.get(number)?.readAt === now);
     const costMs =
       this.#due.size * REUSE_MS_PER_TOPIC +
       this.#node.queue.schedules.size * REUSE_MS_PER_SCHEDULE +
