@@ -6,6 +6,7 @@ import {
   groupByOutage,
   mergeAdvice,
   mergeFilters,
+  selectEndedRedrives,
 } from '../src/problems/problem-groups.ts';
 
 const at = (hour: number): string => new Date(Date.UTC(2027, 0, 3, hour)).toISOString();
@@ -88,6 +89,12 @@ it('offers one redrive and one piece of advice for overlapping periods', () => {
   const problems = [create('x', [2, 4]), create('y', [1, 3])];
   expect(mergeFilters(problems)).toEqual([create('z', [1, 4]).jobs]);
   expect(mergeAdvice(problems)).toEqual([`Redrive the jobs since ${at(1)}.`]);
+});
+
+it('offers only those redrives of ended problems that have an end', () => {
+  const ofEarlierRelease = create('y', [1], { endedAt: at(2) });
+  const problems = [create('x', [1, 2]), ofEarlierRelease, create('z', [1, 2], { action: 'run-now' })];
+  expect(selectEndedRedrives(problems).map(({ id }) => id)).toEqual(['x']);
 });
 
 it('converts the times of a sentence, but not those in quoted names', () => {

@@ -11,6 +11,7 @@ import {
   dropRepeats,
   groupByCause,
   groupByOutage,
+  selectEndedRedrives,
 } from './problem-groups.ts';
 import { Statements, labelOf } from './problem-list.tsx';
 
@@ -91,8 +92,7 @@ function EndedCause(props: { problems: Group; onChange: (change: FilterChange) =
       </p>
     );
   };
-  // Any other filter selects by the present state of jobs, which says nothing about a past outage.
-  const redrives = problems.filter(({ action }) => action === 'redrive');
+  const redrives = selectEndedRedrives(problems);
   return (
     <div class="cause">
       <div>
@@ -110,7 +110,7 @@ function EndedCause(props: { problems: Group; onChange: (change: FilterChange) =
       </div>
       <div class="actions">
         <Links links={[...listJobLinks(redrives), ...listTopicLink(topic)]} />
-        <JobActions action="redrive" problems={problems} onChange={onChange} />
+        <JobActions action="redrive" problems={redrives} onChange={onChange} />
       </div>
     </div>
   );

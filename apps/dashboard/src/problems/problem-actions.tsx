@@ -118,7 +118,10 @@ export function JobActions({
   action,
   problems,
   onChange,
-}: ActionProps & { readonly action: 'run-now' | 'redrive' }) {
+}: Pick<ActionProps, 'onChange'> & {
+  readonly action: 'run-now' | 'redrive';
+  readonly problems: readonly Problem[];
+}) {
   const offers = problems.filter((each) => each.action === action);
   const filters = mergeFilters(offers).filter(({ topic }) => may('manage', topic));
   return (

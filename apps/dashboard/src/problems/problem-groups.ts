@@ -104,6 +104,13 @@ function joinPeriods(a: JobFilter, b: JobFilter): JobFilter {
   return { ...scope, ...(since && { since }), ...(until && { until }) };
 }
 
+/**
+ * Returns the ended problems whose filters select only their own jobs. Other actions select by the present state of
+ * jobs, and a leader of an earlier release sets no end, so its redrive would also select later outages.
+ */
+export const selectEndedRedrives = (problems: readonly Problem[]): Problem[] =>
+  problems.filter(({ action, jobs }) => action === 'redrive' && jobs?.until !== undefined);
+
 /** Returns each piece of advice once. Of those that differ only in the start of a redrive, the earliest is kept. */
 export function mergeAdvice(problems: readonly Problem[]): string[] {
   const omitStart = ({ advice, jobs }: Problem): string =>
