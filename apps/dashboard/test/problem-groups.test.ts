@@ -93,7 +93,11 @@ it('offers one redrive and one piece of advice for overlapping periods', () => {
 
 it('offers only those redrives of ended problems that have an end', () => {
   const ofEarlierRelease = create('y', [1], { endedAt: at(2) });
-  const problems = [create('x', [1, 2]), ofEarlierRelease, create('z', [1, 2], { action: 'run-now' })];
+  const problems = [
+    create('x', [1, 2]),
+    ofEarlierRelease,
+    create('z', [1, 2], { action: 'run-now' }),
+  ];
   expect(selectEndedRedrives(problems).map(({ id }) => id)).toEqual(['x']);
 });
 
