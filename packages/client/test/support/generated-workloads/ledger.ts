@@ -125,14 +125,30 @@ export class Ledger {
   #isDying(reading: Reading): boolean {
     const latest = new Map(this.#select(this.#jobs, reading).map((job) => [job.id, job]));
     const jobs = [...latest.values()].toSorted((a, b) => a.atMs - b.atMs);
-    const lastMs = jobs.at(-1)?.atMs ?? 0;
-    const within = (ms: number) => jobs.filter(({ atMs }) => lastMs - atMs <= ms);
     const dayMs = DAY_MS + (reading === 'worst' ? IDLE_STALE_MS : 0);
     // The manual allows the five minutes to be five seconds short.
     const verdicts = [5 * MINUTE_MS - 5000, 5 * MINUTE_MS].map((periodMs) => {
-      const recent = within(DAY_MS).slice(-Math.max(within(periodMs).length, 100));
-      const died = recent.filter(({ isBad, atMs }) => isBad && this.nowMs - atMs <= dayMs).length;
-      return died / recent.length > this.#workload.alerts.maxDeadShare;
+      const countUpTo = (index: number) => {
+        const lastMs = jobs[index]?.atMs ?? 0;
+        const within = (ms: number) =>
+          jobs.slice(0, index + 1).filter(({ atMs }) => lastMs - atMs <= ms);
+        const recent = within(DAY_MS).slice(-Math.max(within(periodMs).length, 100));
+        const died = recent.filter(({ isBad, atMs }) => isBad && this.nowMs - atMs <= dayMs).length;
+        return { died, total: recent.length };
+      };
+      const exceeds = ({ died, total }: { died: number; total: number }): boolean =>
+        died / total > this.#workload.alerts.maxDeadShare;
+      if (!exceeds(countUpTo(jobs.length - 1))) return false;
+      if (reading === 'worst') return true;
+      // A success never raises the share, so older successes may count until the next death.
+      let index = jobs.findLastIndex(({ isBad }) => isBad);
+      let counts = countUpTo(index);
+      for (index += 1; index < jobs.length && exceeds(counts); index += 1) {
+        const { died, total } = countUpTo(index);
+        const retained = Math.ceil(((counts.total + 1) * died) / counts.died);
+        counts = { died, total: Math.max(total, retained) };
+      }
+      return exceeds(counts);
     });
     return reading === 'worst' ? verdicts.includes(true) : !verdicts.includes(false);
   }
