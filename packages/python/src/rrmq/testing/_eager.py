@@ -19,6 +19,9 @@ from .._consuming.sync_worker import Worker
 from .._errors import JobFailed
 from .._messages.codec import TopicCodec
 from .._messages.delivery import current_delivery
+from .._platform.loop import has_loop
+from .._platform.network import has_green_sockets
+from .._platform.process import has_green_threads
 from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
@@ -82,6 +85,15 @@ def _call_hook_in(context: Context, hook: Callable[..., object], *args: object) 
     return context.run(hook, *args)
 
 
+def _require_event_loops() -> None:
+    """Raises if a call would wait forever for the SDK's event loops, which cannot start under gevent."""
+    if not has_loop() and (has_green_threads() or has_green_sockets()):
+        raise RuntimeError(
+            "eager() cannot run a task in a process that gevent or eventlet has patched. "
+            "Run this test without the patches, or use capture() and call the task directly."
+        )
+
+
 class _Eager(Recorder):
     runs_calls = True
 
@@ -99,6 +111,7 @@ class _Eager(Recorder):
 
     def enqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
+        _require_event_loops()
         chain = replace(_current_chain.get(_Chain()), is_async=False, executor=None)
         if loop := find_running_loop():
             chain = replace(chain, blocked=(*chain.blocked, loop), is_async=True, executor=find_executor())
@@ -106,6 +119,7 @@ class _Eager(Recorder):
 
     async def aenqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
+        _require_event_loops()
         loop, call = asyncio.get_running_loop(), self._record(task, message)
         chain = _current_chain.get(_Chain())
         chain = replace(chain, awaiting=(*chain.awaiting, loop), is_async=True, executor=find_executor())
