@@ -107,13 +107,18 @@ class Disks {
     expect(await disks.check()).toBe('data');
     expect([await disks.check('new'), await disks.check('new')]).toEqual([undefined, undefined]);
   });
-
-  (isTempOnRoot ? it : it.skip)('is missed if the data is not on the root disk', async () => {
-    using disks = new Disks();
-    disks.data = disks.other;
-    disks.mount();
-    expect(await disks.check()).toBeUndefined();
-    disks.unmount();
-    expect(await disks.check()).toBe('root');
-  });
 });
+
+(hasOtherDisk && isTempOnRoot ? describe : describe.skip)(
+  'a backup disk that also has the data',
+  () => {
+    it('is missed if the directory falls back to the root disk', async () => {
+      using disks = new Disks();
+      disks.data = disks.other;
+      disks.mount();
+      expect(await disks.check()).toBeUndefined();
+      disks.unmount();
+      expect(await disks.check()).toBe('root');
+    });
+  },
+);

@@ -63,17 +63,16 @@ describe('A port for clients and peers', () => {
 
   const isBeforeNode26 = Number.parseInt(process.versions.node, 10) < 26;
 
-  (isBeforeNode26 ? it : it.skip)(
-    'serves a request that is pipelined behind an offer',
-    async () => {
+  (isBeforeNode26 ? describe : describe.skip)('before Node.js 26', () => {
+    it('serves a request that is pipelined behind an offer', async () => {
       await using node = await startPort();
       const answers = await talk(
         node.port,
         request('PUT /topic', OFFER, '{"topic":"jobs"}') + LAST,
       );
       expect(answers.match(/HTTP\/1\.1 200 OK/g)).toHaveLength(2);
-    },
-  );
+    });
+  });
 
   it('upgrades peer connections', async () => {
     await using node = await startPort();

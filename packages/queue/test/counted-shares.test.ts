@@ -101,9 +101,9 @@ describe('a success', () => {
   });
 
   it.each([
-    ['a few deaths of yesterday', 97, 3, 26 * HOUR_MS, { jobs: 101, died: 3 }],
-    ['the last deaths of a large batch', 700, 300, 7 * HOUR_MS, { jobs: 100, died: 99 }],
-  ])('keeps counting %s', (_, succeeded, died, at, expected) => {
+    ['a few deaths of yesterday', [97, 3], 26 * HOUR_MS, { jobs: 101, died: 3 }],
+    ['the last deaths of a large batch', [700, 300], 7 * HOUR_MS, { jobs: 100, died: 99 }],
+  ])('keeps counting %s', (_, [succeeded = 0, died = 0], at, expected) => {
     const counts = new DeathCounts();
     counts.succeed(0, 1, succeeded);
     for (let sequence = 0; sequence < died; sequence += 1)

@@ -9,7 +9,10 @@ import { rrmq } from '../support/rrmq.ts';
 async function expectKinds({ urls }: TestCluster, ...kinds: string[]): Promise<void> {
   await using client = connect(urls);
   const list = async () => (await client.problems()).problems.map(({ kind }) => kind);
-  await until(`the problems [${kinds.join(', ')}]`, async () => `${await list()}` === `${kinds}`);
+  await until(
+    `the problems [${kinds.join(', ')}]`,
+    async () => (await list()).join() === kinds.join(),
+  );
 }
 
 /** Restarts the server, and waits until it has listed its location and saved a backup there. */
@@ -29,7 +32,7 @@ async function loseServer() {
   await cluster.node(0).kill();
   rmSync(cluster.dataDirectory(0), { recursive: true });
   const saved = cluster.folder.file('saved');
-  const [name = ''] = readdirSync(saved).filter((each) => each.endsWith('.backup'));
+  const name = readdirSync(saved).find((each) => each.endsWith('.backup')) ?? '';
   return Object.assign(cluster, { file: join(saved, name) });
 }
 
