@@ -106,7 +106,7 @@ describe('the build', () => {
     ['debounce', 'guides/deduplication.html#debounce-a-job'],
     ['retry a step', 'guides/durable-steps.html#retry-a-step'],
     ['Django', 'guides/django.html#django'],
-    ['replace a node', 'operate/scale-and-upgrade.html#replace-a-dead-node'],
+    ['replace a node', 'operate/damaged-data.html#replace-a-dead-node'],
   ])('the first result of a search for "%s" is %s', async (query, target) => {
     await using page = await open('index.html');
     await page.getByRole('button', { name: 'Search' }).click();
