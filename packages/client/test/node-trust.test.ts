@@ -145,7 +145,7 @@ describe('a client that arrives before the first election', () => {
       if (seen.call !== 'GET /v1/cluster') return script(seen, response);
       given.script = script;
       response.writeHead(200, { 'content-length': 100 });
-      response.write('{', () => response.destroy());
+      return response.write('{', () => response.destroy());
     };
     await until('a lost request', () => given.script === script);
     cluster.elect('f00d', 'f00d');
