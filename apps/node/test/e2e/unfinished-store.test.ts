@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
+import { until } from '@rrmq/test-support/until';
 import { ExitCode } from '../../src/process/node-failure.ts';
 import { runTool } from '../support/damaged-server.ts';
 import { planSite } from '../support/peer-site.ts';
@@ -8,10 +9,11 @@ import { v1 } from '../support/v1-calls.ts';
 
 /** Kills the node when it first syncs its new store. */
 const PRELOAD = `
-  const { promises } = require('node:fs');
-  const { open } = promises;
-  promises.open = (path, ...rest) =>
-    String(path).endsWith('state-1.mdb') ? process.kill(process.pid, 'SIGKILL') : open(path, ...rest);`;
+  const fs = require('node:fs');
+  const { open } = fs;
+  fs.open = (path, ...rest) =>
+    String(path).endsWith('state-1.mdb') ? process.kill(process.pid, 'SIGKILL') : open(path, ...rest);
+  require('node:module').syncBuiltinESMExports();`;
 
 it.each<[string, (headers: Buffer) => Buffer]>([
   ['no bytes', () => Buffer.alloc(0)],
@@ -24,7 +26,9 @@ it.each<[string, (headers: Buffer) => Buffer]>([
   const start = () => site.start(0, [0]);
   writeFileSync(cluster.folder.file('kill.cjs'), PRELOAD);
   cluster.env = { ...env, NODE_OPTIONS: '--require ./kill.cjs' };
-  await start().exited;
+  const killed = start();
+  await until('the kill at the first sync of the store', () => !killed.isRunning);
+  expect((await killed.exited).signal).toBe('SIGKILL');
   cluster.env = env;
   const file = join(site.directory(0), 'state-1.mdb');
   const remains = cut(readFileSync(file));
