@@ -1,7 +1,7 @@
 import { type Options, defineConfig } from 'tsup';
-import shared from '../../tsup.config.ts';
-import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 import { computedFiles, lateFiles, leanGot } from '../../scripts/packing/esbuild-plugins.ts';
+import { licenseNotices } from '../../scripts/packing/license-notices.ts';
+import shared from '../../tsup.config.ts';
 
 export default defineConfig({
   ...(shared as Options),

@@ -1,6 +1,6 @@
 import { type Options, defineConfig } from 'tsup';
-import shared from '../../tsup.config.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
+import shared from '../../tsup.config.ts';
 
 const server: Options = {
   ...(shared as Options),

@@ -8,13 +8,13 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { type TerserCompressOptions, minify } from '@swc/core';
 import { defineConfig, type Options } from 'tsup';
-import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 import {
   type Plugin,
   computedFiles,
   lateFiles,
   leanGot,
 } from '../../scripts/packing/esbuild-plugins.ts';
+import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 
 /** Uses `x.web.ts` wherever the source imports an `x.ts` that has such a counterpart. */
 const webFiles: Plugin = {

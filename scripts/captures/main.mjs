@@ -11,8 +11,8 @@ import { delimiter, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { COLUMNS, Terminal } from './terminal.mjs';
 import { terminalSvg } from './terminal-svg.mjs';
+import { COLUMNS, Terminal } from './terminal.mjs';
 
 const { values } = parseArgs({ options: { 'base-port': { type: 'string', default: '7301' } } });
 const basePort = Number(values['base-port']);

@@ -1,7 +1,7 @@
 // Renders the help of `rrmq` and `rrmq-node` as Markdown.
+import { pathOf } from '../../apps/cli/src/command.ts';
 import type { Io } from '../../apps/cli/src/io.ts';
 import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
-import { pathOf } from '../../apps/cli/src/command.ts';
 import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
 import {
   type Row,

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
+import { BACKUP_FLAGS, runBackup } from './backup.ts';
 import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
-import { BACKUP_FLAGS, runBackup } from './backup.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';

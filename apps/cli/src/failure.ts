@@ -1,6 +1,6 @@
 import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
-import { OutputFailed, reasonOf } from './io.ts';
 import { type Invocation, hintFor, describeError } from './hints.ts';
+import { OutputFailed, reasonOf } from './io.ts';
 import { asSentence } from './terminal/text.ts';
 
 /** Process exit codes. Scripts depend on them, so existing values must never change. */

@@ -1,8 +1,8 @@
 import { type Delivery, RrmqError } from '@rrmq/client';
+import { describeError } from './hints.ts';
 import { type Io, pause, tryWrite } from './io.ts';
 import type { Session } from './session.ts';
 import { onOneLine } from './terminal/text.ts';
-import { describeError } from './hints.ts';
 
 /** Long-poll timeout of each receive request. */
 const WAIT_MS = 20_000;

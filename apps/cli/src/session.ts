@@ -11,10 +11,10 @@ import {
 } from '@rrmq/client';
 import { readFileText } from '@rrmq/contract';
 import { usageFailure } from './failure.ts';
+import { describeError } from './hints.ts';
 import { type Io, reasonOf } from './io.ts';
 import { Output, type OutputFormat } from './output.ts';
 import { onOneLine, asSentence } from './terminal/text.ts';
-import { describeError } from './hints.ts';
 
 /** URLs of the nodes that `rrmq dev` starts. With this default, a local cluster works without `--url`. */
 const defaultUrls = 'http://127.0.0.1:7001,http://127.0.0.1:7002,http://127.0.0.1:7003';

@@ -10,8 +10,8 @@ import { describeError } from '../src/hints.ts';
 import { countingBytes } from '../src/terminal/progress.ts';
 import { noColors } from '../src/terminal/text.ts';
 import { formatBytes } from '../src/units.ts';
-import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { ClosedPipe, type RunResult, type RunOptions, rrmq } from './support/shell.ts';
 
 let node: FakeNode;

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { MemberView } from '@rrmq/client';
-import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
 let node: FakeNode;

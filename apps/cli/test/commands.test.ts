@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
 let node: FakeNode;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { runUntilRefused } from './support/refusals.ts';
 import { RealNodes } from './support/real-nodes.ts';
+import { runUntilRefused } from './support/refusals.ts';
 
 let real: RealNodes;
 

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
-import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { rrmq } from './support/shell.ts';
 
 let plain: FakeNode;

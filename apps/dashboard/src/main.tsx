@@ -5,11 +5,11 @@ import { render } from 'preact';
 import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
 import { connection } from './api.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
+import { Notices, Problem } from './components/notices.tsx';
 import { FlowPage } from './flows/flow-page.tsx';
 import { FlowsPage } from './flows/flows-page.tsx';
 import { Login } from './login.tsx';
 import { MessagePage } from './messages/message-page.tsx';
-import { Notices, Problem } from './components/notices.tsx';
 import { OverviewPage } from './overview/overview-page.tsx';
 import {
   CLUSTER_HREF,

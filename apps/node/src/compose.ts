@@ -32,29 +32,29 @@ import {
   type RaftNodeOptions,
 } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { createDataDirectory } from './storage/data-directory.ts';
-import { updateEmbeddedAddress } from './storage/directory-marker.ts';
-import { watchLowDiskLimit } from './storage/low-disk-limit.ts';
 import { createAlertWebhook } from './background/alert-webhook.ts';
+import { logEvent } from './background/event-log.ts';
+import { startLeaderTasks } from './background/leader-tasks.ts';
+import { startReclaiming } from './background/reclaiming.ts';
 import { NodeBackups } from './backups/node-backups.ts';
 import type { RestorePlan } from './backups/pending-restore.ts';
-import { logEvent } from './background/event-log.ts';
 import { listenAddresses } from './network/endpoints.ts';
-import { startLeaderTasks } from './background/leader-tasks.ts';
 import { type ListenPlan, listen, requireFreePorts } from './network/listening.ts';
 import { resolver } from './network/name-resolver.ts';
+import { describeAddressMismatch } from './peers/certificate-address.ts';
 import { askReadiness, queryPeer } from './peers/peer-query.ts';
 import { PeerRefusals } from './peers/peer-refusals.ts';
+import { collectBuffersIfNeeded } from './process/buffer-collector.ts';
 import { IS_WINDOWS } from './process/platform.ts';
-import { startReclaiming } from './background/reclaiming.ts';
 import { DamageHandler, type Replacement } from './repair/damage-handler.ts';
 import { DataChecker } from './repair/data-checker.ts';
-import { describeAddressMismatch } from './peers/certificate-address.ts';
 import { readChain } from './settings/certificate-chain.ts';
-import { collectBuffersIfNeeded } from './process/buffer-collector.ts';
 import { divideMemory } from './settings/memory-budget.ts';
 import type { Secrets } from './settings/secrets.ts';
 import type { Settings } from './settings/settings.ts';
+import { createDataDirectory } from './storage/data-directory.ts';
+import { updateEmbeddedAddress } from './storage/directory-marker.ts';
+import { watchLowDiskLimit } from './storage/low-disk-limit.ts';
 
 /** Everything needed to start a node. */
 export interface NodePlan

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import { CompiledProgram } from './compiled-program.ts';
 import type { runProgram } from './commands/program.ts';
+import { CompiledProgram } from './compiled-program.ts';
 import { describeUnsupportedArchitecture, findUnsupportedRuntime } from './embedded/runtime.ts';
 import { ExitCode } from './process/node-failure.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
-import { cachedDataVersionTag } from 'node:v8';
 import { basename } from 'node:path';
+import { cachedDataVersionTag } from 'node:v8';
 import { describe, expect, it } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { CompiledProgram } from '../src/compiled-program.ts';

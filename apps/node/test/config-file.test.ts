@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { ExitCode, NodeFailure } from '../src/process/node-failure.ts';
 import {
   type ConfigFile,
   parseConfig,
   parseIndex,
   readConfigFile,
 } from '../src/settings/config-file.ts';
-import { ExitCode, NodeFailure } from '../src/process/node-failure.ts';
 
 const parse = (value: unknown) => parseConfig(JSON.stringify(value), 'c.json');
 

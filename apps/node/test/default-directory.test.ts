@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { NodeAddress } from '@rrmq/raft';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
-import { directoryForConfigFile, directoryForPeers } from '../src/storage/default-directory.ts';
 import { ExitCode, NodeFailure } from '../src/process/node-failure.ts';
+import { directoryForConfigFile, directoryForPeers } from '../src/storage/default-directory.ts';
 import { recordAddresses } from '../src/storage/stored-nodes.ts';
 
 const at = (ip: string, port = 7001): NodeAddress => ({ ip, port, internalPort: port + 100 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Command } from 'commander';
-import { parseConfig } from '../src/settings/config-file.ts';
 import { buildProgram } from '../src/commands/program.ts';
+import { parseConfig } from '../src/settings/config-file.ts';
 
 /** Builds the real command line with actions that do nothing, so that no node starts. */
 function parser(): Command {

@@ -4,9 +4,9 @@ import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/gl
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { generate } from 'selfsigned';
 import { NodeFailure } from '../src/process/node-failure.ts';
-import { withoutRepeatedSecrets } from '../src/storage/secret-files.ts';
 import { type SecretSettings, readSecrets } from '../src/settings/secrets.ts';
 import { resolveSettings } from '../src/settings/settings.ts';
+import { withoutRepeatedSecrets } from '../src/storage/secret-files.ts';
 
 const SECRET = 'a secret of sixteen and more';
 

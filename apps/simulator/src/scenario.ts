@@ -20,14 +20,14 @@ import {
 } from './cluster.ts';
 import { Coverage } from './coverage.ts';
 import { Nemesis } from './faults/nemesis.ts';
-import { FaultSchedule, chooseFamilies } from './faults/schedule.ts';
 import { Rollout } from './faults/rollout.ts';
+import { FaultSchedule, chooseFamilies } from './faults/schedule.ts';
 import { UPGRADES } from './faults/upgrades.ts';
-import { BEFORE_MOVES, NEW, OLD_RELEASES } from './releases.ts';
 import { runFounding } from './founding/story.ts';
 import type { Calls } from './linearizability/lease-history.ts';
 import { LongPollServer } from './long-poll-server.ts';
 import { CATCH_UP_MS, followOneLeader, converged, waitForLeader, waitFor } from './recovery.ts';
+import { BEFORE_MOVES, NEW, OLD_RELEASES } from './releases.ts';
 import { InvariantViolated, type Report, SeedFailed } from './report.ts';
 import {
   hasChats,

@@ -11,8 +11,8 @@ import {
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import { Audit } from '../src/audit/audit.ts';
-import { JOB_TOPICS } from '../src/job-topics.ts';
 import { Coverage } from '../src/coverage.ts';
+import { JOB_TOPICS } from '../src/job-topics.ts';
 
 const [topic] = JOB_TOPICS;
 

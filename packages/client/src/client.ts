@@ -1,27 +1,14 @@
 import type { HistoryBody, NodeStatus, V1ReplyOf, WorkerBody } from '@rrmq/contract';
 import { BackupClient } from './admin/backup.ts';
-import { ApiCaller } from './transport/api-caller.ts';
-import type { CallScope } from './transport/call-scope.ts';
-import { EventStreams } from './waiting/event-streams.ts';
-import { describeOlderNode, requestWith } from './transport/feature-support.ts';
-import { LeaderLocator } from './transport/leader-locator.ts';
-import { NodeTrust } from './transport/node-trust.ts';
-import type { AttemptResult, V1Success } from './transport/reply.ts';
-import { Waits } from './waiting/waits.ts';
-import { isHttpMocked } from './platform/network.ts';
-import { RetryingCaller } from './transport/retrying-caller.ts';
-import { explainHangUp } from './transport/tls-errors.ts';
-import { Transport, type TransportPort } from './transport/transport.ts';
 import { ClusterClient } from './admin/cluster.ts';
-import { type ConsumerSide, consumerSide as fullConsumerSide } from './consuming/consumer-side.ts';
-import { joinEmbeddedQueue } from './consuming/running/embedded-link.ts';
-import { type Isolation, isolation as sharedIsolation } from './consuming/running/isolation.ts';
-import { LeaseThread, type LeaseThreadPort } from './consuming/leases/lease-thread.ts';
-import { bindMethods } from './common/bound-methods.ts';
-import { RrmqError, invalidCall } from './common/error.ts';
-import { isSendingOutput } from './output/output-batcher.ts';
 import { FlowsClient } from './admin/flows.ts';
 import { JobsClient } from './admin/jobs.ts';
+import { SchedulesClient } from './admin/schedules.ts';
+import { TokensClient } from './admin/tokens.ts';
+import { TopicsClient } from './admin/topics.ts';
+import { bindMethods } from './common/bound-methods.ts';
+import { RrmqError, invalidCall } from './common/error.ts';
+import type { JobDefinitions } from './common/named-jobs.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import {
@@ -31,13 +18,7 @@ import {
   parseOptions,
   parseUrls,
 } from './common/options.ts';
-import { performance } from './platform/timers.ts';
-import { Publishing } from './publishing/publishing.ts';
-import { SchedulesClient } from './admin/schedules.ts';
-import type { JobDefinitions } from './common/named-jobs.ts';
-import type { NamedTopic } from './named-topic.ts';
 import { BodySchema, isSchema } from './common/schema.ts';
-import { TokensClient } from './admin/tokens.ts';
 import {
   type NamedTopicDefinition,
   RESULT_SCHEMA,
@@ -48,9 +29,28 @@ import {
   isTopicObject,
   topicName,
 } from './common/topic-definition.ts';
-import { Topic, type TopicOptions, type TopicParts } from './topic.ts';
-import { TopicsClient } from './admin/topics.ts';
 import { describeServer } from './common/tracing.ts';
+import { type ConsumerSide, consumerSide as fullConsumerSide } from './consuming/consumer-side.ts';
+import { LeaseThread, type LeaseThreadPort } from './consuming/leases/lease-thread.ts';
+import { joinEmbeddedQueue } from './consuming/running/embedded-link.ts';
+import { type Isolation, isolation as sharedIsolation } from './consuming/running/isolation.ts';
+import type { NamedTopic } from './named-topic.ts';
+import { isSendingOutput } from './output/output-batcher.ts';
+import { isHttpMocked } from './platform/network.ts';
+import { performance } from './platform/timers.ts';
+import { Publishing } from './publishing/publishing.ts';
+import { Topic, type TopicOptions, type TopicParts } from './topic.ts';
+import { ApiCaller } from './transport/api-caller.ts';
+import type { CallScope } from './transport/call-scope.ts';
+import { describeOlderNode, requestWith } from './transport/feature-support.ts';
+import { LeaderLocator } from './transport/leader-locator.ts';
+import { NodeTrust } from './transport/node-trust.ts';
+import type { AttemptResult, V1Success } from './transport/reply.ts';
+import { RetryingCaller } from './transport/retrying-caller.ts';
+import { explainHangUp } from './transport/tls-errors.ts';
+import { Transport, type TransportPort } from './transport/transport.ts';
+import { EventStreams } from './waiting/event-streams.ts';
+import { Waits } from './waiting/waits.ts';
 
 /** The status of one node, or an error if the node could not be contacted. */
 export type NodeReport =

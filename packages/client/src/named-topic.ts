@@ -1,7 +1,7 @@
 import type { JobDefinitions, JobTypes } from './common/named-jobs.ts';
 import type { CallOptions } from './common/options.ts';
-import type { Consumer } from './consuming/receiving/consumer.ts';
 import type { ConsumeOptions, HandleOptions } from './consuming/consuming.ts';
+import type { Consumer } from './consuming/receiving/consumer.ts';
 import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
 import type { NewMessage, PublishReceipt } from './messages/message-codec.ts';
 import type { PublishOptions } from './publishing/publishing.ts';

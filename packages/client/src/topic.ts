@@ -6,27 +6,37 @@ import {
 } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
 import { runBulk } from './admin/bulk.ts';
+import { DeadLetters } from './admin/dead-letters.ts';
+import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './admin/job-filter.ts';
+import { Moves } from './admin/moves.ts';
+import { once, readPages } from './admin/requests.ts';
+import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './admin/topics.ts';
+import { bindMethods } from './common/bound-methods.ts';
+import { selectOptions, wrongCall } from './common/call-shapes.ts';
+import { invalidCall } from './common/error.ts';
+import { type JobRef, encodeRef } from './common/job-ref.ts';
+import { checkOptions, isObject } from './common/option-check.ts';
+import { OPTIONS } from './common/option-names.ts';
+import { type CallOptions, roundDelay } from './common/options.ts';
+import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
 import {
-  describeOlderNode,
-  explainOutdated,
-  stateRequirement,
-  requestWith,
-  requireFeature,
-} from './transport/feature-support.ts';
-import type { Waits } from './waiting/waits.ts';
-import type { Consumer } from './consuming/receiving/consumer.ts';
+  type DefinedSettings,
+  RESULT_SCHEMA,
+  SCHEMA,
+  SETTINGS,
+  type TopicTarget,
+  topicName,
+} from './common/topic-definition.ts';
 import type { ConsumeArguments, ConsumerSide } from './consuming/consumer-side.ts';
 import type { ConsumeOptions, ConsumerParts, HandleOptions } from './consuming/consuming.ts';
 import type { Delivery } from './consuming/jobs/delivery.ts';
+import { noteWait } from './consuming/jobs/handler-context.ts';
+import type { ManualReceiver, ReceiveOptions } from './consuming/manual-receiver.ts';
+import type { HandlerMethods, Handlers } from './consuming/named-handlers.ts';
+import type { Consumer } from './consuming/receiving/consumer.ts';
 import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
 import type { SettleRequest } from './consuming/settling/manual-settling.ts';
-import type { HandlerMethods, Handlers } from './consuming/named-handlers.ts';
-import { noteWait } from './consuming/jobs/handler-context.ts';
-import { DeadLetters } from './admin/dead-letters.ts';
-import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './admin/job-filter.ts';
-import { type JobRef, encodeRef } from './common/job-ref.ts';
-import { JobResults, type Publish } from './waiting/job-results.ts';
-import type { ManualReceiver, ReceiveOptions } from './consuming/manual-receiver.ts';
+import { encodePayload } from './messages/json-value.ts';
 import {
   type MessageFields,
   type NewMessage,
@@ -38,31 +48,21 @@ import {
   timeOf,
   withoutUndefined,
 } from './messages/message-codec.ts';
-import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
-import { type OutputEvent, type OutputOptions, announceNotice } from './waiting/output-reader.ts';
-import { Moves } from './admin/moves.ts';
-import { bindMethods } from './common/bound-methods.ts';
-import { selectOptions, wrongCall } from './common/call-shapes.ts';
-import { invalidCall } from './common/error.ts';
-import { checkOptions, isObject } from './common/option-check.ts';
-import { OPTIONS } from './common/option-names.ts';
-import { type CallOptions, roundDelay } from './common/options.ts';
 import { type PublishOptions, notAnArray } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
-import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
 import { DURABLE_STEPS, REPEATED_SIGNALS, fetchSteps } from './steps/step-requests.ts';
 import type { JobStatus, JobStep } from './steps/step-types.ts';
 import {
-  type DefinedSettings,
-  RESULT_SCHEMA,
-  SCHEMA,
-  SETTINGS,
-  type TopicTarget,
-  topicName,
-} from './common/topic-definition.ts';
-import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './admin/topics.ts';
-import { once, readPages } from './admin/requests.ts';
+  describeOlderNode,
+  explainOutdated,
+  stateRequirement,
+  requestWith,
+  requireFeature,
+} from './transport/feature-support.ts';
+import { JobResults, type Publish } from './waiting/job-results.ts';
+import { type OutputEvent, type OutputOptions, announceNotice } from './waiting/output-reader.ts';
+import type { Waits } from './waiting/waits.ts';
 
 /** The client internals shared by all topic handles. */
 export interface TopicParts extends Omit<ConsumerParts, 'topic'> {

@@ -2,8 +2,8 @@ import { inspect } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, type RrmqClient, RrmqError, connect } from '@rrmq/client';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
-import { handshakeFailure } from '../src/transport/tls-errors.ts';
 import { plainCause, reasonOf } from '../src/common/error.ts';
+import { handshakeFailure } from '../src/transport/tls-errors.ts';
 import { type Script, V1Node, json } from './support/v1-node.ts';
 
 /** No value containing SECRET may appear in an error, however it is printed. */

@@ -1,6 +1,6 @@
-import { describe, expect, it } from '@jest/globals';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { describe, expect, it } from '@jest/globals';
 import { connect, type Delivery, type HandlerConsumer, type RrmqClient } from '@rrmq/client';
 import { until } from './support/fixture.ts';
 import { json, V1Node } from './support/v1-node.ts';

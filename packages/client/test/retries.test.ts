@@ -1,6 +1,6 @@
+import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { connect, type ConnectOptions, type RrmqClient } from '@rrmq/client';
-import type { ServerResponse } from 'node:http';
 import { errorOf } from './support/fixture.ts';
 import { topicBody } from './support/topic-body.ts';
 import { json, problem, type Seen, V1Node } from './support/v1-node.ts';

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { integer, object, wholeNumber } from './fields.ts';
-import { TOPIC_SETTINGS } from './topic-settings.ts';
 import { settingFields } from './setting-fields.ts';
+import { TOPIC_SETTINGS } from './topic-settings.ts';
 
 const { bounds } = TOPIC_SETTINGS.maxFailures;
 

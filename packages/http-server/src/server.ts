@@ -8,34 +8,34 @@ import { AccessGuard } from './access/guard.ts';
 import { WebPages } from './access/web-pages.ts';
 import { AwsApi } from './aws/aws-api.ts';
 import type { AwsDialect } from './aws/dialect.ts';
-import { RequestPipeline } from './routing/request-pipeline.ts';
-import { releaseCall } from './request/call.ts';
 import { createBackup } from './calls/backups/backup-stream.ts';
 import { restorePaused } from './calls/backups/restore.ts';
 import { ClusterEvents } from './calls/cluster/cluster-events.ts';
 import { ClusterWatch } from './calls/cluster/cluster-watch.ts';
-import { Problems } from './problems/problems.ts';
-import { v1Calls } from './calls/handlers.ts';
 import { NodeHistory } from './calls/cluster/node-history.ts';
+import { v1Calls } from './calls/handlers.ts';
 import { rootCalls } from './calls/root.ts';
 import { Forwarder } from './forwarding/forwarder.ts';
-import { type HttpLimits, defaultHttpLimits } from './replies/limits.ts';
-import { Metrics } from './routing/metrics-page.ts';
 import { TopicSums } from './metrics/topic-sums.ts';
-import { Notifier, type PostNotice } from './notices/notifier.ts';
-import { ProblemHistory } from './problems/problem-history.ts';
-import { HttpPort, type PortTls } from './wire/port.ts';
-import { jsonReply } from './replies/reply.ts';
-import { Router } from './routing/router.ts';
-import { rootRoutes } from './routing/root-api.ts';
-import { send } from './wire/send.ts';
 import {
   type NodeInfo,
   type ServingNode,
   memberUrls,
   newServingNode,
 } from './node/serving-node.ts';
+import { Notifier, type PostNotice } from './notices/notifier.ts';
+import { ProblemHistory } from './problems/problem-history.ts';
+import { Problems } from './problems/problems.ts';
+import { type HttpLimits, defaultHttpLimits } from './replies/limits.ts';
+import { jsonReply } from './replies/reply.ts';
+import { releaseCall } from './request/call.ts';
+import { Metrics } from './routing/metrics-page.ts';
+import { RequestPipeline } from './routing/request-pipeline.ts';
+import { rootRoutes } from './routing/root-api.ts';
+import { Router } from './routing/router.ts';
 import { v1Routes } from './routing/v1-api.ts';
+import { HttpPort, type PortTls } from './wire/port.ts';
+import { send } from './wire/send.ts';
 
 /** The TLS credentials for both ports, and the certificate authorities used to verify other nodes. */
 export interface NodeTls extends PortTls {

@@ -4,8 +4,8 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { tokenCreatedSchema } from '@rrmq/contract';
 import type { Command } from '@rrmq/queue';
 import { term } from '@rrmq/raft';
-import { leaderElsewhere } from './support/test-group.ts';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { leaderElsewhere } from './support/test-group.ts';
 
 const options = { adminToken: 'the-admin-token' };
 const admin = { authorization: `Bearer ${options.adminToken}` };

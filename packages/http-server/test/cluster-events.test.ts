@@ -1,5 +1,5 @@
-import { type IncomingMessage, get } from 'node:http';
 import { once } from 'node:events';
+import { type IncomingMessage, get } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { clusterViewSchema } from '@rrmq/contract';
 import { type NodeEvent, logIndex, nodeId, term } from '@rrmq/raft';

@@ -6,10 +6,10 @@ import {
   type V1EndpointName,
   parseErrorHeader,
 } from '@rrmq/contract';
-import { type Answer, startNode } from './support/node-under-test.ts';
 import { trialOf } from './support/error-trials.ts';
-import { attempt } from './support/trial.ts';
+import { type Answer, startNode } from './support/node-under-test.ts';
 import { sampleRequests } from './support/sample-requests.ts';
+import { attempt } from './support/trial.ts';
 
 function detailOf({ text }: Answer): string {
   // An open stream reports the error in its last event.

@@ -1,7 +1,6 @@
 import { describe, expect, it, test } from '@jest/globals';
 import { bufferOf } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { JSON_DEPTH_MAX } from '../src/json/value-end.ts';
 import {
   JsonBytes,
   LARGE_BYTES,
@@ -10,6 +9,7 @@ import {
   parseJson,
   parsePublish,
 } from '../src/json/parse-json.ts';
+import { JSON_DEPTH_MAX } from '../src/json/value-end.ts';
 
 /** Returns whether `JSON.parse` accepts a text. */
 function isJsonText(text: string): boolean {

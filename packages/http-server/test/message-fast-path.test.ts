@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { bufferOf } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { parseBySchema, parseMessage } from '../src/calls/publishing/new-messages.ts';
 import { fastParseMessages } from '../src/calls/publishing/message-fast-path.ts';
+import { parseBySchema, parseMessage } from '../src/calls/publishing/new-messages.ts';
 import { takeBodies } from '../src/json/content.ts';
 import { parsePublish } from '../src/json/parse-json.ts';
 import { ErrorReply } from '../src/replies/reply.ts';

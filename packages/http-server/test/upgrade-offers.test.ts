@@ -1,9 +1,9 @@
 import { once } from 'node:events';
-import { describe, expect, it } from '@jest/globals';
-import { NodeNetwork, PEER_PROTOCOL } from '@rrmq/raft';
-import { createHttpServer } from '@rrmq/http-server';
-import { pino } from 'pino';
 import { connect } from 'node:net';
+import { describe, expect, it } from '@jest/globals';
+import { createHttpServer } from '@rrmq/http-server';
+import { NodeNetwork, PEER_PROTOCOL } from '@rrmq/raft';
+import { pino } from 'pino';
 import { received } from './support/node-under-test.ts';
 import { TestGroup } from './support/test-group.ts';
 

@@ -8,9 +8,9 @@ import {
 } from '@rrmq/contract';
 import { DocumentCheck } from './support/document-check.ts';
 import { trialOf } from './support/error-trials.ts';
+import { sampleRequests } from './support/sample-requests.ts';
 import { successTrials } from './support/success-trials.ts';
 import { attempt } from './support/trial.ts';
-import { sampleRequests } from './support/sample-requests.ts';
 
 const names = Object.keys(v1Endpoints) as V1EndpointName[];
 const check = new DocumentCheck();

@@ -1,7 +1,7 @@
 import { request } from 'node:http';
 import { describe, expect, it, jest } from '@jest/globals';
-import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { V1_TIMEOUT_MS, headers, receivedRunsSchema } from '@rrmq/contract';
+import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { EventStream } from '../src/wire/event-stream.ts';
 import { ReadPacer } from '../src/node/read-pacer.ts';
+import { EventStream } from '../src/wire/event-stream.ts';
 import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, type Json } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';

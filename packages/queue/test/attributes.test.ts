@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import * as fc from 'fast-check';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -8,6 +7,7 @@ import {
   decodeCommand,
   encodeCommand,
 } from '@rrmq/queue';
+import * as fc from 'fast-check';
 import { EncodedAttributes } from '../src/message/attributes.ts';
 import { incomingOf } from '../src/message/incoming-message.ts';
 import { attributeCostOf } from '../src/message/message.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Command, MemoryStoreHost, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { decodeChunk, encodeChunk } from '../src/store/snapshot-format.ts';
 import { KeyHolds, type TrackedJob } from '../src/state/keys/key-holds.ts';
 import type { ReadyRecord } from '../src/state/messages/ready.ts';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
+import { decodeChunk, encodeChunk } from '../src/store/snapshot-format.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
 import { BackupEdits, keyOf, rowOfPriority, rowOf } from './support/backup-edits.ts';
 import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import {
   type Command,
@@ -9,7 +10,6 @@ import {
   VERSION_6,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import assert from 'node:assert/strict';
 import { chunksOf, create, install, openMachine, run } from './support/commands.ts';
 import { type Settings, receiveOf, settingsWith } from './support/script.ts';
 

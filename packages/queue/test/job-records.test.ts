@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type QueueMachine, VERSION_7, VERSION_8 } from '@rrmq/queue';
-import { fromBytes, toBytes } from '../src/bytes/layout.ts';
 import { ByteReader } from '../src/bytes/byte-reader.ts';
+import { fromBytes, toBytes } from '../src/bytes/layout.ts';
 import { PAGE as COMPLETED_PAGE, readPage } from '../src/state/jobs/completed-page.ts';
 import {
   FLOW_NUMBER_END,

@@ -1,6 +1,6 @@
+import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import { type Command, type QueueMachine, VERSION_5, VERSION_6 } from '@rrmq/queue';
-import assert from 'node:assert/strict';
 import { chunksOf, create, machineAfter, publish, run } from './support/commands.ts';
 import { describeRules, receiveOf } from './support/script.ts';
 

@@ -5,6 +5,7 @@ import { CONVERSATION_LIMITS } from './support/conversation-limits.ts';
 import { type Step, newMemory, runStep } from './support/history.ts';
 import { brokenPromises } from './support/job-rules.ts';
 import { Life, type LifeEvent } from './support/life.ts';
+import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someLongHistories } from './support/some-completions.ts';
 import { someConditionalSteps } from './support/some-conditions.ts';
 import { someConversationHistories, someHeldKeyHistories } from './support/some-conversations.ts';
@@ -14,11 +15,10 @@ import {
   someResumedSteps,
   withResumes,
 } from './support/some-durable-jobs.ts';
-import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someFilteredFollowUps, someUnattendedTopics } from './support/some-filtered-follow-ups.ts';
 import { someJobSteps } from './support/some-jobs.ts';
-import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
+import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { somePrioritySteps } from './support/some-priorities.ts';
 import { someRetriedHistories, someRetriedSteps } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';

@@ -8,6 +8,7 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { VERSION_6, VERSION_7, VERSION_8 } from '../src/compat/version-numbers.ts';
 import { INITIAL_BUDGET } from '../src/limits.ts';
 import { BITMAP_MESSAGES } from '../src/state/dedup/dedup-messages.ts';
 import { DedupKind, END_KEY, FIRST_KEY, RowKind } from '../src/store/keys.ts';
@@ -15,7 +16,6 @@ import { openRow, sealRow } from '../src/store/sealing.ts';
 import { type StoreEntry, entriesIn } from '../src/store/store-map.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
 import { WalkedDedup } from '../src/verify/walked-dedup.ts';
-import { VERSION_6, VERSION_7, VERSION_8 } from '../src/compat/version-numbers.ts';
 import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, install, machineAfter, pop, run } from './support/commands.ts';
 import { CountingHost } from './support/counting-host.ts';

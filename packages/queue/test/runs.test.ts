@@ -7,8 +7,8 @@ import {
   decodeCommand,
   encodeCommand,
 } from '@rrmq/queue';
-import * as fc from 'fast-check';
 import { withoutLocalFields } from '@rrmq/queue/testing';
+import * as fc from 'fast-check';
 import { create, openMachine, run } from './support/commands.ts';
 import { receiveOf } from './support/script.ts';
 

@@ -2,8 +2,8 @@ import { equal } from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { Rows } from '../src/state/persistence/rows.ts';
 import { SettledAs, Settlements } from '../src/state/leases/settlements.ts';
+import { Rows } from '../src/state/persistence/rows.ts';
 import { RowKind, slotPrefix, u64Text } from '../src/store/keys.ts';
 import { beginFlush } from './support/flushed-rows.ts';
 

@@ -7,6 +7,8 @@ import {
   SnapshotRejected,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { META_KEY } from '../src/store/keys.ts';
+import { recordsOf } from './support/chunk-records.ts';
 import {
   chunksOf,
   create,
@@ -19,8 +21,6 @@ import {
   run,
   someHistory,
 } from './support/commands.ts';
-import { META_KEY } from '../src/store/keys.ts';
-import { recordsOf } from './support/chunk-records.ts';
 import { tempFolder } from './support/temp-folder.ts';
 
 /**

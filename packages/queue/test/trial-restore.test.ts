@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { VersionUnsupported } from '@rrmq/queue';
-import { KeyKind } from '../src/store/keys.ts';
 import { findRestoreProblem } from '../src/salvage/node-trial-restore.ts';
+import { KeyKind } from '../src/store/keys.ts';
 import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, create, machineAfter, publish } from './support/commands.ts';
 import { tempFolder } from './support/temp-folder.ts';

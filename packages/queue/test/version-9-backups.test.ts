@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { TYPED_ATTRIBUTES_BYTES_MAX } from '../src/limits.ts';
 import { VERSION_8, VERSION_9 } from '../src/compat/version-numbers.ts';
+import { TYPED_ATTRIBUTES_BYTES_MAX } from '../src/limits.ts';
 import { chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, machineAfter, restoreOf, run } from './support/commands.ts';
 import { MachineTarget } from './support/machine-target.ts';

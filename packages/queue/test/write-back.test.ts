@@ -9,6 +9,8 @@ import {
   type StoreHost,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { ROW_BYTES } from '../src/state/persistence/rows.ts';
+import { pageKeyOf } from '../src/store/message-page.ts';
 import {
   chunksOf,
   create,
@@ -23,9 +25,7 @@ import {
   type TopicCommand,
 } from './support/commands.ts';
 import { tempFolder } from './support/temp-folder.ts';
-import { ROW_BYTES } from '../src/state/persistence/rows.ts';
 import { TestLog, openLogged } from './support/test-log.ts';
-import { pageKeyOf } from '../src/store/message-page.ts';
 
 type Step =
   | { readonly kind: 'command'; readonly command: TopicCommand }

@@ -7,7 +7,6 @@ import { type Calls, CallTracker } from '../load/call-tracker.ts';
 import type { Run } from '../run.ts';
 import { stopwatch, within } from '../waiting.ts';
 import { auditCounts, auditStates } from './audit.ts';
-import { backUpAndRestore, catchUpBySnapshot } from './faults/snapshot-and-backup.ts';
 import {
   CLIENT_FAULTS,
   type ClientFaultName,
@@ -26,6 +25,7 @@ import {
   stopLeader,
   terminateLeader,
 } from './faults/nodes.ts';
+import { backUpAndRestore, catchUpBySnapshot } from './faults/snapshot-and-backup.ts';
 import { soak } from './faults/soak.ts';
 import { takeOverOnStandby } from './faults/standby.ts';
 import { Ledger, VIOLATIONS } from './ledger.ts';

@@ -4,11 +4,11 @@ import { sumCascades } from '@rrmq/contract/internal';
 import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
+import { ID_HELP, topicArgument } from '../hints.ts';
 import type { Session } from '../session.ts';
 import { formatQuantity } from '../units.ts';
-import { type DestroyOptions, confirm } from './purge.ts';
-import { ID_HELP, topicArgument } from '../hints.ts';
 import { reportChange, withCascade } from './cascades.ts';
+import { type DestroyOptions, confirm } from './purge.ts';
 
 interface CancelOptions extends DestroyOptions {
   readonly key?: string;

@@ -1,6 +1,7 @@
 import type { Delivery } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes, usageFailure } from '../failure.ts';
+import { topicArgument } from '../hints.ts';
 import { OutputClosed, reasonOf } from '../io.ts';
 import { JsonSource } from '../json-output.ts';
 import {
@@ -14,7 +15,6 @@ import type { RecordList } from '../output.ts';
 import { LeaseExtender, isLeaseLoss, receiveBatches } from '../receive-loop.ts';
 import type { Session } from '../session.ts';
 import { parseInteger } from '../units.ts';
-import { topicArgument } from '../hints.ts';
 
 /** Maximum number of messages per receive request. The limit is low enough to leave messages for other consumers. */
 const BATCH_MAX = 100;

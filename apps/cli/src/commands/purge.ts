@@ -12,8 +12,8 @@ import { Progress, countingTo } from '../terminal/progress.ts';
 import { onOneLine } from '../terminal/text.ts';
 import { formatDuration, parseLongDuration } from '../units.ts';
 import { runBulkCommand } from './bulk.ts';
-import { type FilterOptions, addFilters, checkScope, resolveFilter } from './filters.ts';
 import { reportChange, withCascade } from './cascades.ts';
+import { type FilterOptions, addFilters, checkScope, resolveFilter } from './filters.ts';
 
 export interface DestroyOptions {
   readonly yes?: true;

@@ -1,10 +1,10 @@
 import type { Delivery } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes } from '../failure.ts';
+import { topicArgument } from '../hints.ts';
 import { cellOf, deliveryRecord } from '../message-content.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { parseDurationWithin, parseInteger } from '../units.ts';
-import { topicArgument } from '../hints.ts';
 
 interface ReceiveOptions {
   readonly number: number;

@@ -10,6 +10,7 @@ import { Progress, countingTo } from '../terminal/progress.ts';
 import { warn } from '../terminal/text.ts';
 import { parseInteger, parseRate } from '../units.ts';
 import { reportSkipped, runBulkCommand } from './bulk.ts';
+import { reportChange } from './cascades.ts';
 import {
   type FilterOptions,
   addAllTopics,
@@ -20,7 +21,6 @@ import {
 import { POLL_MS, confirm } from './purge.ts';
 import { moveByIds } from './redrive-ids.ts';
 import { rerunFromStep } from './rerun.ts';
-import { reportChange } from './cascades.ts';
 
 interface RedriveOptions extends FilterOptions {
   readonly yes?: true;

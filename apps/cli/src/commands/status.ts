@@ -2,13 +2,13 @@ import type { ClusterView, MemberView, NodeReport, RrmqError } from '@rrmq/clien
 import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes } from '../failure.ts';
+import { hintFor, describeError } from '../hints.ts';
 import { reasonOf, repeatedly } from '../io.ts';
 import { DependentOption } from '../options.ts';
 import { matchesProtocol, reportsByNode } from '../reports.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { parseDuration } from '../units.ts';
-import { hintFor, describeError } from '../hints.ts';
 import { fetchSummary } from './problems.ts';
 
 /** One row of `rrmq status`. */

@@ -5,9 +5,9 @@ import { formatContents } from '../message-content.ts';
 import type { Session } from '../session.ts';
 import { onOneLine } from '../terminal/text.ts';
 import { formatQuantity } from '../units.ts';
+import { reportChange, withCascade } from './cascades.ts';
 import { type DestroyOptions, confirm } from './purge.ts';
 import { subscriptionsOf } from './subscriptions.ts';
-import { reportChange, withCascade } from './cascades.ts';
 
 /** Adds `rrmq topic delete`. */
 export function addDelete(topic: RrmqCommand): void {

@@ -1,10 +1,10 @@
 import type { WatchedMember } from '@rrmq/contract';
-import { formatAge, formatBytes, formatCount, formatDateTime, formatDuration } from '../format.ts';
 import { Problem } from '../components/notices.tsx';
+import { formatAge, formatBytes, formatCount, formatDateTime, formatDuration } from '../format.ts';
 import { fetchProblems } from '../observations.ts';
 import { usePoll } from '../polling.ts';
-import { ProblemList, labelOf, toneOf } from '../problems/problem-list.tsx';
 import { dropRepeats } from '../problems/problem-groups.ts';
+import { ProblemList, labelOf, toneOf } from '../problems/problem-list.tsx';
 import { isAdmin } from '../session.ts';
 import {
   Health,

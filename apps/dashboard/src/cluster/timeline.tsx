@@ -1,7 +1,7 @@
 import type { ClusterSample } from '@rrmq/contract';
 import { useMemo, useState } from 'preact/hooks';
-import { formatClock, formatDuration } from '../format.ts';
 import { Time } from '../components/time.tsx';
+import { formatClock, formatDuration } from '../format.ts';
 import {
   type RaftEvent,
   type Span,

@@ -1,6 +1,6 @@
 import type { Cascading, FlowBody } from '@rrmq/contract';
-import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
+import { sumCascades } from '@rrmq/contract/internal';
 import { type CallOptions, call, flowPath, idempotent, topicPath } from '../api.ts';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, DialogButton, type DialogProps } from '../components/forms.tsx';

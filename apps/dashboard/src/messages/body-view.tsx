@@ -1,7 +1,7 @@
 import { jsonMembers } from '@rrmq/contract';
 import { useMemo, useState } from 'preact/hooks';
-import { formatBytes, formatCount, plural } from '../format.ts';
 import { saveFile } from '../components/download.tsx';
+import { formatBytes, formatCount, plural } from '../format.ts';
 import { type Content, bytesOf, textIn } from './content.ts';
 
 /** Maximum number of characters to render, because a body can be up to 8 MiB. "Save body" downloads the whole body. */

@@ -1,15 +1,15 @@
 import type { TopicBody } from '@rrmq/contract';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { curlLine, topicPath } from '../api.ts';
-import { formatCount, plural } from '../format.ts';
 import { DialogButton, editedTextOf, onSubmit, textOf } from '../components/forms.tsx';
 import { CommandLine, Empty, Problem } from '../components/notices.tsx';
+import { formatCount, plural } from '../format.ts';
 import { changes, noteChange } from '../polling.ts';
 import { type Query, go, messageHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { useStore } from '../store.ts';
-import { SettingsDialog } from '../topics/settings-dialog.tsx';
 import { countIn } from '../topics/counts.ts';
+import { SettingsDialog } from '../topics/settings-dialog.tsx';
 import { BulkActions } from './bulk-actions.tsx';
 import { type Listed, stateOf } from './content.ts';
 import { MessageTable } from './message-table.tsx';

@@ -1,11 +1,11 @@
 import { hasCode } from '../api.ts';
-import { formatBytes, formatCount, formatDuration } from '../format.ts';
 import { saveFile } from '../components/download.tsx';
 import { DialogButton } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { Pairs } from '../components/pairs.tsx';
+import { formatBytes, formatCount, formatDuration } from '../format.ts';
 import { OutputView } from '../output/output-view.tsx';
 import { noteChange } from '../polling.ts';
 import { flowHref, go, messageHref, searchHref, topicHref, topicsHref } from '../route.ts';

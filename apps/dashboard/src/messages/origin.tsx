@@ -1,7 +1,7 @@
 import type { PeekedBody } from '@rrmq/contract';
-import { formatCount } from '../format.ts';
 import { Name } from '../components/name.tsx';
 import { Pairs } from '../components/pairs.tsx';
+import { formatCount } from '../format.ts';
 import { messageHref, topicHref } from '../route.ts';
 import { Moment } from './moment.tsx';
 import { Reason } from './reason.tsx';

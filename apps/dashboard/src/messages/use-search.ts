@@ -1,5 +1,5 @@
-import { useState } from 'preact/hooks';
 import type { V1ReplyOf } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
 import { call, freshnessOf } from '../api.ts';
 import { attempt } from '../observations.ts';
 import { changes } from '../polling.ts';

@@ -2,14 +2,6 @@ import type { ScheduleBody } from '@rrmq/contract';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { call, request, saveDefinition, schedulePath } from '../api.ts';
 import {
-  MessageFields,
-  TimingFields,
-  attributesOf,
-  encodeContent,
-  encodeMessage,
-} from '../messages/message-fields.tsx';
-import { RetryFields, overridesOf } from '../messages/retry-fields.tsx';
-import {
   Choice,
   DurationField,
   NumberField,
@@ -26,6 +18,14 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
+import {
+  MessageFields,
+  TimingFields,
+  attributesOf,
+  encodeContent,
+  encodeMessage,
+} from '../messages/message-fields.tsx';
+import { RetryFields, overridesOf } from '../messages/retry-fields.tsx';
 import { pause } from '../polling.ts';
 import { go, scheduleHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';

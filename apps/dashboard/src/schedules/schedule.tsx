@@ -1,9 +1,9 @@
 // Functions that load schedules, and components that show their timing and run outcomes.
 import { type ScheduleBody, propertySource } from '@rrmq/contract';
 import { read, schedulePath } from '../api.ts';
+import { Time } from '../components/time.tsx';
 import { formatExactDuration } from '../format.ts';
 import type { Content } from '../messages/content.ts';
-import { Time } from '../components/time.tsx';
 import { may } from '../session.ts';
 
 export interface Schedule extends ScheduleBody {

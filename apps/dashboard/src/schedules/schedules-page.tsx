@@ -1,9 +1,9 @@
 import type { SchedulePage } from '@rrmq/contract';
 import { read } from '../api.ts';
-import { plural } from '../format.ts';
 import { DialogButton } from '../components/forms.tsx';
-import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { Name } from '../components/name.tsx';
+import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { plural } from '../format.ts';
 import { Moment } from '../messages/moment.tsx';
 import { usePoll } from '../polling.ts';
 import { type Query, scheduleHref, schedulesHref, topicHref } from '../route.ts';

@@ -1,7 +1,7 @@
 // Redrives a failed job from one of its durable steps.
 import type { BulkStep } from '@rrmq/contract';
-import type { BulkProgress } from '@rrmq/contract/internal';
 import { FEATURES, has } from '@rrmq/contract/features';
+import type { BulkProgress } from '@rrmq/contract/internal';
 import { call } from '../api.ts';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
 import { CascadeNotice, useDryRun, withCascade } from '../components/cascade.tsx';

@@ -6,8 +6,8 @@ import { Dialog, type DialogProps, Field } from '../components/forms.tsx';
 import { plural } from '../format.ts';
 import { go, topicsHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';
-import { etagOf } from './settings-dialog.tsx';
 import { countIn } from './counts.ts';
+import { etagOf } from './settings-dialog.tsx';
 
 interface Dependents {
   readonly schedules: readonly string[];

@@ -2,9 +2,9 @@
 import type { TopicBody, V1ReplyOf } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, idempotent, topicPath } from '../api.ts';
-import { formatCount, plural } from '../format.ts';
 import { NumberField } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, act, numberOf, textOf } from '../components/forms.tsx';
+import { formatCount, plural } from '../format.ts';
 import { may } from '../session.ts';
 
 type Task = V1ReplyOf<'startMove'>;

@@ -8,7 +8,6 @@ import {
 } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, hasCode, topicPath } from '../api.ts';
-import { formatCount } from '../format.ts';
 import {
   Choice,
   DurationField,
@@ -33,6 +32,7 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
+import { formatCount } from '../format.ts';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
 import { findLosses } from './losses.ts';

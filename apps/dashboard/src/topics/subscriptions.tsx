@@ -1,7 +1,6 @@
 import type { SubscriptionBody, SubscriptionsBody, TopicBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, freshnessOf, ifMatch, saveDefinition, subscriptionPath, topicPath } from '../api.ts';
-import { formatCount } from '../format.ts';
 import { Choice } from '../components/fields.tsx';
 import {
   Dialog,
@@ -13,6 +12,7 @@ import {
 } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Problem } from '../components/notices.tsx';
+import { formatCount } from '../format.ts';
 import { topicHref } from '../route.ts';
 import { may } from '../session.ts';
 

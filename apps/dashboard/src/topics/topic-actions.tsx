@@ -1,17 +1,17 @@
 import type { TopicBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { type CallOptions, call, idempotent, topicPath } from '../api.ts';
-import { plural } from '../format.ts';
-import { PublishDialog } from '../messages/publish-dialog.tsx';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field, DialogButton, textOf } from '../components/forms.tsx';
 import { PageActions } from '../components/page-actions.tsx';
+import { plural } from '../format.ts';
+import { PublishDialog } from '../messages/publish-dialog.tsx';
 import { go, schedulesHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
+import { countIn } from './counts.ts';
 import { DeleteDialog } from './delete-dialog.tsx';
 import { MoveDialog } from './moves.tsx';
 import { SettingsDialog } from './settings-dialog.tsx';
-import { countIn } from './counts.ts';
 
 type Props = DialogProps & { readonly topic: TopicBody };
 

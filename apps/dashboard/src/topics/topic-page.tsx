@@ -3,12 +3,12 @@ import { isCoveredByProblems } from '@rrmq/contract/internal';
 import { call, hasCode, read, topicPath } from '../api.ts';
 import { Charts } from '../charts/charts.tsx';
 import { hasActivity } from '../charts/series.ts';
-import { formatAge, formatBytes, formatCount, plural } from '../format.ts';
-import { MessageList } from '../messages/message-list.tsx';
 import { DiagnosisBanner } from '../components/diagnosis.tsx';
 import { act } from '../components/forms.tsx';
-import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { Name } from '../components/name.tsx';
+import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { formatAge, formatBytes, formatCount, plural } from '../format.ts';
+import { MessageList } from '../messages/message-list.tsx';
 import {
   attempt,
   fetchDiagnosis,
@@ -22,11 +22,11 @@ import { ProblemList } from '../problems/problem-list.tsx';
 import { type Query, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
 import { TopicWorkers } from '../workers/workers-page.tsx';
+import { countIn } from './counts.ts';
 import { Features } from './features.tsx';
 import { Limits } from './limits.tsx';
 import { LastMove, fetchLastMove } from './moves.tsx';
 import { Subscriptions, fetchSubscriptions } from './subscriptions.tsx';
-import { countIn } from './counts.ts';
 import { TopicActions } from './topic-actions.tsx';
 
 async function fetchTopic(name: string, endedMax: number, signal: AbortSignal) {

@@ -1,7 +1,7 @@
 import type { TopicPage } from '@rrmq/contract';
 import { curlLine, read } from '../api.ts';
-import { formatCount, plural } from '../format.ts';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
+import { formatCount, plural } from '../format.ts';
 import { fetchProblems } from '../observations.ts';
 import { usePoll } from '../polling.ts';
 import { type Query, topicsHref } from '../route.ts';

@@ -6,9 +6,9 @@ import { type NodeAddress, NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/r
 import { readLogEnd } from '@rrmq/raft/internal';
 import { endpointSchema, endpointText, isAnyAddress } from '../network/endpoints.ts';
 import { advertised } from '../network/own-address.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { storeAddress } from '../storage/address-change.ts';
 import { shellWord } from '../storage/default-directory.ts';
-import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { explainFailure } from '../storage/explain-failure.ts';
 import { exitWith } from './run-node.ts';
 

@@ -1,4 +1,7 @@
 import { Command, CommanderError, Option } from 'commander';
+import type { DevFlags } from '../dev/dev-plan.ts';
+import { readManifest } from '../manifest.ts';
+import { ExitCode } from '../process/node-failure.ts';
 import {
   HELP_FOOTER,
   SALVAGE_FOOTER,
@@ -7,9 +10,6 @@ import {
   optionDescription,
 } from './help.ts';
 import { refuseIgnoredOptions } from './ignored-options.ts';
-import type { DevFlags } from '../dev/dev-plan.ts';
-import { readManifest } from '../manifest.ts';
-import { ExitCode } from '../process/node-failure.ts';
 
 interface ProgramOptions {
   readonly version: string;

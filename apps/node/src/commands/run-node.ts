@@ -2,39 +2,24 @@ import { isatty } from 'node:tty';
 import { type Member, type NodeAddress, clusterIdOf, membersOf, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { type NodePlan, type RunningNode, startNode } from '../compose.ts';
-import { parseIndex, readConfigFile } from '../settings/config-file.ts';
-import { suggestMove } from '../storage/address-change.ts';
-import { warnOfRemoteDisk } from '../storage/data-directory.ts';
-import {
-  type DirectoryChoice,
-  directoryForConfigFile,
-  directoryForJoin,
-  directoryForPeers,
-} from '../storage/default-directory.ts';
+import type { WantedAddress } from '../join/join-flags.ts';
 import {
   type Endpoint,
   withDefaultPorts,
   endpointText,
   listenAddresses,
 } from '../network/endpoints.ts';
-import { resolveHeldVersion } from '../storage/held-version.ts';
-import type { WantedAddress } from '../join/join-flags.ts';
+import { ownEntry, requireSameAddress } from '../network/own-address.ts';
+import { warnOfAnyAddress } from '../network/ports.ts';
+import { exitWhenRejected } from '../peers/rejected-member.ts';
+import { UnreachableMembers } from '../peers/unreachable-members.ts';
 import { applyHeapSettings } from '../process/heap-settings.ts';
 import { Lifetime } from '../process/lifetime.ts';
 import { openLog, warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
-import { explainFailure } from '../storage/explain-failure.ts';
 import { exitProcess, standardError } from '../process/output.ts';
-import { ownEntry, requireSameAddress } from '../network/own-address.ts';
-import { exitWhenRejected } from '../peers/rejected-member.ts';
-import { UnreachableMembers } from '../peers/unreachable-members.ts';
-import { warnOfAnyAddress } from '../network/ports.ts';
-import {
-  checkRemembered,
-  readRemembered,
-  rememberFiles,
-  withoutRepeatedSecrets,
-} from '../storage/secret-files.ts';
+import { Systemd } from '../process/systemd.ts';
+import { parseIndex, readConfigFile } from '../settings/config-file.ts';
 import { SMALL_BUDGET_BYTES } from '../settings/memory-budget.ts';
 import { SecretReloader, type Secrets, readSecrets } from '../settings/secrets.ts';
 import {
@@ -45,9 +30,24 @@ import {
   unknownKeys,
 } from '../settings/settings.ts';
 import { findUnknownVariables } from '../settings/unknown-variables.ts';
-import { recordAddresses } from '../storage/stored-nodes.ts';
-import { Systemd } from '../process/systemd.ts';
+import { suggestMove } from '../storage/address-change.ts';
+import { warnOfRemoteDisk } from '../storage/data-directory.ts';
+import {
+  type DirectoryChoice,
+  directoryForConfigFile,
+  directoryForJoin,
+  directoryForPeers,
+} from '../storage/default-directory.ts';
+import { explainFailure } from '../storage/explain-failure.ts';
+import { resolveHeldVersion } from '../storage/held-version.ts';
+import {
+  checkRemembered,
+  readRemembered,
+  rememberFiles,
+  withoutRepeatedSecrets,
+} from '../storage/secret-files.ts';
 import { logSettingsChanges } from '../storage/settings-changes.ts';
+import { recordAddresses } from '../storage/stored-nodes.ts';
 
 /** Inputs shared by all ways of starting a node. */
 interface StartCommand {

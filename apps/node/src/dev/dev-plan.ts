@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path';
 import type { NodeAddress } from '@rrmq/raft';
-import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { requireFreePort } from '../network/ports.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { SMALL_BUDGET_BYTES } from '../settings/memory-budget.ts';
 import { findSetting } from '../settings/settings.ts';
 import { type DevVariables, classifyVariables } from './dev-variables.ts';

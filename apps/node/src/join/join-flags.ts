@@ -7,8 +7,8 @@ import {
   listenAddresses,
 } from '../network/endpoints.ts';
 import { resolver } from '../network/name-resolver.ts';
-import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { type AddressOrigin, type HeldPort, holdPort } from '../network/ports.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { flagName } from '../settings/settings.ts';
 
 /** Without `--port`, a joining node searches upward from this port for a free pair of client and peer ports. */

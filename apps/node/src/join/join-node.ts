@@ -1,8 +1,15 @@
 import { type JoiningNode, NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { holdsLog } from '../storage/data-directory.ts';
-import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { warnOfAnyAddress } from '../network/ports.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { holdsLog } from '../storage/data-directory.ts';
+import {
+  type Joined,
+  type Membership,
+  forgetJoined,
+  readJoined,
+  writeJoined,
+} from '../storage/joined-file.ts';
 import {
   type HeldAddress,
   type WantedAddress,
@@ -11,13 +18,6 @@ import {
   releaseAddress,
 } from './join-flags.ts';
 import { AddressTaken, requestMembership } from './join-request.ts';
-import {
-  type Joined,
-  type Membership,
-  forgetJoined,
-  readJoined,
-  writeJoined,
-} from '../storage/joined-file.ts';
 
 export interface JoinPlan {
   /** URL of any node in the cluster. Only needed on the first start. */

@@ -3,8 +3,8 @@ import { BlockList, isIP, isIPv6 } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { isAnyAddress } from './endpoints.ts';
 import { warnOperator } from '../process/logger.ts';
+import { isAnyAddress } from './endpoints.ts';
 import { addressesOf } from './own-address.ts';
 
 /** Delay between lookups of peer names that do not resolve yet, such as those of machines that are still booting. */

@@ -1,9 +1,9 @@
 import { networkInterfaces } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import type { NodeAddress } from '@rrmq/raft';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { type Endpoint, withDefaultPorts, endpointText, matchesAddress } from './endpoints.ts';
 import { resolver } from './name-resolver.ts';
-import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 
 /** A lookup that takes longer than this is treated as having no results. */
 const LOOKUP_MS_MAX = 3_000;

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { type Server, createServer } from 'node:net';
 import type { Logger } from 'pino';
-import { isAnyAddress } from './endpoints.ts';
 import { warnOperator } from '../process/logger.ts';
-import { resolver } from './name-resolver.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
+import { isAnyAddress } from './endpoints.ts';
+import { resolver } from './name-resolver.ts';
 
 /**
  * Where a listen address was configured, so that hints can name the right setting. `flags` means the join flags, and

@@ -12,20 +12,20 @@ import {
 } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
-import { holdsLog } from '../storage/data-directory.ts';
 import { type Endpoint, withDefaultPorts, listenAddresses } from '../network/endpoints.ts';
-import { readJoined } from '../storage/joined-file.ts';
-import { warnOperator } from '../process/logger.ts';
 import { listenForRemotePeers } from '../network/loopback-name.ts';
+import { addressesOf, advertised, isOfThisMachine, ownEntry } from '../network/own-address.ts';
+import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import type { Secrets } from '../settings/secrets.ts';
 import type { Settings } from '../settings/settings.ts';
+import { holdsLog } from '../storage/data-directory.ts';
 import { type Founded, readFounded, writeFounded } from '../storage/founded-file.ts';
+import { readJoined } from '../storage/joined-file.ts';
+import { WAITING_PATH, DiscoveryServer, waitingSchema } from './discovery-server.ts';
 import { type PeerTarget, queryPeer, urlOf } from './peer-query.ts';
-import { addressesOf, advertised, isOfThisMachine, ownEntry } from '../network/own-address.ts';
 import { isMarkedRejected, markRejected, setAside } from './rejected-member.ts';
 import { readRejoin, readSuperseded, writeRejoin } from './superseded.ts';
-import { WAITING_PATH, DiscoveryServer, waitingSchema } from './discovery-server.ts';
 
 const POLL_MS = 250;
 

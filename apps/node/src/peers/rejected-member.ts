@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from
 import { join } from 'node:path';
 import { DirectoryLocked, NodeDisk, type NodeEvent, SUPERSEDED_FILE } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { namesIn, writeJsonAtomically } from '../storage/data-directory.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { namesIn, writeJsonAtomically } from '../storage/data-directory.ts';
 
 /** Marker file in the data directory that makes the next run join as a new member. */
 const REJECTED_MARKER_FILE = 'refused.json';

@@ -4,15 +4,15 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type NodeAddress, clusterIdOf, isSameAddress, membersOf } from '@rrmq/raft';
-import { holdsLog, ifReadable } from './data-directory.ts';
 import {
   type Endpoint,
   endpointText,
   matchesAddress,
   withDefaultPorts,
 } from '../network/endpoints.ts';
-import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { advertised } from '../network/own-address.ts';
+import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { holdsLog, ifReadable } from './data-directory.ts';
 import { type StoredNode, findStoredNodes, lastWrittenAtMs } from './stored-nodes.ts';
 
 /** Default parent of all data directories, relative to the working directory. */

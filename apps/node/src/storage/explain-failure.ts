@@ -17,9 +17,9 @@ import {
   LogRolledBack,
   WrongDirectory,
 } from '@rrmq/raft';
+import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 import { shellWord } from './default-directory.ts';
 import { isEmbedded } from './directory-marker.ts';
-import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 
 /** Context used to build an error message. */
 interface FailureContext {

@@ -1,7 +1,7 @@
 import { FEATURES, UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
+import type { Settings } from '../settings/settings.ts';
 import { holdsLog, ifReadable } from './data-directory.ts';
 import { readPreviousHold } from './settings-changes.ts';
-import type { Settings } from '../settings/settings.ts';
 
 /**
  * Returns the version that a node announces as its hold.

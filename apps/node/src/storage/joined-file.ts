@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { configurationSchema, nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
-import { isMissing, readJsonFile, writeJsonAtomically } from './data-directory.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { isMissing, readJsonFile, writeJsonAtomically } from './data-directory.ts';
 
 /**
  * File in the data directory that records a joined node's identity, so that the node can restart without joining again.

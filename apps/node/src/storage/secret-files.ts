@@ -3,8 +3,6 @@ import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import * as z from 'zod';
-import { isMissing, writeJsonAtomically } from './data-directory.ts';
-import { explainFailure } from './explain-failure.ts';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 import { fileHoldsSecret } from '../settings/secrets.ts';
@@ -15,6 +13,8 @@ import {
   findSetting,
   flagName,
 } from '../settings/settings.ts';
+import { isMissing, writeJsonAtomically } from './data-directory.ts';
+import { explainFailure } from './explain-failure.ts';
 
 /** File in the data directory that records the paths of the secret and TLS files. Their contents are never stored. */
 export const SECRET_FILES_FILE = 'secret-files.json';

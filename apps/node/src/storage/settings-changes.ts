@@ -3,9 +3,9 @@ import { UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
 import type { NodeAddress } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
-import { ifReadable, readJsonFile, writeJsonAtomically } from './data-directory.ts';
 import { endpointSchema, endpointText, withDefaultPorts } from '../network/endpoints.ts';
 import { type Settings, flagName } from '../settings/settings.ts';
+import { ifReadable, readJsonFile, writeJsonAtomically } from './data-directory.ts';
 
 /** File in the data directory that records the previous run's settings. The file contains no secrets. */
 const PREVIOUS_SETTINGS_FILE = 'told.json';

@@ -7,8 +7,8 @@ import { hideFromGit } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { holdsLog, ifReadable, logFilesIn, namesIn, readJsonFile } from './data-directory.ts';
 import { isEmbedded } from './directory-marker.ts';
-import { readJoinedAddress } from './joined-file.ts';
 import { readFounded } from './founded-file.ts';
+import { readJoinedAddress } from './joined-file.ts';
 import { readPreviousAddress } from './settings-changes.ts';
 
 /** File that records the address list of a config file, next to the directories of that cluster's nodes. */

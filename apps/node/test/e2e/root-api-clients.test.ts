@@ -1,5 +1,5 @@
-import { request, type ClientRequest, type IncomingMessage } from 'node:http';
 import { once } from 'node:events';
+import { request, type ClientRequest, type IncomingMessage } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { call, createTopic, publish } from '@rrmq/test-support/root-api-calls';
 import { TestCluster } from '@rrmq/test-support/test-cluster';

@@ -1,7 +1,7 @@
 import { freePorts } from '@rrmq/test-support/free-ports';
 import { Program } from '@rrmq/test-support/program';
-import { SMALL_BUDGET } from '@rrmq/test-support/test-cluster';
 import type { TempFolder } from '@rrmq/test-support/temp-folder';
+import { SMALL_BUDGET } from '@rrmq/test-support/test-cluster';
 
 /** A node started without a config file, with a separate data directory. Disposing of it kills the process. */
 export class JoinedNode {

@@ -11,12 +11,12 @@ import {
 } from '@rrmq/queue';
 import { withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
-import { isJobTopic } from '../job-topics.ts';
-import { CHATS, isDurableTopic } from '../durable-topics.ts';
-import { isMoveTopic } from '../move-topics.ts';
-import { isUniqueTopic } from '../unique-topics.ts';
 import type { Coverage } from '../coverage.ts';
+import { CHATS, isDurableTopic } from '../durable-topics.ts';
+import { isJobTopic } from '../job-topics.ts';
+import { isMoveTopic } from '../move-topics.ts';
 import { InvariantViolated } from '../report.ts';
+import { isUniqueTopic } from '../unique-topics.ts';
 import { BudgetAudit } from './budget-audit.ts';
 import { ChatAudit } from './chat-audit.ts';
 import { CopyAudit } from './copy-audit.ts';

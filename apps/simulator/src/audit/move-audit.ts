@@ -10,8 +10,8 @@ import {
   type Settled,
   tokenWords,
 } from '@rrmq/queue';
-import { DIVERSION, MOVE_TOPICS, isMoveTopic } from '../move-topics.ts';
 import type { Coverage } from '../coverage.ts';
+import { DIVERSION, MOVE_TOPICS, isMoveTopic } from '../move-topics.ts';
 import { InvariantViolated } from '../report.ts';
 import { type Step, peekAll } from './rules.ts';
 

@@ -1,5 +1,5 @@
-import { has } from '@rrmq/contract/features';
 import { isDeepStrictEqual } from 'node:util';
+import { has } from '@rrmq/contract/features';
 import {
   type DecodedMessage,
   type DecodedPlainCommand,

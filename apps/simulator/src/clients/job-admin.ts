@@ -7,10 +7,10 @@ import {
 } from '@rrmq/queue';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import type { SimRandom } from '@rrmq/raft/testing';
+import { JOB_SCHEDULE, JOB_TOPICS, jobSettings, supportsJobs } from '../job-topics.ts';
 import { maybePick, pickWeighted } from '../random.ts';
 import { type Client, requireResult } from './client.ts';
 import { type JobPace, repeat } from './job-client.ts';
-import { JOB_SCHEDULE, JOB_TOPICS, jobSettings, supportsJobs } from '../job-topics.ts';
 
 /** The admin is this many times slower than a worker. */
 const SLOWDOWN = 3;

@@ -1,7 +1,7 @@
 import type { NewMessage, QueueView, RetryOverrides } from '@rrmq/queue';
 import type { SimRandom } from '@rrmq/raft/testing';
-import type { Client } from './client.ts';
 import { supportsJobs } from '../job-topics.ts';
+import type { Client } from './client.ts';
 
 /** How fast the job clients work and how much they write. */
 export interface JobPace {

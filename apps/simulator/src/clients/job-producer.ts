@@ -1,7 +1,7 @@
 import type { NewStep, PlainCommand, QueueView } from '@rrmq/queue';
+import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, type JobPace, repeat } from './job-client.ts';
-import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 
 const FLOW_CHANCE = 0.55;
 const STEPS_MAX = 6;

@@ -6,10 +6,10 @@ import {
   SECRET_BYTES,
   type Settlement,
 } from '@rrmq/queue';
+import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 import { maybePick, pickWeighted } from '../random.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, type JobPace, repeat } from './job-client.ts';
-import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 
 const RECEIVED_MAX = 5;
 const LARGE_BYTES = 17_000;

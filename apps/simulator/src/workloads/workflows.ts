@@ -1,10 +1,10 @@
 import { has } from '@rrmq/contract/features';
 import { SimRandom } from '@rrmq/raft/testing';
 import { BACKLOG_TOPIC, BacklogProducer, backlogSettings } from '../clients/backlog-producer.ts';
-import { MessageEditor } from '../clients/message-editor.ts';
 import { BudgetTuner } from '../clients/budget-tuner.ts';
 import { Canceller } from '../clients/canceller.ts';
 import { Consumer } from '../clients/consumer.ts';
+import { MessageEditor } from '../clients/message-editor.ts';
 import { WorkflowAdmin } from '../clients/workflow-admin.ts';
 import {
   WORKFLOW_TOPICS,

@@ -1,18 +1,5 @@
 import { createHash } from 'node:crypto';
 import type { BackupHeader, Restored, V1ReplyOf } from '@rrmq/contract';
-import type { CallScope } from '../transport/call-scope.ts';
-import { requestWith } from '../transport/feature-support.ts';
-import { toReplayable } from './replayable-source.ts';
-import {
-  type Failure,
-  type AttemptResult,
-  failed,
-  readText,
-  v1Failure,
-} from '../transport/reply.ts';
-import type { ByteSource, StreamResponse } from '../transport/transport.ts';
-import { handshakeFailure } from '../transport/tls-errors.ts';
-import { transferError } from './transfer-error.ts';
 import {
   amended,
   asSentence,
@@ -26,7 +13,20 @@ import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { BackupDecoder, BackupMalformed } from '../common/schemas.late.ts';
 import { emitWarning } from '../platform/runtime.ts';
+import type { CallScope } from '../transport/call-scope.ts';
+import { requestWith } from '../transport/feature-support.ts';
+import {
+  type Failure,
+  type AttemptResult,
+  failed,
+  readText,
+  v1Failure,
+} from '../transport/reply.ts';
+import { handshakeFailure } from '../transport/tls-errors.ts';
+import type { ByteSource, StreamResponse } from '../transport/transport.ts';
+import { toReplayable } from './replayable-source.ts';
 import { type BackupParts, restoreBackup } from './restore.ts';
+import { transferError } from './transfer-error.ts';
 
 const PATH = '/v1/backup';
 

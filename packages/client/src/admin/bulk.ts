@@ -1,5 +1,10 @@
 import { type BulkBody, type BulkStep, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type BulkTotals, runBulkSteps } from '@rrmq/contract/internal';
+import { invalidCall } from '../common/error.ts';
+import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
+import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import { delay } from '../platform/delay.ts';
+import { performance } from '../platform/timers.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import {
   DEDUP_REFS,
@@ -7,14 +12,9 @@ import {
   outdatedError,
   requireFeature,
 } from '../transport/feature-support.ts';
-import { invalidCall } from '../common/error.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
-import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
-import { delay } from '../platform/delay.ts';
-import { performance } from '../platform/timers.ts';
-import { type TopicTarget, topicName } from '../common/topic-definition.ts';
-import { type DryRunOptions, dryRunQuery } from './topics.ts';
 import { checkBody, once } from './requests.ts';
+import { type DryRunOptions, dryRunQuery } from './topics.ts';
 
 /** `timeoutMs` applies to each step of the operation, and `signal` stops the operation after the current step. */
 export interface BulkOptions extends JobFilter, DryRunOptions {

@@ -5,17 +5,17 @@ import type {
   V1ReplyOf,
   WatchedMember,
 } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
+import { invalidCall } from '../common/error.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { type CallOptions, parseUrls } from '../common/options.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import type { LeaderLocator } from '../transport/leader-locator.ts';
 import type { TransportPort } from '../transport/transport.ts';
-import { invalidCall } from '../common/error.ts';
 import { readReports } from './member-reports.ts';
-import { checkOptions } from '../common/option-check.ts';
-import { OPTIONS } from '../common/option-names.ts';
-import { type CallOptions, parseUrls } from '../common/options.ts';
 
 /** A node to add to the cluster. */
 export interface NewMember {

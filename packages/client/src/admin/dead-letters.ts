@@ -1,14 +1,14 @@
 import type { DeadReasons, V1BodyOf, V1ReplyOf } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
-import { RERUNS, joinForgotten, runBulk, toRedriveAction } from './bulk.ts';
-import type { ApiCaller } from '../transport/api-caller.ts';
-import { requestWith, requireFeature } from '../transport/feature-support.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { type DryRunOptions, dryRunQuery } from './topics.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { requestWith, requireFeature } from '../transport/feature-support.ts';
+import { RERUNS, joinForgotten, runBulk, toRedriveAction } from './bulk.ts';
 import { checkBody, once } from './requests.ts';
+import { type DryRunOptions, dryRunQuery } from './topics.ts';
 
 /**
  * Selects which dead letters to republish (`ids` or `max`), the target topic (`to`) and the rate (`ratePerSecond`). With

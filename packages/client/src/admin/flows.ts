@@ -6,18 +6,14 @@ import {
   type V1ReplyOf,
   headers,
 } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
-import { explainOutdated, requestWith, requireFeature } from '../transport/feature-support.ts';
-import type { Waits } from '../waiting/waits.ts';
 import { wrongCall } from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { type JobRef, encodeRef } from '../common/job-ref.ts';
-import { encodeJson } from '../transport/body-json.ts';
-import type { NewMessage } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { noteWait } from '../consuming/jobs/handler-context.ts';
+import type { NewMessage } from '../messages/message-codec.ts';
 import { randomUUID } from '../platform/runtime.ts';
 import {
   type AddressedMessage,
@@ -27,8 +23,12 @@ import {
   encodeAddressed,
 } from '../publishing/addressed-message.ts';
 import { type Publishing, isList } from '../publishing/publishing.ts';
-import { type DryRunOptions, cancelQuery } from './topics.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { encodeJson } from '../transport/body-json.ts';
+import { explainOutdated, requestWith, requireFeature } from '../transport/feature-support.ts';
+import type { Waits } from '../waiting/waits.ts';
 import { readPages } from './requests.ts';
+import { type DryRunOptions, cancelQuery } from './topics.ts';
 
 const FEATURE = ['flows', 'flows'] as const;
 const IDENTITY = ['flowIdentity', 'the name, key, attributes or dedupId of a flow'] as const;

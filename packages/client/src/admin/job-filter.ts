@@ -1,6 +1,6 @@
 import type { V1BodyOf } from '@rrmq/contract';
-import type { Requirement } from '../transport/feature-support.ts';
 import { invalidCall } from '../common/error.ts';
+import type { Requirement } from '../transport/feature-support.ts';
 
 /**
  * Selects jobs by state. `retrying` selects the delayed jobs that have failed, and `scheduled` selects the other delayed

@@ -4,6 +4,14 @@ import {
   PAGE_LIMIT_DEFAULT,
   type V1ReplyOf,
 } from '@rrmq/contract';
+import { invalidCall } from '../common/error.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
+import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { requestWith } from '../transport/feature-support.ts';
 import {
   type BulkAction,
   type BulkOptions,
@@ -11,15 +19,7 @@ import {
   runBulk,
   toRedriveAction,
 } from './bulk.ts';
-import type { ApiCaller } from '../transport/api-caller.ts';
-import { requestWith } from '../transport/feature-support.ts';
 import { FILTERS, type JobFilter, type StateFilter, encodeFilter } from './job-filter.ts';
-import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
-import { invalidCall } from '../common/error.ts';
-import { checkOptions } from '../common/option-check.ts';
-import { OPTIONS } from '../common/option-names.ts';
-import type { CallOptions } from '../common/options.ts';
-import { type TopicTarget, topicName } from '../common/topic-definition.ts';
 import { readPages } from './requests.ts';
 
 export interface CausesOptions extends JobFilter, CallOptions {

@@ -1,10 +1,10 @@
 // Reads the status of all members from the first few samples (status snapshots) that `GET /v1/cluster/watch` streams.
 import type { ClusterSample, WatchedMember } from '@rrmq/contract';
 import { routes } from '../common/api-schemas.ts';
+import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { parseJson, readText, unexpected, v1Failure } from '../transport/reply.ts';
 import type { TransportPort } from '../transport/transport.ts';
-import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 
 /**
  * Maximum number of status samples to read. A node sends one sample per second and waits up to 1.5 seconds for

@@ -1,10 +1,10 @@
 import type { V1BodyOf, V1ReplyOf } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
-import { requestWith } from '../transport/feature-support.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { requestWith } from '../transport/feature-support.ts';
 import { checkBody, once } from './requests.ts';
 
 /** Selects the target topic (`to`), which defaults to the origin of each message, and the rate (`ratePerSecond`). */

@@ -1,11 +1,12 @@
 // Uploads a backup, and uploads it again if the leader changes. The new leader skips the part that is already restored.
 import { type Restored, headers as headerNames } from '@rrmq/contract';
+import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { BACKUP_MEDIA_TYPE, parseBody, restoredSchema } from '../common/schemas.late.ts';
+import { delay } from '../platform/delay.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { requireFeature } from '../transport/feature-support.ts';
 import type { LeaderLocator } from '../transport/leader-locator.ts';
-import type { ReplayableSource } from './replayable-source.ts';
 import {
   type AttemptResult,
   failed,
@@ -15,9 +16,8 @@ import {
 } from '../transport/reply.ts';
 import type { RetryingCaller } from '../transport/retrying-caller.ts';
 import type { ByteSource, TransportPort } from '../transport/transport.ts';
+import type { ReplayableSource } from './replayable-source.ts';
 import { transferError } from './transfer-error.ts';
-import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
-import { delay } from '../platform/delay.ts';
 
 /** Errors that a leader change can cause. */
 const INTERRUPTIONS: ReadonlySet<RrmqErrorCode> = new Set([

@@ -1,14 +1,12 @@
 import type { ScheduleBody, SchedulePage, V1ReplyOf } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
 import { scheduleNameProblem } from '../common/api-schemas.ts';
-import { requestWith } from '../transport/feature-support.ts';
-import {
-  type IfMatchOptions,
-  type PreconditionOptions,
-  preconditionHeaders,
-} from './preconditions.ts';
 import { wrongCall } from '../common/call-shapes.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
+import { checkOptions, isObject } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { type CallOptions, roundDelay } from '../common/options.ts';
+import { validBody } from '../common/schema.ts';
+import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
 import {
   type NewMessage,
   asReceived,
@@ -20,14 +18,16 @@ import {
   timeOf,
   withoutUndefined,
 } from '../messages/message-codec.ts';
-import { checkOptions, isObject } from '../common/option-check.ts';
-import { OPTIONS } from '../common/option-names.ts';
-import { type CallOptions, roundDelay } from '../common/options.ts';
 import type { InputOf } from '../publishing/addressed-message.ts';
-import { validBody } from '../common/schema.ts';
-import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
-import { type DryRunOptions, dryRunQuery } from './topics.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { requestWith } from '../transport/feature-support.ts';
+import {
+  type IfMatchOptions,
+  type PreconditionOptions,
+  preconditionHeaders,
+} from './preconditions.ts';
 import { once, readPages } from './requests.ts';
+import { type DryRunOptions, dryRunQuery } from './topics.ts';
 
 /** When a schedule runs. Set exactly one of `cron`, `everyMs` and `at`. */
 export type ScheduleTimes =

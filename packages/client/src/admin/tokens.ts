@@ -1,11 +1,11 @@
 import type { AccessBody, ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 import { wrongCall } from '../common/call-shapes.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
 import { readPages } from './requests.ts';
 
 /** A client token's metadata, without its secret. */

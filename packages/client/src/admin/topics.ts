@@ -11,28 +11,13 @@ import {
   fieldAt,
 } from '@rrmq/contract';
 import { sumCascades } from '@rrmq/contract/internal';
-import { FEATURES, UNRECORDED_VERSION_MAX, has, settingFeatures } from '../common/features.ts';
-import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
 import { topicNameProblem } from '../common/api-schemas.ts';
-import {
-  type Requirement,
-  explainOutdated,
-  stateRequirement,
-  requestWith,
-  requireFeature,
-} from '../transport/feature-support.ts';
-import {
-  type IfMatchOptions,
-  type PreconditionOptions,
-  preconditionHeaders,
-} from './preconditions.ts';
-import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from '../common/error.ts';
-import { forgetRetention } from '../waiting/job-results.ts';
 import { wrongCall } from '../common/call-shapes.ts';
+import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from '../common/error.ts';
+import { FEATURES, UNRECORDED_VERSION_MAX, has, settingFeatures } from '../common/features.ts';
 import { checkOptions, isObject, warnOnce } from '../common/option-check.ts';
 import { OPTIONS, SETTING_NAMES } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { performance } from '../platform/timers.ts';
 import {
   type DefinedSettings,
   TARGET_SETTINGS,
@@ -44,8 +29,23 @@ import {
   topicName,
 } from '../common/topic-definition.ts';
 import { emitWarning } from '../platform/runtime.ts';
-import { listDifferences } from './settings-difference.ts';
+import { performance } from '../platform/timers.ts';
+import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
+import {
+  type Requirement,
+  explainOutdated,
+  stateRequirement,
+  requestWith,
+  requireFeature,
+} from '../transport/feature-support.ts';
+import { forgetRetention } from '../waiting/job-results.ts';
+import {
+  type IfMatchOptions,
+  type PreconditionOptions,
+  preconditionHeaders,
+} from './preconditions.ts';
 import { checkBody, once, readPages } from './requests.ts';
+import { listDifferences } from './settings-difference.ts';
 
 /** A topic's settings, statistics and status. */
 export type TopicInfo = TopicBody;

@@ -1,6 +1,6 @@
 import { KEY_BYTES_MAX } from '@rrmq/contract';
-import { invalidCall } from './error.ts';
 import { utf8Length } from '../platform/bytes.ts';
+import { invalidCall } from './error.ts';
 
 /** Identifies a job or a flow, either by the ID that publishing returned or by its deduplication ID. */
 export type JobRef = string | { readonly dedupId: string };

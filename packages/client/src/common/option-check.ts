@@ -1,10 +1,10 @@
+import { emitWarning } from '../platform/runtime.ts';
 /**
  * Detects options that the SDK does not know. An option is rejected if ignoring it would change what happens to a
  * message, as with BullMQ's `delay`. Any other unknown option causes one warning, except in a destructive call.
  */
 import { publishOptions } from './api-summary.computed.ts';
 import { invalidCall } from './error.ts';
-import { emitWarning } from '../platform/runtime.ts';
 
 /** Option names that a method always rejects, separated by spaces, and the advice for those names. */
 export type Unsupported = readonly [names: string, advice: string];

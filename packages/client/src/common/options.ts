@@ -1,8 +1,8 @@
 import { type EndpointName, type V1EndpointName, WORKER_BYTES_MAX } from '@rrmq/contract';
-import { type Network, type NetworkOptions, parseNetwork } from '../platform/network.ts';
-import { RrmqError } from './error.ts';
 import { encodeBase64, encodeUtf8, utf8Length } from '../platform/bytes.ts';
+import { type Network, type NetworkOptions, parseNetwork } from '../platform/network.ts';
 import { defaultWorker } from '../platform/runtime.ts';
+import { RrmqError } from './error.ts';
 
 /** Options accepted by every method that makes a request. */
 export interface CallOptions {

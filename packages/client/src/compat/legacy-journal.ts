@@ -1,5 +1,5 @@
-import { emitWarning } from '../platform/runtime.ts';
 import { delay } from '../platform/delay.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import { type LeasedJob, type RecordRequest, StepJournal, stepKey } from '../steps/step-journal.ts';
 
 /** The pause between reads while a handler waits. These clusters have no long poll for steps. */

@@ -1,10 +1,10 @@
 import { bindMethods } from '../common/bound-methods.ts';
 import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import { adaptHandler } from '../handlers/callback-handlers.ts';
-import { emitWarning } from '../platform/runtime.ts';
 import type { Validator } from '../common/schema.ts';
+import { adaptHandler } from '../handlers/callback-handlers.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import {
   type ConsumeOptions,
   type ConsumerParts,

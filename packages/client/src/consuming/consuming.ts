@@ -1,20 +1,20 @@
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type RrmqError, invalidCall } from '../common/error.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
-import { captureContext } from '../platform/runtime.ts';
-import { Consumer, type MakePrefetcher } from './receiving/consumer.ts';
-import { DeadHook, type DeadJob, type TopicSetup } from './running/dead-hook.ts';
-import type { Middleware } from './running/middleware.ts';
-import type { Delivery } from './jobs/delivery.ts';
-import { type ErrorReporter, createLimitWarning, createReporter } from './jobs/error-reporting.ts';
-import { CONCURRENCY_MAX, type Handler, HandlerConsumer } from './running/handler-consumer.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { captureContext } from '../platform/runtime.ts';
 import { parsePolicy } from '../steps/step-policy.ts';
 import type { StepPolicy } from '../steps/step-types.ts';
-import { isEmbeddedQueue } from './running/embedded-link.ts';
-import type { Isolation } from './running/isolation.ts';
+import type { Delivery } from './jobs/delivery.ts';
+import { type ErrorReporter, createLimitWarning, createReporter } from './jobs/error-reporting.ts';
 import type { LeaseThreadPort } from './leases/lease-thread.ts';
+import { Consumer, type MakePrefetcher } from './receiving/consumer.ts';
 import { Prefetcher } from './receiving/prefetcher.ts';
+import { DeadHook, type DeadJob, type TopicSetup } from './running/dead-hook.ts';
+import { isEmbeddedQueue } from './running/embedded-link.ts';
+import { CONCURRENCY_MAX, type Handler, HandlerConsumer } from './running/handler-consumer.ts';
+import type { Isolation } from './running/isolation.ts';
+import type { Middleware } from './running/middleware.ts';
 
 /** The key of the process's consumers by `id`. A hot reload creates a new copy of this module, but keeps the globals. */
 const CONSUMERS_BY_ID = Symbol.for('rrmq.consumers-by-id.v1');

@@ -1,18 +1,18 @@
 import { RECEIVE_WAIT_MS_DEFAULT, RECEIVE_WAIT_MS_MAX } from '@rrmq/contract';
+import type { CallOptions } from '../common/options.ts';
+import type { Validator } from '../common/schema.ts';
+import { MessagingSpan, isTracing } from '../common/tracing.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { decodeReceived } from '../messages/message-codec.ts';
+import { performance } from '../platform/timers.ts';
 import { ACCEPT_BYTES, FETCH_AHEAD, POLL_MS_MAX } from '../transport/api-caller.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
 import type { ReplyBody } from '../transport/reply.ts';
 import type { Delivery } from './jobs/delivery.ts';
 import { JobRecord } from './jobs/job-record.ts';
-import type { JobParts } from '../handlers/job.ts';
-import { ManualSettler } from './settling/manual-settling.ts';
 import { sendReceive } from './receiving/receiver.ts';
-import { decodeReceived } from '../messages/message-codec.ts';
-import type { CallOptions } from '../common/options.ts';
-import { performance } from '../platform/timers.ts';
-import type { Validator } from '../common/schema.ts';
+import { ManualSettler } from './settling/manual-settling.ts';
 import { admit, invalidMessageReporter } from './topic-consumer.ts';
-import { MessagingSpan, isTracing } from '../common/tracing.ts';
 
 export interface ReceiveOptions extends CallOptions {
   /** Maximum number of messages to receive (1 to 1,000). Default: 1. */

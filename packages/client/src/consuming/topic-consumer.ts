@@ -1,15 +1,16 @@
 /** Adds validation and tracing to the three ways of receiving: handlers, `for await` loops and `receive`. */
-import type { Consumer } from './receiving/consumer.ts';
+
+import { reasonOf } from '../common/error.ts';
+import type { Validator, Validated } from '../common/schema.ts';
+import { MessagingSpan, type ServerAttributes, isTracing } from '../common/tracing.ts';
+import { isSnooze } from '../handlers/handler-errors.ts';
+import { findReturnedError } from '../handlers/returned-values.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import type { ConsumeOptions } from './consuming.ts';
 import { Delivery } from './jobs/delivery.ts';
 import { createReporter } from './jobs/error-reporting.ts';
+import type { Consumer } from './receiving/consumer.ts';
 import { type Handler, Reject } from './running/handler-consumer.ts';
-import { isSnooze } from '../handlers/handler-errors.ts';
-import { findReturnedError } from '../handlers/returned-values.ts';
-import { reasonOf } from '../common/error.ts';
-import { emitWarning } from '../platform/runtime.ts';
-import type { Validator, Validated } from '../common/schema.ts';
-import { MessagingSpan, type ServerAttributes, isTracing } from '../common/tracing.ts';
 
 type Report<Body> = (error: unknown, delivery: Delivery<Body>) => unknown;
 

@@ -1,18 +1,18 @@
 /** The parts of a delivery that only job features need. */
 import type { DependencyBody, DependencyPage } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
 import type { CallOptions } from '../common/options.ts';
-import type { FollowUp } from '../publishing/follow-ups.ts';
-import type { Publishing } from '../publishing/publishing.ts';
+import { type Validator, validBody } from '../common/schema.ts';
+import type { RawJson } from '../messages/json-value.ts';
 import {
   type MessageFields,
   asReceived,
   contentOf,
   withoutUndefined,
 } from '../messages/message-codec.ts';
-import { type Validator, validBody } from '../common/schema.ts';
+import type { FollowUp } from '../publishing/follow-ups.ts';
+import type { Publishing } from '../publishing/publishing.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
-import type { RawJson } from '../messages/json-value.ts';
 
 /** The client internals that a delivery needs for job features. */
 export interface JobParts {

@@ -1,6 +1,6 @@
 import { type DeliveryBody, encodeLengthLine } from '@rrmq/contract';
-import { parseJson } from '../transport/reply.ts';
 import { concatBytes, decodeUtf8, encodeBase64, encodeUtf8 } from '../platform/bytes.ts';
+import { parseJson } from '../transport/reply.ts';
 
 /** A delivery's position in a batch of messages that were leased together under one token. */
 export interface RunPosition {

@@ -4,10 +4,10 @@ import {
   PROGRESS_BYTES_MAX,
   RESULT_BYTES_MAX,
 } from '@rrmq/contract';
-import { parseJson } from '../transport/reply.ts';
 import { invalidCall } from '../common/error.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { encodeJson } from '../transport/body-json.ts';
+import { parseJson } from '../transport/reply.ts';
 
 /** Unlike `instanceof`, a registered symbol also works for a value from another copy of the SDK. */
 const TEXT = Symbol.for('rrmq.raw-json');

@@ -9,10 +9,7 @@ import {
   type SettledBody,
   tokenOfPart,
 } from '@rrmq/contract';
-import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { roundDelay } from '../common/options.ts';
-import type { Requirement } from '../transport/feature-support.ts';
-import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import {
   copyBytes,
   decodeBase64,
@@ -20,6 +17,10 @@ import {
   encodeBase64,
   encodeUtf8,
 } from '../platform/bytes.ts';
+import { HAS_SOCKETS } from '../platform/runtime.ts';
+import { encodeJson, isArrayBuffer, isPlain } from '../transport/body-json.ts';
+import type { Requirement } from '../transport/feature-support.ts';
+import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import {
   BODY_PLACEHOLDER,
   JSON_TYPE,
@@ -29,7 +30,6 @@ import {
   type ReceivedMessage,
   takeBodies,
 } from './detached-bodies.ts';
-import { encodeJson, isArrayBuffer, isPlain } from '../transport/body-json.ts';
 
 /**
  * This file encodes and decodes the bodies of all requests that carry messages. For speed, requests are concatenated

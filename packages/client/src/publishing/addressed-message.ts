@@ -1,6 +1,9 @@
 /** Encodes messages that name their own topic, which are follow-up messages and flow steps. */
 import { messageProblem, topicNameProblem } from '../common/api-schemas.ts';
 import { RrmqError, invalidCall, invalidTopicName, reasonOf } from '../common/error.ts';
+import { type Validator, validBody } from '../common/schema.ts';
+import { SCHEMA, type TopicDefinition, type TopicTarget } from '../common/topic-definition.ts';
+import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
 import { encodeInline } from '../messages/detached-bodies.ts';
 import {
   type NewMessage,
@@ -8,9 +11,6 @@ import {
   encodeMessage,
   jobNameOf,
 } from '../messages/message-codec.ts';
-import { type Validator, validBody } from '../common/schema.ts';
-import { SCHEMA, type TopicDefinition, type TopicTarget } from '../common/topic-definition.ts';
-import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
 import type { Publishing } from './publishing.ts';
 
 export type { TopicTarget };

@@ -1,9 +1,9 @@
 import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, RESULT_BYTES_MAX } from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
-import { isLargeResult } from '../messages/json-value.ts';
-import type { NewMessage } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
+import { isLargeResult } from '../messages/json-value.ts';
+import type { NewMessage } from '../messages/message-codec.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { isBinary } from '../transport/body-json.ts';
 import {

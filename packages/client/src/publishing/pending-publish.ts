@@ -1,7 +1,7 @@
-import type { PendingCalls } from '../transport/pending-calls.ts';
 import type { RrmqError } from '../common/error.ts';
 import type { DetachedBody, MessagesText } from '../messages/detached-bodies.ts';
 import type { PublishReceipt } from '../messages/message-codec.ts';
+import type { PendingCalls } from '../transport/pending-calls.ts';
 
 /**
  * One message from `publish`, or a group from `publishMany` that is published atomically. This is a plain mutable

@@ -1,13 +1,13 @@
 import { headers as names } from '@rrmq/contract';
-import { type ApiCaller, ACCEPT_BYTES } from '../transport/api-caller.ts';
 import { parseProblem } from '../common/api-schemas.ts';
-import { CallScope } from '../transport/call-scope.ts';
-import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { encodeDetached, encodeInline } from '../messages/detached-bodies.ts';
 import { type PublishReceipt, decodePublished, encodePublish } from '../messages/message-codec.ts';
 import { HAS_SOCKETS, randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
+import { type ApiCaller, ACCEPT_BYTES } from '../transport/api-caller.ts';
+import { CallScope } from '../transport/call-scope.ts';
+import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import {
   type Part,
   type PendingPublish,

@@ -1,8 +1,8 @@
 import { MESSAGES_PER_CALL_MAX, reducedBatchSize } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
 import { RrmqError } from '../common/error.ts';
 import { coalesce } from '../platform/delay.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
 import { type PendingPublish, countOf, rejectPublish, resolvePublish } from './pending-publish.ts';
 import {
   type BatchResult,

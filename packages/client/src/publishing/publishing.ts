@@ -4,10 +4,11 @@ import {
   BODY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
 } from '@rrmq/contract';
-import type { ApiCaller } from '../transport/api-caller.ts';
 import { amended, asSentence, RrmqError, plainCause, invalidCall } from '../common/error.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { type CallOptions, type Settings, parseTimeoutMs } from '../common/options.ts';
 import { type MessagesText, NO_DETACHED, charsOf } from '../messages/detached-bodies.ts';
-import { isPlain } from '../transport/body-json.ts';
 import {
   type MessageFields,
   type NewMessage,
@@ -16,12 +17,11 @@ import {
   encodeMessage,
   encodePublish,
 } from '../messages/message-codec.ts';
-import { checkOptions } from '../common/option-check.ts';
-import { OPTIONS } from '../common/option-names.ts';
-import { type CallOptions, type Settings, parseTimeoutMs } from '../common/options.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { isPlain } from '../transport/body-json.ts';
 import type { Part, PendingPublish } from './pending-publish.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
 import { ValidationQueue } from './validation-queue.ts';

@@ -1,7 +1,7 @@
-import type { MessageFields } from '../messages/message-codec.ts';
 import { checkTarget, selectOptions } from '../common/call-shapes.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
+import type { MessageFields } from '../messages/message-codec.ts';
 import { type TopicTarget, encodeAddressed } from './addressed-message.ts';
 import { withTraceContext } from './publishing.ts';
 

@@ -1,5 +1,7 @@
-import { type Requirement, explainOutdated } from '../transport/feature-support.ts';
 import { RrmqError } from '../common/error.ts';
+import type { CallOptions } from '../common/options.ts';
+import { type Validator, validBody } from '../common/schema.ts';
+import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
 import {
   type MessageFields,
   type NewMessage,
@@ -8,9 +10,7 @@ import {
   jobNameOf,
   messageRequirement,
 } from '../messages/message-codec.ts';
-import type { CallOptions } from '../common/options.ts';
-import { type Validator, validBody } from '../common/schema.ts';
-import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
+import { type Requirement, explainOutdated } from '../transport/feature-support.ts';
 import type { Publisher } from './publisher.ts';
 import type { PublishOptions, Publishing } from './publishing.ts';
 

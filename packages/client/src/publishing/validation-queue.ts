@@ -1,5 +1,5 @@
-import type { PendingCalls } from '../transport/pending-calls.ts';
 import type { CallOptions } from '../common/options.ts';
+import type { PendingCalls } from '../transport/pending-calls.ts';
 
 const ignore = (): void => undefined;
 

@@ -1,9 +1,9 @@
 import { JOB_RESULTS_BYTES_MAX } from '@rrmq/contract';
-import { FEATURES, has } from '../common/features.ts';
 import { RrmqError } from '../common/error.ts';
+import { FEATURES, has } from '../common/features.ts';
+import { LegacyJournal } from '../compat/legacy-journal.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { describeOutdated, fetchVersion } from '../transport/feature-support.ts';
-import { LegacyJournal } from '../compat/legacy-journal.ts';
 import { type LeasedJob, StepJournal } from './step-journal.ts';
 import { DURABLE_STEPS } from './step-requests.ts';
 

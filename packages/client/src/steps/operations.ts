@@ -1,11 +1,8 @@
 /** Validates the arguments of each kind of call. The resulting operation says what to record and how to read the result. */
 import { DELAY_MS_MAX } from '@rrmq/contract';
-import type { JobParts } from '../handlers/job.ts';
 import { invalidCall } from '../common/error.ts';
-import { type MessageFields, asReceived } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import { encodeAddressed } from '../publishing/addressed-message.ts';
 import { BodySchema, type Validator, type Validated } from '../common/schema.ts';
 import {
   RESULT_SCHEMA,
@@ -13,6 +10,9 @@ import {
   isTopicObject,
   topicName,
 } from '../common/topic-definition.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { type MessageFields, asReceived } from '../messages/message-codec.ts';
+import { encodeAddressed } from '../publishing/addressed-message.ts';
 import { type StepError, restoreChildError } from './step-errors.ts';
 import { type Policy, parsePolicy } from './step-policy.ts';
 import type { JobStep, StepContext, StepPolicy, WaitForSignalOptions } from './step-types.ts';

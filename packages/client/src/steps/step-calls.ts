@@ -1,6 +1,6 @@
 import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '@rrmq/contract';
-import { has } from '../common/features.ts';
 import { invalidCall } from '../common/error.ts';
+import { has } from '../common/features.ts';
 import { isShortText } from '../common/job-ref.ts';
 import { Reject } from '../handlers/handler-errors.ts';
 import { excuseRejection } from '../platform/runtime.ts';

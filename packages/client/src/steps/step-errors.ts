@@ -6,11 +6,11 @@ import {
   withCauses,
 } from '../handlers/failure-text.ts';
 import { Reject, RetryLater, classNameOf } from '../handlers/handler-errors.ts';
-import { JobFailed } from '../waiting/job-results.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
 import { utf8Length } from '../platform/bytes.ts';
+import { JobFailed } from '../waiting/job-results.ts';
 import type { JobStep } from './step-types.ts';
 
 export type StepError = NonNullable<JobStep['error']>;

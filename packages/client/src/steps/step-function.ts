@@ -1,6 +1,6 @@
+import { reasonOf } from '../common/error.ts';
 /** Runs one attempt of a step function, with its timeout and its span. */
 import { has } from '../common/features.ts';
-import { reasonOf } from '../common/error.ts';
 import { MessagingSpan, isTracing } from '../common/tracing.ts';
 import { Reject, isSnooze } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';

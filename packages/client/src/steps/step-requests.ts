@@ -1,10 +1,10 @@
 import { JOBS_PER_BATCH_MAX, MESSAGES_PER_CALL_MAX, type V1ReplyOf } from '@rrmq/contract';
+import type { JobParts } from '../handlers/job.ts';
+import { isBlockedCode } from '../handlers/settle-errors.ts';
 import type { ApiCaller, DataRequest } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { JobBatcher } from '../transport/job-batcher.ts';
 import { parseJson } from '../transport/reply.ts';
-import type { JobParts } from '../handlers/job.ts';
-import { isBlockedCode } from '../handlers/settle-errors.ts';
 
 export const DURABLE_STEPS = ['durableSteps', 'durable steps'] as const;
 export const STEP_POLICIES = ['stepProtocol', 'steps with a retry policy'] as const;

@@ -1,7 +1,7 @@
 import type { JobStatusBody, JobStepBody } from '@rrmq/contract';
-import type { RawJson } from '../messages/json-value.ts';
 import type { StandardSchema } from '../common/schema.ts';
 import type { TopicDefinition } from '../common/topic-definition.ts';
+import type { RawJson } from '../messages/json-value.ts';
 
 /** The type of a value after it has been stored as JSON. For example, a `Date` becomes a string. */
 export type Recorded<Value> = unknown extends Value

@@ -9,15 +9,15 @@ import {
   listsBytesCoding,
 } from '@rrmq/contract';
 import { HOLD } from '@rrmq/contract/internal';
+import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import { invalidTopicName, type RrmqError } from '../common/error.ts';
-import { encodeOptions } from './body-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
 import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
-import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
-import type { Hold } from './connection.ts';
+import { encodeOptions } from './body-json.ts';
 import type { CallScope } from './call-scope.ts';
+import type { Hold } from './connection.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { type ReceiveLane, ReceiveLanes } from './receive-lane.ts';
 import {

@@ -1,7 +1,7 @@
 /** Explains why a feature fails on a cluster of an earlier release, whose nodes report only an invalid request. */
 import type { V1EndpointName, V1ReplyOf } from '@rrmq/contract';
-import { FEATURES, type Feature, has } from '../common/features.ts';
 import { RrmqError, hasCode, type RrmqErrorCode, invalidCall } from '../common/error.ts';
+import { FEATURES, type Feature, has } from '../common/features.ts';
 import { isDedupRef } from '../common/job-ref.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';

@@ -1,7 +1,7 @@
 import { headers, jsonMembers } from '@rrmq/contract';
+import { RrmqError } from '../common/error.ts';
 import { type RawReply, parseJson } from './reply.ts';
 import type { RawRequest } from './transport.ts';
-import { RrmqError } from '../common/error.ts';
 
 /** The property names that lead to a body, result or progress value. `*` matches every item of an array. */
 type Path = readonly string[];

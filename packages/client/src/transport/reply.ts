@@ -8,9 +8,9 @@ import {
   outcomeOfStatus,
   parseErrorHeader,
 } from '@rrmq/contract';
+import { isProblemCode, parseProblem, parseRootBody, replyParser } from '../common/api-schemas.ts';
 import { asSentence, RrmqError } from '../common/error.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';
-import { isProblemCode, parseProblem, parseRootBody, replyParser } from '../common/api-schemas.ts';
 
 export interface ReplyBody {
   readonly body: string;

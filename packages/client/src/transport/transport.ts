@@ -11,6 +11,9 @@ import type { Got, Request, Response } from 'got';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 import { type RequestReport, type Settings, TIMER_MS_MAX } from '../common/options.ts';
 import { decodeUtf8, encodeUtf8 } from '../platform/bytes.ts';
+import { isHttpMocked } from '../platform/network.ts';
+import { type ProxyRouter, createProxyRouter } from '../platform/proxy-router.ts';
+import { checkServerIdentity } from '../platform/server-identity.ts';
 import type { CallScope } from './call-scope.ts';
 import { ConnectionPool, SOCKETS_MAX } from './connection-pool.ts';
 import {
@@ -22,9 +25,6 @@ import {
 } from './connection.ts';
 import { lookup } from './dns-cache.ts';
 import { RequestError, got } from './got.late.ts';
-import { isHttpMocked } from '../platform/network.ts';
-import { type ProxyRouter, createProxyRouter } from '../platform/proxy-router.ts';
-import { checkServerIdentity } from '../platform/server-identity.ts';
 import { type RawReply, readText } from './reply.ts';
 import { RequestLimiter } from './request-limiter.ts';
 import { handshakeFailure } from './tls-errors.ts';

@@ -1,11 +1,11 @@
 import { type EventSourceMessage, createParser } from 'eventsource-parser';
-import { RrmqError, asSentence, plainCause, reasonOf } from '../common/error.ts';
-import { quoteEventValues } from '../transport/raw-json.ts';
-import { clearTimeout, performance, setTimeout } from '../platform/timers.ts';
-import { untraced } from '../common/tracing.ts';
-import { type ApiCaller, type V1Request, fillPath, queryOf } from '../transport/api-caller.ts';
 import { routes } from '../common/api-schemas.ts';
+import { RrmqError, asSentence, plainCause, reasonOf } from '../common/error.ts';
+import { untraced } from '../common/tracing.ts';
+import { clearTimeout, performance, setTimeout } from '../platform/timers.ts';
+import { type ApiCaller, type V1Request, fillPath, queryOf } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
+import { quoteEventValues } from '../transport/raw-json.ts';
 import { type AttemptResult, failed, readText, unexpected, v1Failure } from '../transport/reply.ts';
 import type { RetryingCaller } from '../transport/retrying-caller.ts';
 import type { TransportPort } from '../transport/transport.ts';

@@ -1,8 +1,3 @@
-import type { ApiCaller } from '../transport/api-caller.ts';
-import { outdatedError } from '../transport/feature-support.ts';
-import type { CallScope } from '../transport/call-scope.ts';
-import type { JobOutcome } from './wait-target.ts';
-import type { Waits } from './waits.ts';
 import {
   RrmqError,
   amended,
@@ -11,12 +6,17 @@ import {
   ERROR_KIND,
   isInstance,
 } from '../common/error.ts';
+import type { CallOptions } from '../common/options.ts';
+import { type Validator, validBody } from '../common/schema.ts';
 import type { PublishReceipt } from '../messages/message-codec.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
-import type { CallOptions } from '../common/options.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
-import { type Validator, validBody } from '../common/schema.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import type { CallScope } from '../transport/call-scope.ts';
+import { outdatedError } from '../transport/feature-support.ts';
+import type { JobOutcome } from './wait-target.ts';
+import type { Waits } from './waits.ts';
 
 /** Thrown by `publishAndWait`, `waitFor` and `job.call` when the message has become a dead letter. */
 export class JobFailed extends Error {

@@ -2,8 +2,8 @@ import { WAITS_PER_CALL_MAX, type WaitOutcomeBody } from '@rrmq/contract';
 import { LONG_POLLS_MAX } from '../platform/runtime.ts';
 import { performance, setTimeout } from '../platform/timers.ts';
 import type { CallScope } from '../transport/call-scope.ts';
-import { type WaitTarget, type Outcome, isShareable } from './wait-target.ts';
 import { type EventStreams, toProblemError } from './event-streams.ts';
+import { type WaitTarget, type Outcome, isShareable } from './wait-target.ts';
 
 /** How long new waits are collected for one stream. This bounds the rate of new connections. */
 const COLLECT_MS = 5;

@@ -1,7 +1,6 @@
 import { RrmqError, amended, invalidCall } from '../common/error.ts';
 import { isDedupRef } from '../common/job-ref.ts';
 import { type CallOptions, TIMER_MS_MAX, parseTimeoutMs } from '../common/options.ts';
-import { type OutputOptions, readAhead } from './output-reader.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { CallScope } from '../transport/call-scope.ts';
 import {
@@ -11,11 +10,12 @@ import {
   explainOutdated,
   outdatedError,
 } from '../transport/feature-support.ts';
-import { type WaitTarget, type Outcome, pinId } from './wait-target.ts';
 import type { EventStreams, StreamEvent } from './event-streams.ts';
+import { type OutputOptions, readAhead } from './output-reader.ts';
 import { PollingFallback, WAITING } from './polling-fallback.ts';
 import { SharedWaits } from './shared-waits.ts';
 import { ShortPolls } from './short-polls.ts';
+import { type WaitTarget, type Outcome, pinId } from './wait-target.ts';
 
 /** Runs the calls that wait for or watch a job or a flow. These calls have no time limit by default. */
 export class Waits {

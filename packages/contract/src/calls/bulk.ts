@@ -12,8 +12,8 @@ import {
 } from '../fields.ts';
 import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../limits.ts';
 import { FILTER_PARAMETERS, v1Parameters } from '../parameters.ts';
-import { messageIdsSchema } from './messages.ts';
 import { cascadeFields } from './cascades.ts';
+import { messageIdsSchema } from './messages.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
 const { state, search, searchIn, since, until, reason, cause, messageKey, attribute, waitsFor } =

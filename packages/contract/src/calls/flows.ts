@@ -18,8 +18,8 @@ import {
   MESSAGES_PER_CALL_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
-import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import { cascadeFields } from './cascades.ts';
+import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 
 export const stepName = shortText(STEP_NAME_BYTES_MAX);
 const { key, attributes, dedupId } = requestFields('publish');

@@ -12,12 +12,12 @@ import {
   wholeNumber,
 } from '../fields.ts';
 import { MESSAGES_PER_CALL_MAX } from '../limits.ts';
-import { FILTER_PARAMETERS } from '../parameters.ts';
 import { MESSAGE_OPTIONS } from '../message-options.ts';
-import { checkMessage, requestFields } from './publishing.ts';
+import { FILTER_PARAMETERS } from '../parameters.ts';
 import { responseRetryFields } from '../retries.ts';
 import { typedAttributesField } from '../typed-attributes.ts';
 import { cascadeFields } from './cascades.ts';
+import { checkMessage, requestFields } from './publishing.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
 const deathReason = z.enum(['failures', 'rejected', 'expired', 'overflow']);

@@ -26,9 +26,9 @@ import {
   SCHEDULED_BYTES_MAX,
   SCHEDULES_MAX,
 } from '../limits.ts';
-import { checkMessage, requestFields } from './publishing.ts';
 import { responseRetryFields } from '../retries.ts';
 import { typedAttributesField } from '../typed-attributes.ts';
+import { checkMessage, requestFields } from './publishing.ts';
 
 /** A schedule name can contain any characters. The name is percent-encoded in URL paths. */
 export const scheduleNameSchema = shortText(KEY_BYTES_MAX);

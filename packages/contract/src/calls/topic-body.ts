@@ -24,9 +24,9 @@ import {
   TAGS_MAX,
   TOPIC_NAME_BYTES_MAX,
 } from '../limits.ts';
-import { switchNames } from '../topic-settings.ts';
 import { backoffFields, maxFailuresSchema } from '../retries.ts';
 import { customField, settingFields } from '../setting-fields.ts';
+import { switchNames } from '../topic-settings.ts';
 
 /** A delivery rate limit for a topic or for each of its keys. */
 export const rateSchema = strictObject({

@@ -10,6 +10,7 @@ import {
   strictObject,
   wholeNumber,
 } from '../fields.ts';
+import { cascadeFields } from './cascades.ts';
 import {
   emptyTopicStats,
   patchTopicBodySchema,
@@ -17,7 +18,6 @@ import {
   putTopicBodySchema,
   topicSchema,
 } from './topic-body.ts';
-import { cascadeFields } from './cascades.ts';
 
 /** `GET /v1/topics`: one page of topics. */
 export const topicPageSchema = object({

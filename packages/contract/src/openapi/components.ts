@@ -16,8 +16,8 @@ import {
   receivedRunsSchema,
   receivedSchema,
 } from '../calls/receiving.ts';
-import { schedulePageSchema, scheduleSchema } from '../calls/schedules.ts';
 import { refusalSchema, successSchema } from '../calls/root-api.ts';
+import { schedulePageSchema, scheduleSchema } from '../calls/schedules.ts';
 import { followUpSchema, settleBodySchema, settledSchema } from '../calls/settling.ts';
 import { stepChangesSchema } from '../calls/step-bodies.ts';
 import { subscriptionSchema } from '../calls/subscriptions.ts';

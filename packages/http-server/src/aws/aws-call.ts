@@ -9,13 +9,13 @@ import type {
   Refused,
 } from '@rrmq/queue';
 import type { AccessGuard } from '../access/guard.ts';
-import type { Call } from '../request/call.ts';
 import { explainTimeout, receiveError } from '../calls/consuming/receive.ts';
-import { confirm, propose, retrySoon } from '../request/proposals.ts';
-import { leadershipMoved } from '../request/leader-errors.ts';
-import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
-import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
 import type { NodeInfo, Scheme } from '../node/serving-node.ts';
+import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
+import type { Call } from '../request/call.ts';
+import { leadershipMoved } from '../request/leader-errors.ts';
+import { confirm, propose, retrySoon } from '../request/proposals.ts';
+import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;

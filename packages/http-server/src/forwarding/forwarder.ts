@@ -1,17 +1,24 @@
 import type { IncomingMessage } from 'node:http';
 import { RECEIVE_WAIT_MS_MAX, V1_TIMEOUT_MS, headers, v1Endpoints } from '@rrmq/contract';
-import type { Call } from '../request/call.ts';
-import { readParameter } from '../request/parameters.ts';
+import type { ServingNode } from '../node/serving-node.ts';
 import { INTERNAL_ERROR, NO_LEADER, groupErrors } from '../replies/errors.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
-import { hasBody, readBody } from '../wire/request-body.ts';
-import type { ServingNode } from '../node/serving-node.ts';
+import type { Call } from '../request/call.ts';
+import { readParameter } from '../request/parameters.ts';
 import {
   HOPS_MAX,
   REQUIRE_TOKENS_HEADER,
   forwardedRequestHead,
   hopsOf,
 } from '../wire/hop-headers.ts';
+import { hasBody, readBody } from '../wire/request-body.ts';
+import {
+  CurrentLeader,
+  type LeaderLink,
+  type LeaderRequest,
+  type LinkOptions,
+  type SendResult,
+} from './leader-link.ts';
 import {
   type AttemptResult,
   relayReply,
@@ -20,13 +27,6 @@ import {
   relayStream,
   bufferResponse,
 } from './leader-responses.ts';
-import {
-  CurrentLeader,
-  type LeaderLink,
-  type LeaderRequest,
-  type LinkOptions,
-  type SendResult,
-} from './leader-link.ts';
 import { Relay, Relays } from './relays.ts';
 
 /** Maximum time that a request waits for a leader. This is ten times the duration of an election on a busy machine. */

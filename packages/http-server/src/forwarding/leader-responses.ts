@@ -1,11 +1,11 @@
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { PROBLEM_MEDIA_TYPE, headers as headerNames, problemSchema } from '@rrmq/contract';
-import type { Call } from '../request/call.ts';
 import { parseJson } from '../json/parse-json.ts';
 import { type Reply, joinBody } from '../replies/reply.ts';
-import { endWhenIdle } from '../wire/slow-clients/send-queues.ts';
+import type { Call } from '../request/call.ts';
 import { relayedResponseHead } from '../wire/hop-headers.ts';
+import { endWhenIdle } from '../wire/slow-clients/send-queues.ts';
 import type { Relay } from './relays.ts';
 
 /** Responses up to this size are buffered and sent in one write. Error responses are always much smaller. */

@@ -1,6 +1,6 @@
 // Keeps clients from returning to a cluster that `force-new-cluster` has replaced. See docs/decisions/0045-disaster-recovery.md.
-import { headers } from '@rrmq/contract';
 import type { IncomingMessage } from 'node:http';
+import { headers } from '@rrmq/contract';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
 import type { ServingNode } from './serving-node.ts';
 

@@ -1,6 +1,6 @@
 // Keeps clients from following an advertised address to another cluster with the same names.
-import { headers } from '@rrmq/contract';
 import type { IncomingMessage } from 'node:http';
+import { headers } from '@rrmq/contract';
 import { ErrorReply, type Head } from '../replies/reply.ts';
 import type { ServingNode } from './serving-node.ts';
 

@@ -1,8 +1,8 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { ServingNode } from '../node/serving-node.ts';
+import type { Check } from '../problems/problems.ts';
 import { type Change, Incidents } from './incidents.ts';
 import { buildNotice, buildTestNotice } from './notice.ts';
-import type { Check } from '../problems/problems.ts';
 
 /** How long a change waits for others, so that problems with one cause share a notice. */
 const GROUP_MS = 5000;

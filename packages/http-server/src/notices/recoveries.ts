@@ -1,5 +1,5 @@
-import { quote } from '../replies/error-text.ts';
 import type { Problem } from '../problems/problems.ts';
+import { quote } from '../replies/error-text.ts';
 
 /**
  * Says what is true now that a problem is over, because its last summary would read like a current

@@ -1,3 +1,4 @@
+import type { SchedulePage } from '@rrmq/contract';
 import {
   type FoundJob,
   type JobId,
@@ -6,7 +7,6 @@ import {
   type ScheduleRun,
   isParked,
 } from '@rrmq/queue';
-import type { SchedulePage } from '@rrmq/contract';
 import { findCause } from '../reasons/reason-groups.ts';
 
 type JobBody = NonNullable<SchedulePage['schedules'][number]['runs'][number]['job']>;

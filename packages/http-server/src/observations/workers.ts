@@ -14,9 +14,9 @@ import {
   rangeOfToken,
 } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
+import { timeText } from '../json/message-text.ts';
 import { clientAddressOf } from '../wire/hop-headers.ts';
 import { preference } from '../wire/preference.ts';
-import { timeText } from '../json/message-text.ts';
 import type { History } from './history.ts';
 import type { RunTimes } from './run-times.ts';
 import type { Timings } from './timings.ts';

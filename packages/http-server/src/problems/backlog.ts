@@ -7,11 +7,11 @@ import {
   type TopicView,
   messageId,
 } from '@rrmq/queue';
-import type { Call } from '../request/call.ts';
-import { quote } from '../replies/error-text.ts';
 import { timeText } from '../json/message-text.ts';
-import { formatCount, formatDoubledRate, formatNumber, formatRate, shellWord } from './wording.ts';
 import { logTimeOf } from '../node/serving-node.ts';
+import { quote } from '../replies/error-text.ts';
+import type { Call } from '../request/call.ts';
+import { formatCount, formatDoubledRate, formatNumber, formatRate, shellWord } from './wording.ts';
 
 /** The topic that a request asks about. */
 export interface Subject {

@@ -3,9 +3,9 @@ import { type Diagnosis, durationText } from '@rrmq/contract';
 import { messageId } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
 import { quote } from '../replies/error-text.ts';
-import { getAlerts } from './topic-alerts.ts';
 import { explainKey, explainPause, explainTopicLimit } from './backlog.ts';
 import type { Examined, Finding } from './finding.ts';
+import { getAlerts } from './topic-alerts.ts';
 import { formatCount, formatElapsed, shellWord } from './wording.ts';
 
 export function findLongWait(examined: Examined): Finding | undefined {

@@ -1,14 +1,14 @@
 // Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
 import { durationText } from '@rrmq/contract';
 import { messageId } from '@rrmq/queue';
-import { quote } from '../replies/error-text.ts';
 import { nameOf } from '../observations/workers.ts';
-import { parkedFrom } from '../selecting/parked-jobs.ts';
 import { findCause } from '../reasons/reason-groups.ts';
-import { getAlerts } from './topic-alerts.ts';
+import { quote } from '../replies/error-text.ts';
+import { parkedFrom } from '../selecting/parked-jobs.ts';
 import { explainPause, runNowCommand } from './backlog.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { findLongWait } from './long-waits.ts';
+import { getAlerts } from './topic-alerts.ts';
 import { formatCount, formatNumber, shellWord } from './wording.ts';
 
 /** How many jobs are read at a time. */

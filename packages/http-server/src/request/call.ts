@@ -2,12 +2,12 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:
 import { type Access, type Endpoint, type V1Endpoint, headers } from '@rrmq/contract';
 import type { AccessRequest } from '../access/guard.ts';
 import { NO_ACCESS } from '../access/tokens.ts';
+import type { Content } from '../json/content.ts';
 import { withEpoch } from '../node/cluster-epoch.ts';
 import { Deadlines, type DeadlineEntry } from '../node/deadlines.ts';
-import { FastHttpResponse } from '../wire/fast-http/response.ts';
-import type { Content } from '../json/content.ts';
-import { ErrorReply, type Reply } from '../replies/reply.ts';
 import type { ServingNode } from '../node/serving-node.ts';
+import { ErrorReply, type Reply } from '../replies/reply.ts';
+import { FastHttpResponse } from '../wire/fast-http/response.ts';
 import { LARGE_RESPONSE_BYTES_MIN, endWhenIdle } from '../wire/slow-clients/send-queues.ts';
 
 /** The result of a handler step: a reply, or `undefined` if the response will be sent later. */

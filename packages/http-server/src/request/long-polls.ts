@@ -1,7 +1,7 @@
-import type { Call, MaybeReply } from './call.ts';
-import { groupErrors } from '../replies/errors.ts';
 import type { Wait, WaitTarget } from '../node/outcome-waits.ts';
+import { groupErrors } from '../replies/errors.ts';
 import { ErrorReply, type ReplyBody, jsonTextReply } from '../replies/reply.ts';
+import type { Call, MaybeReply } from './call.ts';
 import type { Input } from './handler-types.ts';
 import { readState, respondToRead, whenFresh } from './reads.ts';
 

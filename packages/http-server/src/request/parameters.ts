@@ -10,9 +10,9 @@ import {
   v1Parameters,
 } from '@rrmq/contract';
 import type { ProducerStep } from '@rrmq/queue';
-import type { Call } from './call.ts';
 import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
 import { preference } from '../wire/preference.ts';
+import type { Call } from './call.ts';
 
 /** Validates a topic name from the request. */
 

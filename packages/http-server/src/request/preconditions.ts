@@ -1,8 +1,8 @@
 // The `If-Match` and `If-None-Match` headers of topics, schedules and subscriptions (RFC 9110, §13.1).
 import { has } from '@rrmq/contract/features';
+import { ErrorReply, invalidParameter } from '../replies/reply.ts';
 import type { Call } from './call.ts';
 import { matchesEtag, readParameter } from './parameters.ts';
-import { ErrorReply, invalidParameter } from '../replies/reply.ts';
 
 /** The request's ETag precondition, or `undefined` if it has none. */
 export type Precondition =

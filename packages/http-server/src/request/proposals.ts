@@ -10,12 +10,12 @@ import {
   proposeWhole,
 } from '@rrmq/queue';
 import { type LogTime, type Outcome, type RefusalReason, logTime } from '@rrmq/raft';
-import type { MaybeReply, Call } from './call.ts';
 import { checkFeature, willHaveSoon } from '../node/cluster-version.ts';
-import { commandError, unknownTopic } from './queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
-import { groupError } from './leader-errors.ts';
 import type { Reply } from '../replies/reply.ts';
+import type { MaybeReply, Call } from './call.ts';
+import { groupError } from './leader-errors.ts';
+import { commandError, unknownTopic } from './queue-errors.ts';
 import { requestHashOf, toStoredKey } from './request-hash.ts';
 
 // The building blocks of handlers. Each takes a `then` callback, and any reply that `then` returns is sent to the

@@ -1,10 +1,10 @@
 import { PAGE_LIMIT_DEFAULT } from '@rrmq/contract';
 import { NotInLog } from '@rrmq/raft';
-import type { MaybeReply, Call } from './call.ts';
-import { notLeader } from './leader-errors.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
 import { SEND_BUDGET_EXCEEDED } from '../wire/slow-clients/send-budget.ts';
+import type { MaybeReply, Call } from './call.ts';
 import type { Input } from './handler-types.ts';
+import { notLeader } from './leader-errors.ts';
 import { confirm, retrySoon } from './proposals.ts';
 
 const BEHIND = new ErrorReply(

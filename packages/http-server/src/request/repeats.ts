@@ -1,11 +1,11 @@
 // Gives a request that is repeated with the same `Idempotency-Key` its original response, whatever has changed since.
 import { has } from '@rrmq/contract/features';
 import { type PlainCommand, type QueueResult, continueOnce } from '@rrmq/queue';
-import type { Call, MaybeReply } from './call.ts';
 import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
+import type { Call, MaybeReply } from './call.ts';
+import { type Success, propose, proposeAfterEffect, withIdempotencyKey } from './proposals.ts';
 import { commandError } from './queue-errors.ts';
 import { findStoredRequest, requestHashOf, toStoredKey } from './request-hash.ts';
-import { type Success, propose, proposeAfterEffect, withIdempotencyKey } from './proposals.ts';
 
 /**
  * Returns the stored result if the request has been applied before. Check this before rejecting a request because of the

@@ -2,8 +2,8 @@
 import type { V1EndpointName } from '@rrmq/contract';
 import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import { optionHeaders } from '@rrmq/contract/internal';
-import type { Call, Route } from './call.ts';
 import { checkFeature } from '../node/cluster-version.ts';
+import type { Call, Route } from './call.ts';
 import { readParameter } from './parameters.ts';
 
 const needs =

@@ -8,11 +8,11 @@ import {
   headers,
   v1Parameters,
 } from '@rrmq/contract';
-import { quote } from '../replies/error-text.ts';
 import type { Content } from '../json/content.ts';
 import { isObject, parseJson, stripBom } from '../json/parse-json.ts';
-import { queryOf } from './parameters.ts';
+import { quote } from '../replies/error-text.ts';
 import { type ErrorReply, invalidBody, invalidParameter } from '../replies/reply.ts';
+import { queryOf } from './parameters.ts';
 
 const queryNamesOf = ({ parameters = [] }: V1Endpoint): string[] =>
   parameters.flatMap((each) => (v1Parameters[each].in === 'query' ? v1Parameters[each].name : []));

@@ -5,10 +5,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import { matchesEtag } from '../request/parameters.ts';
-import { type Reply, headOf } from '../replies/reply.ts';
-import { send } from '../wire/send.ts';
 import { type ServingNode, memberUrls } from '../node/serving-node.ts';
+import { type Reply, headOf } from '../replies/reply.ts';
+import { matchesEtag } from '../request/parameters.ts';
+import { send } from '../wire/send.ts';
 
 /** The only files that are served. A file name is never taken from the request. */
 const FILES = {

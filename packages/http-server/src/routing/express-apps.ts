@@ -2,16 +2,16 @@ import express, { type ErrorRequestHandler, type Express } from 'express';
 import helmet from 'helmet';
 import type { Logger } from 'pino';
 import type { AccessGuard } from '../access/guard.ts';
-import type { RequestPipeline } from './request-pipeline.ts';
+import type { ServingNode } from '../node/serving-node.ts';
+import { MALFORMED_PATH, INTERNAL_ERROR } from '../replies/errors.ts';
+import { ErrorReply, jsonReply, headOf } from '../replies/reply.ts';
 import type { ApiStyle, Route } from '../request/call.ts';
+import { send } from '../wire/send.ts';
 import { DASHBOARD_PATHS, Dashboard, TO_DASHBOARD } from './dashboard.ts';
 import type { Metrics } from './metrics-page.ts';
 import { PROBE_PATHS, serveProbe } from './probes.ts';
-import { MALFORMED_PATH, INTERNAL_ERROR } from '../replies/errors.ts';
-import { ErrorReply, jsonReply, headOf } from '../replies/reply.ts';
+import type { RequestPipeline } from './request-pipeline.ts';
 import { rootApi } from './root-api.ts';
-import { send } from '../wire/send.ts';
-import type { ServingNode } from '../node/serving-node.ts';
 import { v1Api } from './v1-api.ts';
 
 export interface RouterParts {

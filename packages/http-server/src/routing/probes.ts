@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from '../calls/root.ts';
+import type { NodeInfo, ServingNode } from '../node/serving-node.ts';
 import { findExpiry } from '../observations/certificates.ts';
 import { describeDamage } from '../observations/data-reports.ts';
 import { DISK_HUNG_MS } from '../observations/disks.ts';
 import { ErrorReply, type Reply, jsonReply } from '../replies/reply.ts';
 import { send } from '../wire/send.ts';
-import type { NodeInfo, ServingNode } from '../node/serving-node.ts';
 
 export const PROBE_PATHS = ['/', '/livez', '/health', '/readyz'];
 

@@ -1,18 +1,18 @@
 import type { ServerResponse } from 'node:http';
 import { UNIDENTIFIED, UNKNOWN_TOKEN, type Verdict } from '../access/guard.ts';
 import { NO_ACCESS } from '../access/tokens.ts';
-import { Call, type PathParams, type Route } from '../request/call.ts';
+import type { Forwarder } from '../forwarding/forwarder.ts';
+import type { Content } from '../json/content.ts';
 import { checkEpoch } from '../node/cluster-epoch.ts';
 import { checkFounding } from '../node/founding.ts';
-import type { Forwarder } from '../forwarding/forwarder.ts';
-import { allowsForwarding } from '../wire/hop-headers.ts';
-import type { Content } from '../json/content.ts';
-import { INTERNAL_ERROR } from '../replies/errors.ts';
-import { notLeader } from '../request/leader-errors.ts';
-import { ErrorReply } from '../replies/reply.ts';
-import { hasBody, limited, readBody } from '../wire/request-body.ts';
-import { bodyHashOf } from '../request/request-hash.ts';
 import type { ServingNode } from '../node/serving-node.ts';
+import { INTERNAL_ERROR } from '../replies/errors.ts';
+import { ErrorReply } from '../replies/reply.ts';
+import { Call, type PathParams, type Route } from '../request/call.ts';
+import { notLeader } from '../request/leader-errors.ts';
+import { bodyHashOf } from '../request/request-hash.ts';
+import { allowsForwarding } from '../wire/hop-headers.ts';
+import { hasBody, limited, readBody } from '../wire/request-body.ts';
 
 /** Raw bodies up to this size are kept after parsing, so that the request can be forwarded if this node loses leadership. */
 const REFORWARDED_BYTES_MAX = 64 * 1024;

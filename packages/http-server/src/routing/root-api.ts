@@ -1,16 +1,16 @@
 import { createHash } from 'node:crypto';
 import { type Endpoint, type EndpointName, endpoints } from '@rrmq/contract';
 import { forbidden } from '../access/guard.ts';
-import type { Call, ApiStyle, Route } from '../request/call.ts';
-import { whenAuthorized } from '../request/proposals.ts';
 import { contentOf } from '../json/content.ts';
 import { isObject, parseJson, stripBom } from '../json/parse-json.ts';
-import type { HttpLimits } from '../replies/limits.ts';
-import { PRODUCER_HEADERS, parseProducer, parseTopic } from '../request/parameters.ts';
 import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
+import type { HttpLimits } from '../replies/limits.ts';
 import { ErrorReply, type Reply, invalidBody } from '../replies/reply.ts';
 import { rootError, toRootError } from '../replies/root-errors.ts';
+import type { Call, ApiStyle, Route } from '../request/call.ts';
 import type { RootHandlers, RootInput } from '../request/handler-types.ts';
+import { PRODUCER_HEADERS, parseProducer, parseTopic } from '../request/parameters.ts';
+import { whenAuthorized } from '../request/proposals.ts';
 import { isArriving, tooLarge } from '../wire/request-body.ts';
 import { respondEarly, send } from '../wire/send.ts';
 

@@ -7,15 +7,15 @@ import {
   v1Endpoints,
 } from '@rrmq/contract';
 import { FAST_ROUTES } from '@rrmq/contract/internal';
-import type { PathParams, Route } from '../request/call.ts';
-import { TO_DASHBOARD } from './dashboard.ts';
-import type { RouterParts } from './express-apps.ts';
-import { RESTORING, serveProbe } from './probes.ts';
 import { MALFORMED_PATH } from '../replies/errors.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
+import type { PathParams, Route } from '../request/call.ts';
 import { readBody } from '../wire/request-body.ts';
 import { send } from '../wire/send.ts';
 import { RELAYED_PATH } from '../wire/slow-clients/relayed-responses.ts';
+import { TO_DASHBOARD } from './dashboard.ts';
+import type { RouterParts } from './express-apps.ts';
+import { RESTORING, serveProbe } from './probes.ts';
 
 /** The routes that bypass Express, which would also move their connection off `fast-http` permanently. */
 const DIRECT: readonly (V1EndpointName | `seed.${EndpointName}`)[] = [

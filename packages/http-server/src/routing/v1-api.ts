@@ -11,12 +11,7 @@ import {
   v1Endpoints,
   v1Parameters,
 } from '@rrmq/contract';
-import type { MaybeReply, Call, ApiStyle, Route } from '../request/call.ts';
-import type { Handlers, Input } from '../request/handler-types.ts';
 import { parseReceiveBody, parseSettleBody } from '../calls/consuming/ack-fast-path.ts';
-import { whenAuthorized } from '../request/proposals.ts';
-import { quote } from '../replies/error-text.ts';
-import { EVENTS_TYPE, forEventSource } from '../wire/event-stream.ts';
 import {
   type Content,
   JSON_TYPE,
@@ -27,14 +22,16 @@ import {
   hasLines,
   parserOf,
 } from '../json/content.ts';
-import type { HttpLimits } from '../replies/limits.ts';
-import { workerOf } from '../observations/worker-name.ts';
-import { accepts, readParameter, parseTopic } from '../request/parameters.ts';
-import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
-import { ErrorReply, invalidBody } from '../replies/reply.ts';
 import { checkOversized, encodedBytesMax } from '../json/oversized.ts';
-import { hasBody, isArriving, tooLarge } from '../wire/request-body.ts';
-import { respondEarly, send } from '../wire/send.ts';
+import { workerOf } from '../observations/worker-name.ts';
+import { quote } from '../replies/error-text.ts';
+import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
+import type { HttpLimits } from '../replies/limits.ts';
+import { ErrorReply, invalidBody } from '../replies/reply.ts';
+import type { MaybeReply, Call, ApiStyle, Route } from '../request/call.ts';
+import type { Handlers, Input } from '../request/handler-types.ts';
+import { accepts, readParameter, parseTopic } from '../request/parameters.ts';
+import { whenAuthorized } from '../request/proposals.ts';
 import { supportChecks } from '../request/supported-options.ts';
 import {
   checkQuery,
@@ -42,6 +39,9 @@ import {
   findDroppedField,
   headerCheckOf,
 } from '../request/unused-input.ts';
+import { EVENTS_TYPE, forEventSource } from '../wire/event-stream.ts';
+import { hasBody, isArriving, tooLarge } from '../wire/request-body.ts';
+import { respondEarly, send } from '../wire/send.ts';
 
 /**
  * The `/v1` API. Errors are problem details (RFC 9457), any node accepts any request, and the client chooses the

@@ -2,14 +2,14 @@
 import { isUtf8 } from 'node:buffer';
 import type { Attributes, PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
 import { toLogTime } from '@rrmq/queue/internal';
-import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
-import type { Input } from '../request/handler-types.ts';
-import { idText } from './job-lookup.ts';
-import { unescapeJson } from './json-escapes.ts';
 import { explainFatalFailure } from '../json/death-reason.ts';
 import { findCause, findLabel, lastReason } from '../reasons/reason-groups.ts';
 import { withAnyCode } from '../reasons/reason-patterns.ts';
 import { withoutFrames } from '../reasons/reason-summary.ts';
+import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
+import type { Input } from '../request/handler-types.ts';
+import { idText } from './job-lookup.ts';
+import { unescapeJson } from './json-escapes.ts';
 
 type Query = Input<'exportMessages'>['query'];
 export type FilterFields = { readonly [Name in keyof Query]?: Query[Name] | undefined };

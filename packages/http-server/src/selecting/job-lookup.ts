@@ -9,12 +9,12 @@ import {
   messageId,
 } from '@rrmq/queue';
 import { forbidden } from '../access/guard.ts';
-import type { Call, MaybeReply } from '../request/call.ts';
-import { unknownMessage, unknownTopic } from '../request/queue-errors.ts';
 import { ErrorReply } from '../replies/reply.ts';
-import { findStoredRequest } from '../request/request-hash.ts';
+import type { Call, MaybeReply } from '../request/call.ts';
 import { confirm, propose, withIdempotencyKey } from '../request/proposals.ts';
+import { unknownMessage, unknownTopic } from '../request/queue-errors.ts';
 import { findResult } from '../request/repeats.ts';
+import { findStoredRequest } from '../request/request-hash.ts';
 
 /** Parses an ID of the form `<topic number>-<sequence>`. Returns `undefined` if the ID is malformed. */
 export function parseMessageId(text: string): JobId | undefined {

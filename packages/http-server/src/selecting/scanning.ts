@@ -2,10 +2,10 @@
 import type { QueueView, TopicView } from '@rrmq/queue';
 import { NotInLog } from '@rrmq/raft';
 import { forbidden } from '../access/guard.ts';
+import type { ErrorReply, Reply } from '../replies/reply.ts';
 import type { Call, MaybeReply } from '../request/call.ts';
 import { notLeader } from '../request/leader-errors.ts';
 import { unknownTopic } from '../request/queue-errors.ts';
-import type { ErrorReply, Reply } from '../replies/reply.ts';
 import { type ReadInput, serveRead } from '../request/reads.ts';
 
 /** A scan can be interrupted at each `yield`. Entries may be applied there, so it must keep positions instead of iterators. */

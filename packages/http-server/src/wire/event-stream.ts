@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PROBLEM_MEDIA_TYPE, type Problem } from '@rrmq/contract';
-import { hopsOf } from './hop-headers.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { BodyPieces, type ErrorReply, type Reply, type ReplyBody } from '../replies/reply.ts';
+import { hopsOf } from './hop-headers.ts';
 import type { SendBudget } from './slow-clients/send-budget.ts';
 import { endWhenIdle } from './slow-clients/send-queues.ts';
 

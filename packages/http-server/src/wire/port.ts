@@ -12,15 +12,15 @@ import { type AddressInfo, Server as TcpServer, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Server as TlsServer } from 'node:tls';
 import { PEER_PROTOCOL, assert } from '@rrmq/raft';
+import type { HttpLimits } from '../replies/limits.ts';
+import { ErrorReply, CLOSE } from '../replies/reply.ts';
+import { toRootError } from '../replies/root-errors.ts';
 import { Connections, OpenResponses } from './connections.ts';
 import { forEventSource } from './event-stream.ts';
 import { FastHttpConnection, type FastHttpOptions } from './fast-http/connection.ts';
-import type { HttpLimits } from '../replies/limits.ts';
-import { ErrorReply, CLOSE } from '../replies/reply.ts';
-import { hasBody, watchUpload } from './request-body.ts';
-import { toRootError } from '../replies/root-errors.ts';
-import { respondEarly } from './send.ts';
 import { handleMalformedRequests, declineUpgrade } from './http-edge-cases.ts';
+import { hasBody, watchUpload } from './request-body.ts';
+import { respondEarly } from './send.ts';
 
 /** How often Node.js checks for timed-out requests. The cost is negligible. */
 const TIMEOUT_CHECK_MS = 5_000;

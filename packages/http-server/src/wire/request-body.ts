@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { headers } from '@rrmq/contract';
-import { FastHttpRequest } from './fast-http/request.ts';
 import { ErrorReply } from '../replies/reply.ts';
+import { FastHttpRequest } from './fast-http/request.ts';
 
 /** The total size of the partially received request bodies on all of a node's connections, and the limit on that total. */
 export interface BodyBudget {

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { FastHttpResponse } from './fast-http/response.ts';
 import { BodyPieces, type Reply, writeBody } from '../replies/reply.ts';
+import { FastHttpResponse } from './fast-http/response.ts';
 
 /** Sends a complete response. Node.js omits the body for HEAD requests. */
 export function send(response: ServerResponse, reply: Reply): void {

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { VERSION_MAX } from '@rrmq/queue';
+import { stopClock } from '@rrmq/test-support/stopped-clock';
 import * as fc from 'fast-check';
 import { Coverage } from './support/coverage.ts';
 import { RULES, type Rule } from './support/rules.ts';

@@ -1,6 +1,6 @@
 import { type OpenApiDocument, openApiDocument, placesOf } from '@rrmq/contract/openapi';
-import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import formats from 'ajv-formats';
+import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import type { Answer } from './node-under-test.ts';
 
 /** Checks responses against the OpenAPI document. */

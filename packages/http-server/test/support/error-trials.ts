@@ -12,8 +12,6 @@ import { jobTrials } from './job-trials.ts';
 import { moveTrials } from './move-trials.ts';
 import { type NodeUnderTest, until } from './node-under-test.ts';
 import { beginRestore, overtake } from './overtaking.ts';
-import { type Behaviour, BackupRefused } from './test-group.ts';
-import type { Trial } from './trial.ts';
 import {
   backupAfter,
   strangerHeaders,
@@ -23,6 +21,8 @@ import {
   withSubscription,
   withToken,
 } from './sample-requests.ts';
+import { type Behaviour, BackupRefused } from './test-group.ts';
+import type { Trial } from './trial.ts';
 
 type Trials = Readonly<Partial<Record<ProblemCode, Trial>>>;
 

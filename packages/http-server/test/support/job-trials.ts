@@ -6,9 +6,9 @@ import {
 } from '@rrmq/contract';
 import { CALL, JOB, JobCalls, RUN, SIGNAL } from './job-calls.ts';
 import type { NodeUnderTest } from './node-under-test.ts';
+import { LARGEST_RESULT, fillResults } from './step-calls.ts';
 import type { Trial } from './trial.ts';
 import { TopicCalls } from './v1-topic-calls.ts';
-import { LARGEST_RESULT, fillResults } from './step-calls.ts';
 
 /** A well-formed lease token that matches no delivery. */
 const token = `${'x'.repeat(37)}A`;

@@ -1,8 +1,8 @@
 import type { V1EndpointName } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
 import { until } from './node-under-test.ts';
-import type { Trial } from './trial.ts';
 import { withSchedule, withSubscription } from './sample-requests.ts';
+import type { Trial } from './trial.ts';
 
 /** Ways to get the success statuses that the sample request does not produce. */
 export const successTrials: Readonly<

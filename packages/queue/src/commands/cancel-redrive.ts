@@ -1,6 +1,6 @@
 import { refused } from '../results/result.ts';
-import { remainingOf } from '../state/topics/topic-record.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import { remainingOf } from '../state/topics/topic-record.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { redriven, setRedrive } from './redrive.ts';
 

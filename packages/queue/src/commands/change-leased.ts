@@ -1,9 +1,9 @@
 import { FIELD, TEXT, U32, optional, struct, u32Within } from '../bytes/layout.ts';
 import { checkGrowth, hashChange, rewriteMessage } from '../lifecycle/edits.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
-import { noteChange } from '../observations/watchers.ts';
 import { PRIORITY_MAX } from '../limits.ts';
 import { metaOf } from '../message/message.ts';
+import { noteChange } from '../observations/watchers.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { SettledAs } from '../state/leases/settlements.ts';

@@ -8,17 +8,17 @@ import {
   u64From,
   u64Within,
 } from '../bytes/layout.ts';
+import { checkGrowth, detach, reattach, rewriteMessage } from '../lifecycle/edits.ts';
 import { delayOf, waitOf } from '../lifecycle/transitions.ts';
 import { DELAY_MS_MAX, PRIORITY_MAX, TTL_MS_MAX } from '../limits.ts';
 import { ATTRIBUTES } from '../message/attributes.ts';
 import { type Attributes, type Message, metaOf } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
-import { checkGrowth, detach, reattach, rewriteMessage } from '../lifecycle/edits.ts';
 
 /**
  * Edits a ready, delayed or waiting message. The message's sequence, key and history stay the same, as does any field that is

@@ -1,5 +1,6 @@
 import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import { NotInLog } from '@rrmq/raft';
+import { addDeadCopies } from '../lifecycle/dead-copies.ts';
 import type { Sliced } from '../lifecycle/slices.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -14,7 +15,6 @@ import { PLAIN_DEFINITIONS } from './plain-commands.ts';
 import { RAISE_VERSION } from './raise-version.ts';
 import { RESTORE_BEGIN, RESTORE_CHUNK, RESTORE_END } from './restore.ts';
 import { RESUME_RESTORED } from './resume-restored.ts';
-import { addDeadCopies } from '../lifecycle/dead-copies.ts';
 
 const DEFINITIONS = [
   ...PLAIN_DEFINITIONS,

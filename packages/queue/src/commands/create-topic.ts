@@ -1,13 +1,13 @@
 import { optional } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { type QueueState, registerTopic } from '../state/queue-state.ts';
-import { newTopicRecord } from '../state/topics/topic-record.ts';
 import {
   SETTINGS,
   TOPIC_NAME,
   type TopicSettings,
   settingsFeature,
 } from '../settings/topic-settings.ts';
+import { type QueueState, registerTopic } from '../state/queue-state.ts';
+import { newTopicRecord } from '../state/topics/topic-record.ts';
 import { topicOf } from '../state/topics/topic.ts';
 import { defineCommand } from './definition.ts';
 import { applySettings } from './update-topic.ts';

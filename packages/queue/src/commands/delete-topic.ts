@@ -1,7 +1,7 @@
 import { optional } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { type QueueState, abandonSlot } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import { type QueueState, abandonSlot } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { endRedrivesTo } from './redrive.ts';

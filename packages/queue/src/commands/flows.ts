@@ -6,12 +6,13 @@ import { runFlowTasks } from '../lifecycle/steps/flow-tasks.ts';
 import { NEW_STEP, admitSteps, flowsOf } from '../lifecycle/steps/new-steps.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
 import { FLOW_DEPENDENCIES_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
-import { hasBytes } from '../state/entry-budget.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { STEP_NAME, messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import { hasBytes } from '../state/entry-budget.ts';
 import {
   FLOW_IDENTITY,
   FLOW_RETENTION_MS,
@@ -24,7 +25,6 @@ import {
 } from '../state/jobs/flow-rows.ts';
 import { Term } from '../state/jobs/job-index.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { FlowIdentity } from '../views/job-view.ts';
 import { type CommandDefinition, defineCommand, encodeAs } from './definition.ts';
 

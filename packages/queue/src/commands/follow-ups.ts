@@ -1,3 +1,9 @@
+import {
+  type Deduplicated,
+  applyDuplicates,
+  checkReplacements,
+  deduplicate,
+} from '../lifecycle/duplicates.ts';
 import { addAllWithCopies, copyStepsOf, mayMatchPatterns, routesOf } from '../lifecycle/fan-out.ts';
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
 import type { Sliced } from '../lifecycle/slices.ts';
@@ -7,12 +13,6 @@ import type { FollowUpRefusal } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { DecodedFollowUp } from './settlement.ts';
-import {
-  type Deduplicated,
-  applyDuplicates,
-  checkReplacements,
-  deduplicate,
-} from '../lifecycle/duplicates.ts';
 
 /** Publishes the follow-up messages of the acks in one command. */
 export class FollowUps {

@@ -2,12 +2,12 @@ import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { Sliced } from '../lifecycle/slices.ts';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
-import type { StoredRequest } from '../views/queue-view.ts';
 import { type Success, decodeResult, encodeResult } from '../results/result-encoding.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { REQUEST_HASH_BYTES, isSameRequest } from '../state/dedup/requests.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
+import type { StoredRequest } from '../views/queue-view.ts';
 import { type CommandDefinition, encodeAs } from './definition.ts';
 import { type DecodedPlainCommand, PLAIN_COMMANDS, type PlainCommand } from './plain-commands.ts';
 

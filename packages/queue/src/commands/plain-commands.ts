@@ -1,6 +1,7 @@
 import { ADVANCE } from './advance.ts';
 import { APPEND_OUTPUT } from './append-output.ts';
 import { CANCEL_REDRIVE } from './cancel-redrive.ts';
+import { CHANGE_LEASED } from './change-leased.ts';
 import { CHANGE_MESSAGE } from './change.ts';
 import { CREATE_TOPIC } from './create-topic.ts';
 import { CommandTable } from './definition.ts';
@@ -33,7 +34,6 @@ import { SKIP_IDS } from './skip-ids.ts';
 import { STORE_RESPONSE } from './store-response.ts';
 import { SUBSCRIBE, UNSUBSCRIBE } from './subscribe.ts';
 import { UPDATE_TOPIC } from './update-topic.ts';
-import { CHANGE_LEASED } from './change-leased.ts';
 
 /** The commands that can be used with an idempotency key. Add new topic commands here. */
 export const PLAIN_DEFINITIONS = [

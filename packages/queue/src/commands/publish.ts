@@ -2,9 +2,15 @@ import type { Feature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { BytePiece } from '../bytes/byte-writer.ts';
+import { loadOf } from '../lifecycle/capacity.ts';
+import {
+  NO_MESSAGES,
+  applyDuplicates,
+  checkReplacements,
+  deduplicate,
+} from '../lifecycle/duplicates.ts';
 import { freeCapacity } from '../lifecycle/eviction.ts';
 import { addWithCopies, makesTooManyCopies, routesOf } from '../lifecycle/fan-out.ts';
-import { loadOf } from '../lifecycle/capacity.ts';
 import type { Sliced } from '../lifecycle/slices.ts';
 import { addMessage, addRun } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
@@ -14,17 +20,11 @@ import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts'
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type NewRun, endsOfRun, readRun, writeRun } from '../message/new-run.ts';
 import { type QueueResult, type Refused, refused } from '../results/result.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
-import {
-  NO_MESSAGES,
-  applyDuplicates,
-  checkReplacements,
-  deduplicate,
-} from '../lifecycle/duplicates.ts';
 
 export interface Publish {
   readonly kind: 'publish';

@@ -2,10 +2,10 @@ import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
-import { SECRET_BYTES, TokenSigner } from '../message/lease-token.ts';
 import { type Leased, endLeases, leaseMessages } from '../lifecycle/lease.ts';
 import { type Sliced, finishSlices } from '../lifecycle/slices.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import { SECRET_BYTES, TokenSigner } from '../message/lease-token.ts';
 import type { Message } from '../message/message.ts';
 import {
   type Delivery,
@@ -16,11 +16,11 @@ import {
   type Settled,
   refused,
 } from '../results/result.ts';
-import type { LanePosition } from '../views/queue-view.ts';
-import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
+import type { LanePosition } from '../views/queue-view.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { settleAll } from './settle.ts';
 import {

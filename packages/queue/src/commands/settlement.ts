@@ -19,8 +19,8 @@ import { messagesFeature } from '../message/job-fields.ts';
 import { TOKEN_BYTES, type TokenWords, readToken } from '../message/lease-token.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
-import { PROGRESS, LARGE_RESULT } from '../state/jobs/attempts.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import { PROGRESS, LARGE_RESULT } from '../state/jobs/attempts.ts';
 
 /** An inclusive range of zero-based positions within a batch of deliveries. */
 export interface RunPart {

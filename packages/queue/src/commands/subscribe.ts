@@ -1,8 +1,6 @@
-import { type Conditional, conditionalFeature, expectedField } from '../settings/etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
-import type { Subscription, SubscriptionsView } from '../views/queue-view.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type Conditional, conditionalFeature, expectedField } from '../settings/etags.ts';
 import {
   type AttributeFilter,
   FILTER,
@@ -16,8 +14,10 @@ import {
   subscriptionFeature,
 } from '../settings/subscribers.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
+import type { Subscription, SubscriptionsView } from '../views/queue-view.ts';
 import { defineCommand } from './definition.ts';
 
 /** Copies future messages of `source` into `topic`. Replaces any existing subscription between the two topics. */

@@ -1,11 +1,8 @@
 import { optional, struct, toBytes, u64From } from '../bytes/layout.ts';
+import { applyDeadRetention } from '../lifecycle/dead-retention.ts';
 import { startReview } from '../lifecycle/key-review.ts';
 import { refused } from '../results/result.ts';
-import { NO_JOB_DATA } from '../state/jobs/job-data.ts';
-import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
-import { spendTopicRate } from '../state/limits/delivery-limits.ts';
 import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
-import type { QueueState } from '../state/queue-state.ts';
 import {
   SETTINGS,
   TOPIC_NAME,
@@ -14,10 +11,13 @@ import {
   hasWorkflowSettings,
   settingsFeature,
 } from '../settings/topic-settings.ts';
+import { NO_JOB_DATA } from '../state/jobs/job-data.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
+import { spendTopicRate } from '../state/limits/delivery-limits.ts';
+import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
-import { applyDeadRetention } from '../lifecycle/dead-retention.ts';
 
 /** Replaces all settings of a topic. */
 export interface UpdateTopic {

@@ -5,11 +5,11 @@
  */
 import { has } from '@rrmq/contract/features';
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
-import type { UnstartedMessages } from '../views/queue-view.ts';
+import { TokenSigner } from '../message/lease-token.ts';
 import { type Lease, LeaseRun } from '../state/leases/lease-run.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
-import { TokenSigner } from '../message/lease-token.ts';
+import type { UnstartedMessages } from '../views/queue-view.ts';
 
 /** Returns the fields that ask for a lease without `prefetchFlag`. */
 export function formerLeaseTerms(

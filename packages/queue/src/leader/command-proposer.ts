@@ -5,9 +5,9 @@ import { type Command, encodeCommand } from '../commands/command.ts';
 import type { Once } from '../commands/once.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import { deliveriesIn, settlementsAfter } from '../commands/settlement.ts';
-import type { QueueView } from '../views/queue-view.ts';
 import type { QueueResult, Received, Settled, SettlementsDone } from '../results/result.ts';
 import { REQUEST_HASH_BYTES } from '../state/dedup/requests.ts';
+import type { QueueView } from '../views/queue-view.ts';
 import { isTemporary } from './waiter-queue.ts';
 
 type Done = (outcome: Outcome<QueueResult>) => void;

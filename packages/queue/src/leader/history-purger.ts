@@ -1,8 +1,8 @@
 import { type Group, type GroupGauges, type GroupStatus, type Ports, isQuorum } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
 import { OUTPUT_LINGER_MS } from '../limits.ts';
-import type { PeekPage, QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
+import type { PeekPage, QueueView } from '../views/queue-view.ts';
 
 /** Interval between checks of the disk space. */
 const CHECK_MS = 250;

@@ -1,7 +1,7 @@
 import { type Group, type GroupStatus, type Term, assert } from '@rrmq/raft';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
-import type { LeaseWatcher, QueueView } from '../views/queue-view.ts';
 import type { Delivery } from '../results/result.ts';
+import type { LeaseWatcher, QueueView } from '../views/queue-view.ts';
 import type { ReceiveOutcome, ReceiveRequest } from './waiter-queue.ts';
 import type { WaitingReceives } from './waiting-receives.ts';
 

@@ -2,8 +2,8 @@ import type { Group, GrowingCommand, Outcome } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
 import type { Publish } from '../commands/publish.ts';
 import type { NewMessage } from '../message/message.ts';
-import type { QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
+import type { QueueView } from '../views/queue-view.ts';
 
 type Done = (outcome: Outcome<QueueResult>) => void;
 

@@ -7,8 +7,8 @@ import {
   acceptedVersion,
 } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
-import type { QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
+import type { QueueView } from '../views/queue-view.ts';
 
 /** Interval between checks while an upgrade is incomplete. A member's restart adds no log entry that could trigger one. */
 const CHECK_MS = 250;

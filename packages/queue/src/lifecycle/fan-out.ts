@@ -1,6 +1,5 @@
 // Publishes messages to a topic and its subscribers. See `docs/reference/semantics/publishing.md#subscriptions`.
 import { has } from '@rrmq/contract/features';
-import { PatternMatcher } from '../message/pattern-matcher.ts';
 import {
   ATTRIBUTE_BYTES_PER_COPY,
   COPIES_MAX,
@@ -11,12 +10,13 @@ import { withCopySource } from '../message/copy-source.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { typedCostOf, withoutUniqueness } from '../message/job-fields.ts';
 import type { NewRun } from '../message/new-run.ts';
+import { PatternMatcher } from '../message/pattern-matcher.ts';
 import type { Refused, CapacityRefusal } from '../results/result.ts';
-import { type QueueState, wallTime } from '../state/queue-state.ts';
 import { MessageFilter, type Subscriber } from '../settings/subscribers.ts';
+import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { addAsDeadLetter } from './dead-letter.ts';
 import { capacityLeftAfter, fitsWithin, loadOf, refusalOf } from './capacity.ts';
+import { addAsDeadLetter } from './dead-letter.ts';
 import { freeCapacity } from './eviction.ts';
 import { type Sliced, endsSlice } from './slices.ts';
 import { addMessage, addRun, leaveState, removeMessage } from './transitions.ts';

@@ -3,8 +3,8 @@ import { FIELD, where } from '../bytes/layout.ts';
 import { TOKEN_BYTES, TokenSigner, readToken } from '../message/lease-token.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
-import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { DeliveryId } from '../state/leases/settlements.ts';
+import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 
 export const LEASE_TOKEN = where(FIELD, ({ length }) => length === TOKEN_BYTES);

@@ -10,9 +10,9 @@ import type { PendingTiming } from '../state/messages/dead-letter-table.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { DelayedRow } from '../state/timers.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { withTopicNumber } from './scheduled-jobs.ts';
 import { isForgetting, reopenStep } from './steps/job-outcomes.ts';
 import { OutputWriter } from './steps/output.ts';
-import { withTopicNumber } from './scheduled-jobs.ts';
 import { addMessage } from './transitions.ts';
 
 interface Rerun {

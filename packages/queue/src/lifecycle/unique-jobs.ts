@@ -1,10 +1,10 @@
 // Decides whether a job holds its dedup ID against a new message, and applies what a duplicate does to that job.
 import { has } from '@rrmq/contract/features';
+import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
 import { type IncomingMessage, decodedOf } from '../message/incoming-message.ts';
 import { type JobFields, hasJobFields, needsJobRules } from '../message/job-fields.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
 import { type Message, type MessageMeta, metaOf } from '../message/message.ts';
-import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
 import type { Holder } from '../state/jobs/dedup-holders.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';

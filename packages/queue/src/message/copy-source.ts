@@ -1,7 +1,7 @@
 // A subscription with `recordSource` describes the original of each copy in a typed attribute of that copy.
-import { isObject, parseJson } from './patterns.ts';
 import { ATTRIBUTES_MAX, TYPED_ATTRIBUTES_BYTES_MAX } from '../limits.ts';
 import { type JobFields, typedCostOf } from './job-fields.ts';
+import { isObject, parseJson } from './patterns.ts';
 
 export const SOURCE_ATTRIBUTE = 'rrmq.source';
 

@@ -2,9 +2,9 @@ import { type BytePiece, pieceOf } from '../bytes/byte-writer.ts';
 import { BYTES_PER_UNIT, PackedMap } from '../collections/packed-map.ts';
 import type { JobId } from '../message/job-fields.ts';
 import type { Message } from '../message/message.ts';
+import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
 import type { FlowSnapshot, Removal } from '../views/job-view.ts';
 import type { Death, Ending } from '../views/queue-view.ts';
-import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
 
 /** How long an outcome is kept. This covers the time between a publish and its wait, even during a failover. */
 export const OUTCOME_MS = 60_000;

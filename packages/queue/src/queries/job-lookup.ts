@@ -1,6 +1,13 @@
 // Finds a job by the ID or the dedup ID that it was published with, wherever it is now.
 import { ByteReader } from '../bytes/byte-reader.ts';
 import type { JobId, JobIdentity } from '../message/job-fields.ts';
+import { readable } from '../observations/write-only.ts';
+import { readCompleted } from '../state/jobs/completed-page.ts';
+import { findRerunWith, findUnique } from '../state/jobs/dedup-holders.ts';
+import type { Read } from '../state/jobs/flows-view.ts';
+import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
+import { type QueueState, topicByNumber } from '../state/queue-state.ts';
+import type { Topic } from '../state/topics/topic.ts';
 import type { Removal } from '../views/job-view.ts';
 import type {
   DeathReason,
@@ -9,14 +16,7 @@ import type {
   JobsView,
   PeekedMessage,
 } from '../views/queue-view.ts';
-import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import { describeCompleted, peekMessage } from './peeking.ts';
-import type { Topic } from '../state/topics/topic.ts';
-import { readCompleted } from '../state/jobs/completed-page.ts';
-import type { Read } from '../state/jobs/flows-view.ts';
-import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
-import { findRerunWith, findUnique } from '../state/jobs/dedup-holders.ts';
-import { readable } from '../observations/write-only.ts';
 
 /** Maximum number of index entries that a lookup checks. Only a hash collision makes it check more than one. */
 const CANDIDATES_MAX = 16;

@@ -1,4 +1,7 @@
 // Finds what holds the messages of a topic back. Nothing here changes the state.
+import { refusalOf } from '../lifecycle/capacity.ts';
+import { needsWorker } from '../observations/attempt-outcomes.ts';
+import { readable } from '../observations/write-only.ts';
 import { limitsOfKey } from '../settings/limit-settings.ts';
 import { awaitsDependency, findBlockedTopics, isConsequence } from '../state/jobs/consequences.ts';
 import type { Read } from '../state/jobs/flows-view.ts';
@@ -14,10 +17,7 @@ import type {
   ObstaclesView,
   RefusingSubscriber,
 } from '../views/queue-view.ts';
-import { needsWorker } from '../observations/attempt-outcomes.ts';
-import { refusalOf } from '../lifecycle/capacity.ts';
 import { findOldestReady } from './activity.ts';
-import { readable } from '../observations/write-only.ts';
 
 /** Number of messages in a sample. Each can cost a read from the disk. */
 export const SAMPLE_SIZE = 32;

@@ -1,17 +1,19 @@
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
+import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
 import { typedCostOf } from '../message/job-fields.ts';
 import { type Message, type MessageState, metaOf } from '../message/message.ts';
-import type { ObstaclesView, PeekPage, PeekRange, PeekedMessage } from '../views/queue-view.ts';
-import type { FlowStep } from '../views/job-view.ts';
-import type { MessageRun } from '../store/message-run.ts';
+import { readable } from '../observations/write-only.ts';
 import type { CompletedMessage, PlacedMessage } from '../state/jobs/completed-page.ts';
 import { pendingStepsOf } from '../state/jobs/flow-rows.ts';
 import { Term } from '../state/jobs/job-index.ts';
 import { findRetryingStep } from '../state/jobs/open-steps.ts';
-import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
-import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
+import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
 import type { QueueState } from '../state/queue-state.ts';
+import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
+import type { MessageRun } from '../store/message-run.ts';
+import type { FlowStep } from '../views/job-view.ts';
+import type { ObstaclesView, PeekPage, PeekRange, PeekedMessage } from '../views/queue-view.ts';
 import {
   type NextSequence,
   findLast,
@@ -19,8 +21,6 @@ import {
   searchLive,
   searchReady,
 } from './sequence-search.ts';
-import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
-import { readable } from '../observations/write-only.ts';
 
 /** Returns whether a message waits for a retry, unlike one that was published with a delay. */
 export const isRetrying = (peeked: PeekedMessage): boolean =>

@@ -1,8 +1,8 @@
 // Finds the sequences of a topic's messages by state, in either direction.
-import type { PeekRange } from '../views/queue-view.ts';
 import type { DelayKind } from '../observations/delay-index.ts';
-import { type Topic, hasKeyedReady, stateOf } from '../state/topics/topic.ts';
 import { readable } from '../observations/write-only.ts';
+import { type Topic, hasKeyedReady, stateOf } from '../state/topics/topic.ts';
+import type { PeekRange } from '../views/queue-view.ts';
 
 /** Returns the first sequence of a set that is above `after`. A sequence above `through` may be left out. */
 export type NextSequence = (after: number, through: number) => number | undefined;

@@ -13,8 +13,8 @@ import {
   struct,
   u32Within,
 } from '../bytes/layout.ts';
-import { TOKEN_BYTES } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import { TOKEN_BYTES } from '../message/lease-token.ts';
 import { readResultMessage, writeResultMessage } from '../message/message-encoding.ts';
 import {
   type Delivery,

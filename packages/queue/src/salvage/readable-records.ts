@@ -6,8 +6,8 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { readStored } from '../message/message-encoding.ts';
 import { messageId } from '../results/result.ts';
 import { withChecksum } from '../snapshot/snapshot-transfer.ts';
-import { readRecord } from '../state/persistence/records.ts';
 import { decodeMeta } from '../state/persistence/meta-record.ts';
+import { readRecord } from '../state/persistence/records.ts';
 import {
   META_KEY,
   END_KEY,

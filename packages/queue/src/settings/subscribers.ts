@@ -11,10 +11,10 @@ import {
   u32Within,
   where,
 } from '../bytes/layout.ts';
-import { MATCH, type Match } from '../message/patterns.ts';
-import { etagOf } from './etags.ts';
 import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../limits.ts';
 import type { EncodedAttributes } from '../message/attributes.ts';
+import { MATCH, type Match } from '../message/patterns.ts';
+import { etagOf } from './etags.ts';
 import { TOPIC_NAME } from './topic-settings.ts';
 
 /**

@@ -2,8 +2,8 @@ import { U64, fromBytes, toBytes } from '../bytes/layout.ts';
 import { PRIORITY_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import type { RestoreTally } from '../state/persistence/meta-record.ts';
-import type { Restore, RestoredTopic } from '../state/queue-state.ts';
 import type { Rows } from '../state/persistence/rows.ts';
+import type { Restore, RestoredTopic } from '../state/queue-state.ts';
 import { type TopicRecord, liveCountOf } from '../state/topics/topic-record.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import {

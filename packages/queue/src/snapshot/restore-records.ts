@@ -1,21 +1,22 @@
-import { isDroppedResult } from '../message/dropped-result.ts';
-import { hasExtras } from '../state/jobs/durable-rows.ts';
 import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/contract/features';
 import type { Sliced } from '../lifecycle/slices.ts';
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
+import type { DeliveryHistory } from '../message/delivery-history.ts';
+import { isDroppedResult } from '../message/dropped-result.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { messagesFeature, typedCostOf } from '../message/job-fields.ts';
 import { type Message, type MessageMeta, reservedIdOf } from '../message/message.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
-import type { DeliveryHistory } from '../message/delivery-history.ts';
-import { type DueItem, type DueItems, DueKind } from '../state/timers.ts';
-import { type ScheduleRow, usesJobs } from '../state/schedules.ts';
-import { type StoredLeases, leaseEnd } from '../state/leases/leases.ts';
-import { type StoreMeta, snapshotMeta } from '../state/persistence/meta-record.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
-import type { QueueState, Restore, RestoredTopic } from '../state/queue-state.ts';
+import { hasExtras } from '../state/jobs/durable-rows.ts';
+import { type StoredLeases, leaseEnd } from '../state/leases/leases.ts';
+import { isOrdered } from '../state/messages/dead-order.ts';
+import { type StoreMeta, snapshotMeta } from '../state/persistence/meta-record.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
+import type { QueueState, Restore, RestoredTopic } from '../state/queue-state.ts';
+import { type ScheduleRow, usesJobs } from '../state/schedules.ts';
+import { type DueItem, type DueItems, DueKind } from '../state/timers.ts';
 import { type TopicRecord, topicRecordFeature } from '../state/topics/topic-record.ts';
 import { type Topic, topicOf } from '../state/topics/topic.ts';
 import { type KindName, SLOT_KEY_BYTES, u64Text } from '../store/keys.ts';
@@ -32,7 +33,6 @@ import { canDecode, recordUse } from '../versions.ts';
 import { JobRestorer } from './restore-jobs.ts';
 import { KeyRestorer, checkHolders } from './restore-keys.ts';
 import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
-import { isOrdered } from '../state/messages/dead-order.ts';
 
 /**
  * Adds backup records to the hidden topics of a restore. Returns false if a record violates a rule in `verify/rules.ts`

@@ -31,10 +31,19 @@ import {
   readU64,
   slotKey,
 } from '../store/keys.ts';
-import { isUnsealed, sealAlone } from '../store/message-run.ts';
 import { PAGED_BYTES_MAX } from '../store/message-page.ts';
+import { isUnsealed, sealAlone } from '../store/message-run.ts';
 import { PagedEntry } from '../store/paged-reader.ts';
 import { openRow } from '../store/sealing.ts';
+import {
+  CHUNK_PAYLOAD_BYTES_MAX,
+  type RecordStreamState,
+  STREAM_START,
+  type SnapshotRecord,
+  decodeChunk,
+  isDerived,
+  readRecords,
+} from '../store/snapshot-format.ts';
 import {
   StoreCorrupt,
   type StoreEntry,
@@ -48,15 +57,6 @@ import { walkStore } from '../verify/store-walk.ts';
 import { ChunkBuilder } from './chunk-builder.ts';
 import { unpackedDedupRows } from './unpacked-dedup.ts';
 import { unpackedKeyRows } from './unpacked-keys.ts';
-import {
-  CHUNK_PAYLOAD_BYTES_MAX,
-  type RecordStreamState,
-  STREAM_START,
-  type SnapshotRecord,
-  decodeChunk,
-  isDerived,
-  readRecords,
-} from '../store/snapshot-format.ts';
 
 /** Opens a snapshot of a store. `read` wraps each read to report corruption, and `payloadBytes` limits the chunk size. */
 export function openView(

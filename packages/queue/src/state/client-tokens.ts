@@ -17,8 +17,8 @@ import {
   SCOPES_MAX,
   TOKEN_ID_LENGTH_MAX,
 } from '../limits.ts';
-import type { ClientToken, ClientTokensView } from '../views/queue-view.ts';
 import { RowKind, u8Text } from '../store/keys.ts';
+import type { ClientToken, ClientTokensView } from '../views/queue-view.ts';
 import type { Rows } from './persistence/rows.ts';
 
 /** Distinguishes active tokens from tokens that are being restored from a backup. These numbers are stored on disk. */

@@ -15,7 +15,6 @@ import {
   where,
 } from '../bytes/layout.ts';
 import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
-import { etagOf } from '../settings/etags.ts';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -31,6 +30,10 @@ import { decodedOf } from '../message/incoming-message.ts';
 import { typedCostOf } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
+import { etagOf } from '../settings/etags.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import { RowKind, nameText, u8Text } from '../store/keys.ts';
+import { StoreCorrupt } from '../store/store-map.ts';
 import {
   OUTAGE_MS,
   type Schedule,
@@ -40,11 +43,8 @@ import {
   type SchedulesView,
   type SkippedRuns,
 } from '../views/schedule-view.ts';
-import { RowKind, nameText, u8Text } from '../store/keys.ts';
-import { StoreCorrupt } from '../store/store-map.ts';
 import { TOPIC_NUMBERS } from './jobs/job-index.ts';
 import type { Rows } from './persistence/rows.ts';
-import { TOPIC_NAME } from '../settings/topic-settings.ts';
 
 const failuresOf = ({ counts }: Schedule): number => counts.missed + counts.refused;
 

@@ -21,11 +21,11 @@ import {
 import { wake } from './flows.ts';
 import { createClaims } from './held-keys.ts';
 import { reviewInUse, stepOfReview } from './key-review.ts';
+import { saveFirstDelivery } from './lease-starts.ts';
 import { type ModelMessage, leaseEnd, originalOf, shortened } from './model-message.ts';
 import { addNew, admitSteps, scheduleIn } from './publishing.ts';
 import { grant } from './receiving.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
-import { saveFirstDelivery } from './lease-starts.ts';
 import { leaseOf, oneByOne, rememberSettlement } from './settling.ts';
 import { checkWaits, readQueue } from './signal-queues.ts';
 import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';

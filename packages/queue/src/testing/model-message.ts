@@ -1,8 +1,8 @@
-import type { JobIdentity } from '../message/job-fields.ts';
-import type { Completion } from '../views/job-view.ts';
 import { REASON_BYTES_MAX } from '../limits.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
+import type { JobIdentity } from '../message/job-fields.ts';
 import type { Message, NewMessage } from '../message/message.ts';
+import type { Completion } from '../views/job-view.ts';
 import type { Death, LanePosition } from '../views/queue-view.ts';
 
 /** A message and its state in the reference model. */

@@ -1,7 +1,7 @@
 // The output of jobs. See `docs/internals/queue-rules.md#output`.
 import { OUTPUT_BYTES_MAX, OUTPUT_EVENT_OVERHEAD_BYTES, OUTPUT_TOPICS_MAX } from '../limits.ts';
-import type { OutputEvent, OutputSection } from '../views/output-view.ts';
 import type { DurableStep } from '../views/job-view.ts';
+import type { OutputEvent, OutputSection } from '../views/output-view.ts';
 import type { ModelMessage } from './model-message.ts';
 
 interface Job {

@@ -1,8 +1,8 @@
 // Interprets the JSON of valid patterns directly. The model has no limit on the work or on the length of a path.
 import { type Versioned, has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
-import { type JsonObject, type Match, isBlank, isObject, parseJson } from '../message/patterns.ts';
 import type { NewMessage } from '../message/message.ts';
+import { type JsonObject, type Match, isBlank, isObject, parseJson } from '../message/patterns.ts';
 
 export function matchesPatterns(
   cluster: Versioned,

@@ -12,7 +12,6 @@ import {
 import { withCopySource } from '../message/copy-source.ts';
 import type { JobFields } from '../message/job-fields.ts';
 import type { NewMessage } from '../message/message.ts';
-import type { Subscription } from '../views/queue-view.ts';
 import {
   type CapacityRefusal,
   type FollowUpRefusal,
@@ -21,6 +20,7 @@ import {
   refused,
 } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
+import type { Subscription } from '../views/queue-view.ts';
 import { charge, deadLetter, discard, hasBudget, mayCopyMessage, typedSizeOf } from './budget.ts';
 import { type ModelMessage, bytesOf } from './model-message.ts';
 import { contentOf, delayIn, statusOf } from './new-messages.ts';

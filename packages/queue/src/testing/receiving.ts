@@ -1,8 +1,8 @@
 import { has } from '@rrmq/contract/features';
 import type { Receive } from '../commands/receive.ts';
 import { type Settlement, deliveriesIn } from '../commands/settlement.ts';
-import { TokenSigner } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
+import { TokenSigner } from '../message/lease-token.ts';
 import { type Delivery, type QueueResult, type Settled, refused } from '../results/result.ts';
 import type { LaneReport } from '../views/queue-view.ts';
 import { endDueLeases } from './advance.ts';

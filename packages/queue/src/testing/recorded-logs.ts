@@ -6,9 +6,9 @@ import * as limits from '../limits.ts';
 import { typedCostOf } from '../message/job-fields.ts';
 import type { MessageState } from '../message/message.ts';
 import { QueueMachine } from '../queue-machine.ts';
-import type { PeekedMessage } from '../views/queue-view.ts';
 import { RunningHash } from '../results/state-hash.ts';
 import { MemoryStoreHost } from '../store/memory-store.ts';
+import type { PeekedMessage } from '../views/queue-view.ts';
 
 /** A log time, followed by a command in base64, the gap of a term start, or a clock step. */
 export type RecordedEntry = readonly [at: number, content: string | number | ClockStep];

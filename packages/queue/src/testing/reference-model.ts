@@ -11,6 +11,10 @@ import type { RenewSecret } from '../commands/renew-secret.ts';
 import type { SetBudget } from '../commands/set-budget.ts';
 import type { TopicVersion, UpdateTopic } from '../commands/update-topic.ts';
 import { CLIENT_TOKENS_MAX, INITIAL_BUDGET, PRODUCERS_MAX } from '../limits.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
+import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
+import { canDecode } from '../versions.ts';
 import type {
   ClientToken,
   ClientTokensView,
@@ -22,20 +26,15 @@ import type {
   TopicStats,
   TopicView,
 } from '../views/queue-view.ts';
-import { type QueueResult, refused } from '../results/result.ts';
 import type { Schedule } from '../views/schedule-view.ts';
-import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
-import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
-import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
+import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
+import { changeLeased, changeMessage } from './changing.ts';
+import { replay } from './completing.ts';
+import { addDeadCopies, startSorting } from './dead-letters.ts';
 import { recordSteps, resumeJob } from './durable-steps.ts';
 import { appendOutput } from './emitting.ts';
 import { type StoredFlows, type StoredOutputs, flowsViewOf, outputsViewOf } from './flows-view.ts';
-import { stepOfReview } from './key-review.ts';
-import { addDeadCopies, startSorting } from './dead-letters.ts';
-import { changeLeased, changeMessage } from './changing.ts';
-import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
-import { replay } from './completing.ts';
 import {
   cancelFlow,
   endStepsOf,
@@ -44,12 +43,13 @@ import {
   releaseTimers,
   runFlowTasks,
 } from './flows.ts';
+import { describeJobData, startCounting } from './job-data.ts';
+import { stepOfReview } from './key-review.ts';
 import { cancelMove, redriveParked, startMove } from './moving.ts';
 import { publish } from './publishing.ts';
 import { findLostLeases, pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
-import { describeJobData, startCounting } from './job-data.ts';
 import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule, replanSchedules } from './schedules.ts';
 import { signal } from './signalling.ts';

@@ -1,7 +1,7 @@
 // Continues a job in a new message after a redrive or a move.
 import { has } from '@rrmq/contract/features';
-import { type JobFields, isParked, withLinks } from '../message/job-fields.ts';
 import type { Redrive } from '../commands/redrive.ts';
+import { type JobFields, isParked, withLinks } from '../message/job-fields.ts';
 import { type Refused, refused } from '../results/result.ts';
 import { charge } from './budget.ts';
 import {

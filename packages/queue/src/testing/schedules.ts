@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
+import type { ReplanSchedules } from '../commands/replan-schedules.ts';
 import type {
   AdvanceSchedules,
   DeleteSchedule,
@@ -8,13 +9,12 @@ import type {
   PutSchedule,
   RunSchedule,
 } from '../commands/schedules.ts';
-import type { ReplanSchedules } from '../commands/replan-schedules.ts';
-import { type JobId, withLinks } from '../message/job-fields.ts';
-import type { Conditional } from '../settings/etags.ts';
 import { MESSAGES_PER_COMMAND_MAX, RUNS_KEPT_MAX, SCHEDULES_MAX } from '../limits.ts';
+import { type JobId, withLinks } from '../message/job-fields.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { type Schedule, type ScheduleRun, dateOf } from '../views/schedule-view.ts';
+import type { Conditional } from '../settings/etags.ts';
 import { scheduleEtag } from '../state/schedules.ts';
+import { type Schedule, type ScheduleRun, dateOf } from '../views/schedule-view.ts';
 import { mustStop, sizeOf } from './budget.ts';
 import { isLive } from './model-message.ts';
 import { publish } from './publishing.ts';

@@ -1,10 +1,10 @@
 import type { BudgetLimits } from '../limits.ts';
 import type { JobId } from '../message/job-fields.ts';
 import type { NewMessage } from '../message/message.ts';
+import type { QueueResult } from '../results/result.ts';
 import type { DurableTask } from '../state/jobs/flow-rows.ts';
 import type { DurableStep, FlowIdentity, FlowState } from '../views/job-view.ts';
 import type { ClientToken, Subscription } from '../views/queue-view.ts';
-import type { QueueResult } from '../results/result.ts';
 import type { Schedule } from '../views/schedule-view.ts';
 import type { Claim } from './held-keys.ts';
 import type { ModelMessage } from './model-message.ts';

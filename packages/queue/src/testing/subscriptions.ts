@@ -1,10 +1,10 @@
 import type { Subscribe, Unsubscribe } from '../commands/subscribe.ts';
-import type { Conditional } from '../settings/etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
 import type { NewMessage } from '../message/message.ts';
-import type { Subscription, SubscriptionsView } from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import type { Conditional } from '../settings/etags.ts';
 import { subscriptionEtag } from '../settings/subscribers.ts';
+import type { Subscription, SubscriptionsView } from '../views/queue-view.ts';
 import { matchesPatterns } from './patterns.ts';
 import type { ReferenceState } from './state.ts';
 

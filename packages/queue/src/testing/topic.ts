@@ -3,18 +3,9 @@ import type { Purge } from '../commands/purge.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
-import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../views/queue-view.ts';
 import { type TopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
+import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../views/queue-view.ts';
 import { type Flows, HeldKeys } from './held-keys.ts';
-import {
-  type KeyUse,
-  type Used,
-  freeOf,
-  keyUseNow,
-  limitsOf,
-  usedNow,
-  usedOnce,
-} from './rate-limits.ts';
 import {
   type CompletedMessage,
   type ModelMessage,
@@ -26,6 +17,15 @@ import {
   isLive,
   leaseEnd,
 } from './model-message.ts';
+import {
+  type KeyUse,
+  type Used,
+  freeOf,
+  keyUseNow,
+  limitsOf,
+  usedNow,
+  usedOnce,
+} from './rate-limits.ts';
 
 /**
  * A dedup ID. The ID expires at `until`, or later if a message in the topic still shows that ID. If an ID has

@@ -1,16 +1,16 @@
 import { KEY_BYTES_MAX, PRIORITY_MAX } from '../limits.ts';
+import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { needsJobRules } from '../message/job-fields.ts';
 import { type Message, isJobState } from '../message/message.ts';
-import type { DeliveryHistory } from '../message/delivery-history.ts';
+import { hasJobSettings, hasWorkflowSettings } from '../settings/topic-settings.ts';
+import type { ProducerRecord } from '../state/dedup/producers.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
 import type { KeyRow } from '../state/keys/key-rows.ts';
 import { rankOf } from '../state/keys/priority-lists.ts';
-import type { PriorityQueueRecord } from '../state/messages/priority-queue.ts';
-import type { ProducerRecord } from '../state/dedup/producers.ts';
-import type { ContentRecord } from '../state/persistence/records.ts';
 import { isPageValid, pagesOf } from '../state/leases/settlements.ts';
+import type { PriorityQueueRecord } from '../state/messages/priority-queue.ts';
+import type { ContentRecord } from '../state/persistence/records.ts';
 import { type TopicRecord, removedCountOf, liveCountOf } from '../state/topics/topic-record.ts';
-import { hasJobSettings, hasWorkflowSettings } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { KindName } from '../store/keys.ts';
 

@@ -1,12 +1,12 @@
 import { REQUEST_MS } from '../limits.ts';
 import { TokenPart } from '../state/client-tokens.ts';
-import { DueKind, dueSuffixOf } from '../state/timers.ts';
-import { type StoreMeta, decodeMeta } from '../state/persistence/meta-record.ts';
-import type { TrackedJob } from '../state/keys/key-holds.ts';
 import { BITMAP_MESSAGES } from '../state/dedup/dedup-messages.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
-import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
 import type { RequestOrder, RequestRecord } from '../state/dedup/requests.ts';
+import type { TrackedJob } from '../state/keys/key-holds.ts';
+import { type StoreMeta, decodeMeta } from '../state/persistence/meta-record.ts';
+import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
+import { DueKind, dueSuffixOf } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import {
   END_KEY,

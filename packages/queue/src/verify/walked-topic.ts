@@ -2,10 +2,11 @@ import { type Message, reservedIdOf } from '../message/message.ts';
 import { type DedupRecord, dedupKeyOf } from '../state/dedup/dedup.ts';
 import { BLOCK_SEQUENCES } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
-import { DueKind, type DueRow } from '../state/timers.ts';
 import type { TrackedJob } from '../state/keys/key-holds.ts';
 import type { KeyRow, KeyedEntry, TurnEntry } from '../state/keys/key-rows.ts';
+import { isOrdered } from '../state/messages/dead-order.ts';
 import { type ContentRecord, readRecord } from '../state/persistence/records.ts';
+import { DueKind, type DueRow } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { RowKind, endOf, messageKey, slotPrefix, u64Text } from '../store/keys.ts';
 import type { StoreReader } from '../store/store-map.ts';
@@ -18,7 +19,6 @@ import {
   findRecordProblem,
   findTopicProblem,
 } from './rules.ts';
-import { isOrdered } from '../state/messages/dead-order.ts';
 
 /** The kinds of data that are stored in two places and must match. These names appear in error messages. */
 type Relation =

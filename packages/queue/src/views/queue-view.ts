@@ -1,16 +1,16 @@
-import type { JobId } from '../message/job-fields.ts';
-import type { Completion, FlowStep, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
-import type { RecentDeaths, TopicFailures } from './failure-view.ts';
-import type { OutputsView } from './output-view.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
+import type { JobId } from '../message/job-fields.ts';
 import type { Message, MessageState } from '../message/message.ts';
 import type { QueueResult } from '../results/result.ts';
 import type { KeyLimits } from '../settings/limit-settings.ts';
-import type { RelationsView } from './relations-view.ts';
-import type { SchedulesView } from './schedule-view.ts';
 import type { Subscriber } from '../settings/subscribers.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
 import type { ClockOffsets } from './clock-offsets.ts';
+import type { RecentDeaths, TopicFailures } from './failure-view.ts';
+import type { Completion, FlowStep, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
+import type { OutputsView } from './output-view.ts';
+import type { RelationsView } from './relations-view.ts';
+import type { SchedulesView } from './schedule-view.ts';
 
 /** Read-only access to the queue state that this node has applied so far. */
 export interface QueueView extends ClockOffsets {

@@ -8,8 +8,8 @@ import {
   VERSION_6,
 } from '@rrmq/queue';
 import type { Outcome } from '@rrmq/raft';
-import { settingsWith } from '../support/script.ts';
 import { MachineWorld } from '../support/machine-world.ts';
+import { settingsWith } from '../support/script.ts';
 
 let world: MachineWorld;
 let publishes: PublishBatcher;

@@ -3,8 +3,8 @@ import { type Command, VERSION_10, VERSION_5, VERSION_9, VERSION_MAX } from '@rr
 import { chunkOf, recordsOf } from '../support/chunk-records.ts';
 import { chunksOf, machineAfter, restoreOf, run } from '../support/commands.ts';
 import { inMachine, inModel } from '../support/restorable-targets.ts';
-import type { Target } from '../support/target.ts';
 import { Script, receiveOf } from '../support/script.ts';
+import type { Target } from '../support/target.ts';
 
 const PAUSED = { ok: false, code: 'paused' };
 const [FIRST, LATER] = [1_001_000, 2_000_000];

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { type Rate, VERSION_6, defaultKeySettings } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { type TargetKind, targets } from '../support/target.ts';
 import { Script, type Settings } from '../support/script.ts';
+import { type TargetKind, targets } from '../support/target.ts';
 
 /** A rate whose burst is the default or lower. */
 const someRate: fc.Arbitrary<Rate> = fc

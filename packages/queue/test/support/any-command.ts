@@ -22,8 +22,8 @@ import {
   type TopicSettings,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { someSkip } from './some-upgrades.ts';
 import { someFlow, someJobCleaning, someJobSettings } from './some-jobs.ts';
+import { someSkip } from './some-upgrades.ts';
 import { someChange, someLimitedSettings, someSubscribe } from './some-workflows.ts';
 
 const within = (min: number, max: number): fc.Arbitrary<number> =>

@@ -1,10 +1,10 @@
 import type { Message, StoreEntry } from '@rrmq/queue';
 import { ByteReader } from '../../src/bytes/byte-reader.ts';
 import { encode } from '../../src/bytes/byte-writer.ts';
+import { incomingOf } from '../../src/message/incoming-message.ts';
 import { type KeyRecord, encodeKeyRow, readKeyRow } from '../../src/state/keys/key-rows.ts';
 import { type TopicRecord, decodeTopic, encodeTopic } from '../../src/state/topics/topic-record.ts';
 import { KeyKind, RowKind, u64Text } from '../../src/store/keys.ts';
-import { incomingOf } from '../../src/message/incoming-message.ts';
 import { decodeMessage, writePrefix } from '../../src/store/message-run.ts';
 import { type Fields, checksumOf } from './chunk-records.ts';
 

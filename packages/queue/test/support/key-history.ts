@@ -1,4 +1,5 @@
 // Generates long histories of keyed traffic. Any change to this file invalidates `recorded-logs/key-histories.json`.
+import assert from 'node:assert/strict';
 import {
   type ChangeMessage,
   type Command,
@@ -12,7 +13,6 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import { SimRandom } from '@rrmq/raft/testing';
-import assert from 'node:assert/strict';
 import { decodeChunk, encodeChunk } from '../../src/store/snapshot-format.ts';
 
 export interface KeyPlan {

@@ -1,7 +1,8 @@
-import * as current from '@rrmq/queue';
 import { FEATURES } from '@rrmq/contract/features';
+import * as current from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
 import * as fc from 'fast-check';
+import { VERSION_10, VERSION_9 } from '../../src/compat/version-numbers.ts';
 import * as limits from '../../src/limits.ts';
 import {
   type RecordedEntry,
@@ -9,17 +10,16 @@ import {
   numbersOf,
   replay,
 } from '../../src/testing/recorded-logs.ts';
-import { VERSION_10, VERSION_9 } from '../../src/compat/version-numbers.ts';
 import { chunksOf, openMachine, restoreOf } from './commands.ts';
 import { CONVERSATION_LIMITS } from './conversation-limits.ts';
 import { type Step, newMemory, runStep } from './history.ts';
 import { LARGE_JOB_LOGS } from './large-job-logs.ts';
 import { MachineTarget } from './machine-target.ts';
 import { type Settings, Script, publishOf, receiveOf } from './script.ts';
+import { someClosedWaits } from './some-closed-waits.ts';
 import { someConditionalSteps } from './some-conditions.ts';
 import { someConversations, someHeldKeys } from './some-conversations.ts';
 import { someDurableSteps, someResumedSteps, withResumes } from './some-durable-jobs.ts';
-import { someClosedWaits } from './some-closed-waits.ts';
 import { someFilteredFollowUps, someUnattendedTopics } from './some-filtered-follow-ups.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovedJobs } from './some-moved-jobs.ts';

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { describe } from '@jest/globals';
 import {
   type Command,
@@ -18,7 +19,6 @@ import {
   VERSION_MAX,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import assert from 'node:assert/strict';
 import type { RecordSteps } from '../../src/commands/record-steps.ts';
 import { type Target, targets } from './target.ts';
 

@@ -10,8 +10,8 @@ import type {
   TopicStats,
   TopicView,
 } from '@rrmq/queue';
-import type { ClockStep } from '@rrmq/raft';
 import { ReferenceModel, listFlows, listOutput } from '@rrmq/queue/testing';
+import type { ClockStep } from '@rrmq/raft';
 import { openMachineTarget } from './machine-target.ts';
 
 /** The system under test, which is either the model or the machine. */

@@ -1,5 +1,5 @@
-import type { CommandPart } from '@rrmq/raft';
 import { MemoryStoreHost, type QueueMachine, type StoreHost } from '@rrmq/queue';
+import type { CommandPart } from '@rrmq/raft';
 
 /** A command log for machines with an in-memory store. Like a node's log, it outlives the machine. */
 export class TestLog {

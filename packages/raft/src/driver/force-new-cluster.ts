@@ -21,14 +21,14 @@ import {
 import { EMPTY_WRITE } from '../core/ready.ts';
 import { LogDirectory } from '../log/directory.ts';
 import { DirectoryLocked, NoLog, codeOf } from '../log/errors.ts';
-import { DurableLog } from '../log/log.ts';
+import type { FoundLog, LogOptions } from '../log/log-options.ts';
 import { readRuns } from '../log/log-reader.ts';
+import { DurableLog } from '../log/log.ts';
 import { lockUsingBallast } from '../log/open-log.ts';
 import { Recovery } from '../log/recovery.ts';
-import type { FoundLog, LogOptions } from '../log/log-options.ts';
 import type { Disk, Random } from '../ports.ts';
-import { GROUP_ID } from './startup.ts';
 import { NotMember } from './options.ts';
+import { GROUP_ID } from './startup.ts';
 
 interface ForceOptions {
   readonly disk: Disk;

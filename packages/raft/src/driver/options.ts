@@ -4,9 +4,9 @@ import type { NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { Settings } from '../core/settings.ts';
-import type { DirectoryIdentity } from '../log/segment-header.ts';
-import type { DurableLog } from '../log/log.ts';
 import type { Recovered, SegmentBytes } from '../log/log-options.ts';
+import type { DurableLog } from '../log/log.ts';
+import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type {
   Clock,
   Disk,

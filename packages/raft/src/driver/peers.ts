@@ -8,8 +8,8 @@ import { LogCorrupt, NotInLog, codeOf } from '../log/errors.ts';
 import type { Peer } from '../transport/context.ts';
 import { PROTOCOL, type VersionRange } from '../transport/greeting.ts';
 import { Transport } from '../transport/transport.ts';
-import { GROUP_ID } from './startup.ts';
 import type { NodeContext, RaftNodeOptions } from './options.ts';
+import { GROUP_ID } from './startup.ts';
 
 /** Delay before damaged entries are read again, because the core asks for them at once. */
 const RELOAD_MS = 1_000;

@@ -5,8 +5,8 @@ import { type LogTime, NO_NODE, type NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Ready, ReadyWrite, SnapshotMark } from '../core/ready.ts';
 import type { Settings } from '../core/settings.ts';
-import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { DurableLog } from '../log/log.ts';
+import type { DirectoryIdentity } from '../log/segment-header.ts';
 import { Admin } from './admin.ts';
 import { Applier } from './applier.ts';
 import { ApplyPacer } from './apply-pacer.ts';
@@ -25,13 +25,13 @@ import type {
   ReadOutcome,
   RefusalReason,
 } from './group.ts';
-import { newCore, openLogAndStore, openedEvent, settingsOf } from './startup.ts';
 import { DEFAULT_FLUSH_LIMITS, type NodeContext, type RaftNodeOptions } from './options.ts';
 import { Peers } from './peers.ts';
 import { ProgressWatch } from './progress-watch.ts';
 import { Proposals, inFlightStage } from './proposals.ts';
 import { Reads } from './reads.ts';
 import { Snapshots } from './snapshots.ts';
+import { newCore, openLogAndStore, openedEvent, settingsOf } from './startup.ts';
 
 /** Time without writes after which an idle record is appended to the log. */
 const IDLE_MS = 1_000;

@@ -11,8 +11,8 @@ import { type LogIndex, type NodeId, logIndex } from '../core/numbers.ts';
 import { Raft } from '../core/raft.ts';
 import { DEFAULT_SETTINGS, type Settings } from '../core/settings.ts';
 import { requireNotSuperseded } from '../founding/guard.ts';
-import { DurableLog } from '../log/log.ts';
 import type { FoundLog, LogOptions, NewDirectory, Recovered } from '../log/log-options.ts';
+import { DurableLog } from '../log/log.ts';
 import type { LoggedCommands, Random, StateMachine } from '../ports.ts';
 import type { NodeEvent } from './group.ts';
 import {

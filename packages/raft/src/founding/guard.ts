@@ -9,9 +9,9 @@ import type { Clock, Disk, PeerAddress } from '../ports.ts';
 import type { StandingHandlers } from '../transport/context.ts';
 import type { Greeting } from '../transport/greeting.ts';
 import type { Refusal } from '../transport/handshake.ts';
+import type { OlderCluster, Standing } from '../transport/standing.ts';
 import { type Exclusion, findExclusion, findExclusionInRefusal } from './exclusion.ts';
 import { findOlderCluster, findOlderRelease } from './rivals.ts';
-import type { OlderCluster, Standing } from '../transport/standing.ts';
 
 /** The file that keeps a superseded node from starting again. It contains a `SupersededRecord` as JSON. */
 export const SUPERSEDED_FILE = 'superseded.json';

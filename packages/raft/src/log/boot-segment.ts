@@ -6,6 +6,7 @@ import { EMPTY_WRITE } from '../core/ready.ts';
 import { type HeldSegment, heldSegment } from './compaction.ts';
 import { type LogDirectory, segmentName } from './directory.ts';
 import { LogCorrupt } from './errors.ts';
+import { FrameBuilder } from './frame-builder.ts';
 import {
   type Frame,
   claimedBytes,
@@ -14,7 +15,9 @@ import {
   sealFrame,
   sectorAligned,
 } from './frame.ts';
-import { FrameBuilder } from './frame-builder.ts';
+import { LogImage } from './log-image.ts';
+import type { NewDirectory } from './log-options.ts';
+import type { RecoveredLog } from './recovery.ts';
 import {
   type DirectoryIdentity,
   EMPTY_LOG_SUMMARY,
@@ -23,9 +26,6 @@ import {
   type LogSummary,
   encodeSegmentHeader,
 } from './segment-header.ts';
-import { LogImage } from './log-image.ts';
-import type { NewDirectory } from './log-options.ts';
-import type { RecoveredLog } from './recovery.ts';
 import { type OpenSegment, makeSegment } from './segment.ts';
 import type { CarriedFrames } from './torn-tail.ts';
 

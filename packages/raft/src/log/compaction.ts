@@ -2,10 +2,10 @@
 import { assert } from '../core/assert.ts';
 import type { LogIndex } from '../core/numbers.ts';
 import { type LogDirectory, type SpareSegment, segmentName } from './directory.ts';
-import type { EntryId, SegmentHeader } from './segment-header.ts';
 import type { LogImage, SegmentStart } from './log-image.ts';
 import type { LogOptions } from './log-options.ts';
 import type { CommandReader } from './log-reader.ts';
+import type { EntryId, SegmentHeader } from './segment-header.ts';
 
 /**
  * The log starts a new segment before the current one is full if that allows at least this many old segments to be

@@ -19,6 +19,7 @@ import {
 } from '../core/numbers.ts';
 import type { TermRun } from '../core/raft-log.ts';
 import type { HardState, SnapshotMark } from '../core/ready.ts';
+import { FrameIndex, type FrameLocation } from './frame-index.ts';
 import {
   type Frame,
   type MarkRecord,
@@ -27,7 +28,6 @@ import {
   isEntry,
   recordOffset,
 } from './frame.ts';
-import { FrameIndex, type FrameLocation } from './frame-index.ts';
 import {
   type ConfigurationRecord,
   type EntryId,

@@ -13,8 +13,8 @@ import type { LogIndex } from '../core/numbers.ts';
 import type { BlockingFile, CommandPart } from '../ports.ts';
 import { type LogDirectory, segmentName } from './directory.ts';
 import { LogCorrupt, NotInLog, isOutOfDescriptors } from './errors.ts';
-import { FRAME_HEADER_BYTES, claimedBytes, parseFrame, recordOffset } from './frame.ts';
 import type { FrameLocation, Run } from './frame-index.ts';
+import { FRAME_HEADER_BYTES, claimedBytes, parseFrame, recordOffset } from './frame.ts';
 import type { LogImage } from './log-image.ts';
 
 /**

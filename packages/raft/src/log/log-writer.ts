@@ -4,7 +4,6 @@ import type { BallastFile } from './ballast-file.ts';
 import { type Compaction, type CompactionPlan, heldSegment } from './compaction.ts';
 import type { LogDirectory, SpareSegment } from './directory.ts';
 import { codeOf, isDiskFull } from './errors.ts';
-import { type Frame, pageAligned, recordOffset } from './frame.ts';
 import {
   FrameBuilder,
   type Pending,
@@ -12,9 +11,10 @@ import {
   measure,
   measureAll,
 } from './frame-builder.ts';
-import type { SegmentHeader } from './segment-header.ts';
+import { type Frame, pageAligned, recordOffset } from './frame.ts';
 import type { LogImage } from './log-image.ts';
 import type { LogOptions } from './log-options.ts';
+import type { SegmentHeader } from './segment-header.ts';
 import {
   Growth,
   type OpenSegment,

@@ -6,13 +6,13 @@ import { type HeldSegment, heldSegment } from './compaction.ts';
 import { BALLAST, type LogDirectory, SPARE, segmentName } from './directory.ts';
 import { LogCorrupt, codeOf } from './errors.ts';
 import { damagedRecord, recordOffset, sectorAligned } from './frame.ts';
+import { LogImage } from './log-image.ts';
 import {
   type FrameId,
   type SegmentHeader,
   decodeSegmentHeader,
   summaryMatches,
 } from './segment-header.ts';
-import { LogImage } from './log-image.ts';
 import {
   type LiveSegment,
   SegmentCursor,

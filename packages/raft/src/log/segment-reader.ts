@@ -15,8 +15,8 @@ import {
   recordOffset,
   sectorAligned,
 } from './frame.ts';
-import type { FrameId, SegmentHeader } from './segment-header.ts';
 import type { LogImage } from './log-image.ts';
+import type { FrameId, SegmentHeader } from './segment-header.ts';
 
 /** A segment that is part of the log, with its decoded header. */
 export interface LiveSegment {

@@ -11,12 +11,12 @@ import {
 } from '../driver/options.ts';
 import { RaftNode } from '../driver/raft-node.ts';
 import { newInstanceId } from '../driver/startup.ts';
-import { clusterIdOf } from '../founding/next-step.ts';
 import { ClusterSuperseded } from '../founding/guard.ts';
-import { DirectoryLocked, LogCorrupt, NoLog } from '../log/errors.ts';
 import { SUPERSEDED_FILE } from '../founding/guard.ts';
-import { hideFromGit } from '../log/node-git-ignore.ts';
+import { clusterIdOf } from '../founding/next-step.ts';
+import { DirectoryLocked, LogCorrupt, NoLog } from '../log/errors.ts';
 import { NodeDisk } from '../log/node-disk.ts';
+import { hideFromGit } from '../log/node-git-ignore.ts';
 import { NodeClock, NodeRandom, NodeTimers } from '../node-ports.ts';
 import type { Replica, ReplicaEvent, StartRaftOptions } from './api.ts';
 import { RETRY_MS, formatAddress } from './calls.ts';

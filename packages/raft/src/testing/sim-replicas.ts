@@ -8,8 +8,8 @@ import { MachineAdapter } from '../replica/machine-adapter.ts';
 import { RunningReplica, driverOptions } from '../replica/running-replica.ts';
 import { SnapshotFiles } from '../replica/snapshot-files.ts';
 import { newDrain } from './node-drain.ts';
-import { DIRECTORY, SimCluster } from './sim-cluster.ts';
 import type { SimBoot } from './sim-cluster-options.ts';
+import { DIRECTORY, SimCluster } from './sim-cluster.ts';
 
 /** Small enough for a node to need a snapshot after it has been down for a second or two. */
 const SNAPSHOT_AFTER_BYTES = 4_096;

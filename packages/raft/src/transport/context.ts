@@ -2,11 +2,11 @@
 import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { VersionOffer } from '../core/versions.ts';
-import type { Standing } from './standing.ts';
 import type { Clock, Network, PeerAddress, PeerAuth, Random, Timers } from '../ports.ts';
 import type { Channel, Greeting, Self } from './greeting.ts';
 import type { Refusal } from './handshake.ts';
 import type { KnownPeer, PeerRegistry } from './peer-admission.ts';
+import type { Standing } from './standing.ts';
 
 export interface Peer {
   readonly id: NodeId;

@@ -1,9 +1,9 @@
 // The wire format of the handshake that starts every stream.
 import { assert } from '../core/assert.ts';
-import { type Standing, parseStanding } from './standing.ts';
 import { LENGTH_BYTES } from './frame-reader.ts';
 import { type Greeting, LAYOUT_VERSION, decodeGreeting, encodeGreeting } from './greeting.ts';
 import type { EncodedFrame } from './rpc-codec.ts';
+import { type Standing, parseStanding } from './standing.ts';
 
 /**
  * The handshake frames. The dialer is the node that opens the connection, and the acceptor is the node that accepts it.

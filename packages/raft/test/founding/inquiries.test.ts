@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId } from '../../src/core/numbers.ts';
-import type { Standing } from '../../src/transport/standing.ts';
 import { NodePeerAuth } from '../../src/node-ports.ts';
 import type { StandingHandlers } from '../../src/transport/context.ts';
 import { encodeRefuse } from '../../src/transport/handshake.ts';
+import type { Standing } from '../../src/transport/standing.ts';
 import { Transport } from '../../src/transport/transport.ts';
 import { GROUP_ID } from '../transport/support/rpcs.ts';
 import { Cluster, at } from '../transport/support/transport-cluster.ts';

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { Authority } from '../transport/support/certificates.ts';
 import { ListMachine, LocalCluster, type LocalNode, until } from '../support/local-cluster.ts';
+import { Authority } from '../transport/support/certificates.ts';
 
 const SECRET = 'a secret for these tests';
 const SMALL_LOG = { snapshotAfterBytes: 16_384 };

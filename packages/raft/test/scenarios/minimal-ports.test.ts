@@ -1,9 +1,9 @@
-import { appendSingly, openLog, simDisk } from '../log/support/log-kit.ts';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
 import type { StateMachine } from '../../src/ports.ts';
 import { SimCluster } from '../../src/testing/sim-cluster.ts';
+import { appendSingly, openLog, simDisk } from '../log/support/log-kit.ts';
 
 /** Counts commands, with none of the optional members of a state machine. */
 function counter(gaps: number[]): StateMachine<number> {

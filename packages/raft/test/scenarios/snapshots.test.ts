@@ -1,7 +1,7 @@
 import { describe, expect } from '@jest/globals';
-import { scenario } from './support/scenario.ts';
-import { CHUNK_MAGIC } from './support/list-image.ts';
 import type { NodeId } from '../../src/core/numbers.ts';
+import { CHUNK_MAGIC } from './support/list-image.ts';
+import { scenario } from './support/scenario.ts';
 import { COMPACTING, RECOVERY_MS, Stage, type StageOptions } from './support/stage.ts';
 
 /** Minimum number of disk and store operations needed to install such a snapshot. */

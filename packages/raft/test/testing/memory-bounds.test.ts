@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, logIndex, nodeId, term } from '../../src/core/numbers.ts';
-import { ENTRIES_MAX } from '../../src/driver/applier.ts';
 import type { AppendEntries } from '../../src/core/rpc.ts';
+import { ENTRIES_MAX } from '../../src/driver/applier.ts';
 import { MemoryBounds } from '../../src/testing/memory-bounds.ts';
 import { Stage } from '../scenarios/support/stage.ts';
 import { type Lies, liar } from '../support/liar.ts';

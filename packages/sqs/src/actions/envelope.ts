@@ -1,8 +1,6 @@
 // All copies of a message have the same content, so a receive builds the JSON envelope that SNS delivers by default.
 import { isUtf8 } from 'node:buffer';
 import { type Message, readCopySource } from '@rrmq/queue';
-import { isFifo } from './queue-lookup.ts';
-import { sequenceNumberOf } from './send.ts';
 import type { Context } from '../context.ts';
 import {
   type Content,
@@ -13,6 +11,8 @@ import {
   ownValueOf,
 } from '../messages/content.ts';
 import { uuidOf } from '../messages/identifiers.ts';
+import { isFifo } from './queue-lookup.ts';
+import { sequenceNumberOf } from './send.ts';
 import { isSnsTopic, topicArn } from './topic-lookup.ts';
 
 interface Header {

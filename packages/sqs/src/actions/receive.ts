@@ -16,8 +16,8 @@ import {
   checkRange,
 } from '../messages/validation.ts';
 import { type Values, integer, list, string, structure } from '../protocol/shapes.ts';
-import { deliveredContentOf } from './envelope.ts';
 import { attributeMap } from './attributes.ts';
+import { deliveredContentOf } from './envelope.ts';
 import { isFifo, queueArn, queueName } from './queue-lookup.ts';
 import { visibilityMsOf } from './queue-settings.ts';
 import { type Delivered, rememberAttempt, repeatAttempt } from './receive-attempts.ts';

@@ -2,8 +2,10 @@ import { randomUUID } from 'node:crypto';
 import type { NewMessage, TopicView } from '@rrmq/queue';
 import { type Action, action } from '../action.ts';
 import { checkBatch } from '../actions/batch.ts';
+import type { Notification } from '../actions/envelope.ts';
 import { isFifo } from '../actions/queue-lookup.ts';
 import { publishAll } from '../actions/send.ts';
+import { topicArn, topicInArn } from '../actions/topic-lookup.ts';
 import type { Context } from '../context.ts';
 import { AwsError, shown } from '../errors.ts';
 import {
@@ -26,10 +28,8 @@ import {
   string,
   structure,
 } from '../protocol/shapes.ts';
-import type { Notification } from '../actions/envelope.ts';
 import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
 import { hasOptions, subscriptionsTo, upgradeSubscriptions } from './subscription-store.ts';
-import { topicArn, topicInArn } from '../actions/topic-lookup.ts';
 import { dedupsByContent, dedupsByGroup } from './topics.ts';
 
 /** Maximum size of a message with its attributes, and of a whole batch. */

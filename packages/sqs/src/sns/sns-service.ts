@@ -1,6 +1,6 @@
 import type { Service } from '../action.ts';
-import { publish, publishBatch } from './publish.ts';
 import { snsErrors } from '../protocol/sns-errors.ts';
+import { publish, publishBatch } from './publish.ts';
 import * as subscriptions from './subscriptions.ts';
 import * as topics from './topics.ts';
 

@@ -12,6 +12,7 @@ import {
 import { isQueueName } from '../actions/queue-lookup.ts';
 import { tagOf, updateSettings, withTags } from '../actions/topic-tags.ts';
 import type { Context } from '../context.ts';
+import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
 import {
   type FilterPolicy,
   checkMeaning,
@@ -19,7 +20,6 @@ import {
   toExactFilter,
   toPatterns,
 } from './filter-policy.ts';
-import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
 
 const RAW_PREFIX = 'aws:raw-from:';
 

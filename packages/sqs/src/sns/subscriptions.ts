@@ -2,14 +2,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { TopicView } from '@rrmq/queue';
 import { type Action, action, actionWithoutResult } from '../action.ts';
-import { currentQueue, isFifo, queueArn, queueInArn } from '../actions/queue-lookup.ts';
 import { parseJsonObject } from '../actions/policies.ts';
+import { currentQueue, isFifo, queueArn, queueInArn } from '../actions/queue-lookup.ts';
+import { pageOfTopics, topicArn, topicInArn } from '../actions/topic-lookup.ts';
 import type { Context } from '../context.ts';
-import { uuidOf } from '../messages/identifiers.ts';
 import { shown } from '../errors.ts';
+import { uuidOf } from '../messages/identifiers.ts';
 import { type Values, list, map, required, string, structure } from '../protocol/shapes.ts';
-import { parsePolicy } from './filter-policy.ts';
 import { invalidParameter, notFound } from '../protocol/sns-errors.ts';
+import { parsePolicy } from './filter-policy.ts';
 import {
   type Options,
   type QueueSubscription,
@@ -17,7 +18,6 @@ import {
   setRawTag,
   subscriptionsTo,
 } from './subscription-store.ts';
-import { pageOfTopics, topicArn, topicInArn } from '../actions/topic-lookup.ts';
 
 const DEFAULTS: Options = {
   policy: {},

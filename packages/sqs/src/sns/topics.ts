@@ -3,13 +3,13 @@ import { type TopicSettings, type TopicView, defaultTopicSettings } from '@rrmq/
 import { type Action, action, actionWithoutResult } from '../action.ts';
 import { currentQueue, isFifo } from '../actions/queue-lookup.ts';
 import { USER_TAGS_MAX, userTagsOf, withUserTags } from '../actions/tags.ts';
+import { pageOfTopics, topicArn, topicInArn, topicNamed } from '../actions/topic-lookup.ts';
 import { tagOf, updateSettings, withTags } from '../actions/topic-tags.ts';
 import type { Context } from '../context.ts';
-import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
 import { shown } from '../errors.ts';
+import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
 import { type Values, list, map, required, string, structure } from '../protocol/shapes.ts';
 import { invalidParameter, snsError, withSnsErrors } from '../protocol/sns-errors.ts';
-import { pageOfTopics, topicArn, topicInArn, topicNamed } from '../actions/topic-lookup.ts';
 
 const ATTRIBUTE_PREFIX = 'aws:sns:attribute:';
 const DEDUP_MS = 300_000;

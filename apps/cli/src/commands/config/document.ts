@@ -15,8 +15,8 @@ import {
 } from 'yaml';
 import { isJson } from '../../message-content.ts';
 import { asSentence } from '../../terminal/text.ts';
-import { type Problem, InvalidFile, type SourceFile, excerpt } from './source-file.ts';
 import { FILE_BYTES_MAX, FILE_MIB_MAX } from './resources.ts';
+import { type Problem, InvalidFile, type SourceFile, excerpt } from './source-file.ts';
 
 interface Span {
   readonly offset: number;

@@ -16,6 +16,7 @@ import type { Context, Session } from '../../session.ts';
 import { field } from '../../terminal/drawing.ts';
 import { onOneLine, warn } from '../../terminal/text.ts';
 import { formatQuantity, parseDelay, parseInteger } from '../../units.ts';
+import { reportChange, withCascade } from '../cascades.ts';
 import { type FileFormat, readMessageFile } from '../publish/message-file.ts';
 import { collectAttributes } from '../publish/one-message.ts';
 import { type DestroyOptions, confirm } from '../purge.ts';
@@ -28,7 +29,6 @@ import {
   unfinished,
 } from '../wait.ts';
 import { flowColumns, rootFailureOf, showFlow, showStep } from './views.ts';
-import { reportChange, withCascade } from '../cascades.ts';
 
 export function addFlowCommands(program: RrmqCommand): void {
   const flow = program

@@ -6,9 +6,9 @@ import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { type Io, reasonOf, toBytes, tryWrite } from '../../io.ts';
 import { describeMalformedJson } from '../../malformed-json.ts';
 import { contentOf, isJson, jsonOf } from '../../message-content.ts';
+import { capitalize, warn } from '../../terminal/text.ts';
 import { ONE_PER_LINE_HINT, inputName, readAll, readBytes, readLines } from './input.ts';
 import { RECORD_BYTES_MAX, recordParser } from './record.ts';
-import { capitalize, warn } from '../../terminal/text.ts';
 
 const JSON_TYPE = 'application/json';
 

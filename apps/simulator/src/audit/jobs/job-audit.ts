@@ -1,6 +1,6 @@
 import { type DecodedPlainCommand, type QueueResult, messageId, tokenWords } from '@rrmq/queue';
-import { isJobTopic, supportsJobs } from '../../job-topics.ts';
 import type { Coverage } from '../../coverage.ts';
+import { isJobTopic, supportsJobs } from '../../job-topics.ts';
 import { type Step, balanceViolation } from '../rules.ts';
 import { ArrivalAudit } from './arrival-audit.ts';
 import { CompletionAudit } from './completion-audit.ts';

@@ -1,12 +1,25 @@
 import { type Binding, bindOnRead } from '../../common/bound-methods.ts';
 import { checkTarget, selectOptions, wrongCall } from '../../common/call-shapes.ts';
 import { invalidCall } from '../../common/error.ts';
-import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
-import { encodeResult } from '../../messages/json-value.ts';
-import type { MessageFields } from '../../messages/message-codec.ts';
 import { checkOptions, describeType, isObject, warnOnce } from '../../common/option-check.ts';
 import { OPTIONS } from '../../common/option-names.ts';
 import { type CallOptions, roundDelay } from '../../common/options.ts';
+import { describeFailure } from '../../handlers/failure-text.ts';
+import {
+  type AckOptions,
+  type DeliveryNackOptions,
+  type JobParts,
+  type JobUpdate,
+  type ReleaseOptions,
+  type Dependency,
+  fetchDependencies,
+  resultsOf,
+  updateJob,
+} from '../../handlers/job.ts';
+import { type SettlementOf, releaseOf } from '../../handlers/settlements.ts';
+import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
+import { encodeResult } from '../../messages/json-value.ts';
+import type { MessageFields } from '../../messages/message-codec.ts';
 import type { InputOf, TopicTarget } from '../../publishing/addressed-message.ts';
 import { FollowUps } from '../../publishing/follow-ups.ts';
 import type { Ending } from '../../steps/execution-host.ts';
@@ -26,20 +39,7 @@ import type {
   StepPolicy,
   WaitForSignalOptions,
 } from '../../steps/step-types.ts';
-import { describeFailure } from '../../handlers/failure-text.ts';
-import {
-  type AckOptions,
-  type DeliveryNackOptions,
-  type JobParts,
-  type JobUpdate,
-  type ReleaseOptions,
-  type Dependency,
-  fetchDependencies,
-  resultsOf,
-  updateJob,
-} from '../../handlers/job.ts';
 import { noteWait } from './handler-context.ts';
-import { type SettlementOf, releaseOf } from '../../handlers/settlements.ts';
 
 /** The validated arguments of `ack`. */
 export interface AckContent {

@@ -1,7 +1,7 @@
 import { type RrmqError, asSentence, reasonOf } from '../../common/error.ts';
+import { describeFailure } from '../../handlers/failure-text.ts';
 import { captureContext, emitWarning } from '../../platform/runtime.ts';
 import type { Delivery } from './delivery.ts';
-import { describeFailure } from '../../handlers/failure-text.ts';
 
 type OnError<Body> = (error: unknown, delivery: Delivery<Body>) => unknown;
 

@@ -1,6 +1,6 @@
-import type { PendingCalls } from '../../transport/pending-calls.ts';
 import { RrmqError } from '../../common/error.ts';
 import { encodeProgress } from '../../messages/json-value.ts';
+import type { PendingCalls } from '../../transport/pending-calls.ts';
 
 export interface ProgressParts {
   readonly pending: PendingCalls;

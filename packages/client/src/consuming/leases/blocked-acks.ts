@@ -1,9 +1,9 @@
 import { RrmqError } from '../../common/error.ts';
 import { type Timer, clearTimeout, setTimeout } from '../../platform/timers.ts';
 import type { SettleItem } from '../jobs/job-record.ts';
-import type { SharedLeaseTable } from './lease-thread.ts';
 import type { SettleWaiter } from '../settling/settle-batch.ts';
 import type { Settler } from '../settling/settler.ts';
+import type { SharedLeaseTable } from './lease-thread.ts';
 
 /** Number of blocked acks at which a consumer stops starting handlers. A crash would lose the work of all of them. */
 export const BLOCKED_ACKS_MAX = 100;

@@ -1,19 +1,6 @@
-import { pathOf } from '../../transport/api-caller.ts';
 import { RrmqError, amended, hasCode, reasonOf } from '../../common/error.ts';
-import { isLiveObject } from '../../transport/body-json.ts';
-import { withDroppedResult } from '../jobs/dropped-result.ts';
-import { RawJson, encodeResult } from '../../messages/json-value.ts';
-import { clearInterval, performance, setInterval } from '../../platform/timers.ts';
-import { BLOCKED_ACKS_MAX, BlockedAcks, UNOBSERVED } from './blocked-acks.ts';
-import type { Delivery } from '../jobs/delivery.ts';
-import type { DeliverySettler, JobRecord, SettleItem } from '../jobs/job-record.ts';
 import { describeFailure } from '../../handlers/failure-text.ts';
 import type { JobParts } from '../../handlers/job.ts';
-import { LeaseChecker } from './lease-checker.ts';
-import { LeaseExtender } from './lease-extender.ts';
-import { type LeaseThreadPort, SharedLeaseTable } from './lease-thread.ts';
-import { ProgressReporter } from '../jobs/progress-reporter.ts';
-import type { SettleWaiter } from '../settling/settle-batch.ts';
 import {
   isBlockedCode,
   isBodyRefusal,
@@ -22,7 +9,20 @@ import {
   settleError,
 } from '../../handlers/settle-errors.ts';
 import { describeRiskyFeature } from '../../handlers/settlements.ts';
+import { RawJson, encodeResult } from '../../messages/json-value.ts';
+import { clearInterval, performance, setInterval } from '../../platform/timers.ts';
+import { pathOf } from '../../transport/api-caller.ts';
+import { isLiveObject } from '../../transport/body-json.ts';
+import type { Delivery } from '../jobs/delivery.ts';
+import { withDroppedResult } from '../jobs/dropped-result.ts';
+import type { DeliverySettler, JobRecord, SettleItem } from '../jobs/job-record.ts';
+import { ProgressReporter } from '../jobs/progress-reporter.ts';
+import type { SettleWaiter } from '../settling/settle-batch.ts';
 import { type FailureListener, Settler, type SettlerHooks } from '../settling/settler.ts';
+import { BLOCKED_ACKS_MAX, BlockedAcks, UNOBSERVED } from './blocked-acks.ts';
+import { LeaseChecker } from './lease-checker.ts';
+import { LeaseExtender } from './lease-extender.ts';
+import { type LeaseThreadPort, SharedLeaseTable } from './lease-thread.ts';
 
 /** Minimum size of the lease table. A `for await` loop has no concurrency setting but can hold many messages. */
 const LEASE_TABLE_SIZE_MIN = 64;

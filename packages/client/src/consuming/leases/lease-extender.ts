@@ -1,5 +1,6 @@
 import { LEASE_MS_MIN } from '@rrmq/contract';
 import { type RrmqError, amended } from '../../common/error.ts';
+import { settleError } from '../../handlers/settle-errors.ts';
 import type { Settlement } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
 import {
@@ -9,13 +10,12 @@ import {
   setInterval,
   setTimeout,
 } from '../../platform/timers.ts';
-import { UNOBSERVED } from './blocked-acks.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import type { JobRecord, Lease } from '../jobs/job-record.ts';
-import type { SharedLeaseTable } from './lease-thread.ts';
 import type { SettleWaiter } from '../settling/settle-batch.ts';
-import { settleError } from '../../handlers/settle-errors.ts';
 import type { Settler } from '../settling/settler.ts';
+import { UNOBSERVED } from './blocked-acks.ts';
+import type { SharedLeaseTable } from './lease-thread.ts';
 
 /**
  * A lease is extended when less than this fraction of its duration remains. The check interval is half the time that a

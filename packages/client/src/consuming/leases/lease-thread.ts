@@ -1,10 +1,10 @@
 import type { Agent, ClientRequest, RequestOptions } from 'node:http';
 import { Worker } from 'node:worker_threads';
 import { TOKEN_LENGTH } from '@rrmq/contract';
+import type { RunPosition } from '../../messages/detached-bodies.ts';
 import type { Network } from '../../platform/network.ts';
 import { createProxyRouter } from '../../platform/proxy-router.ts';
 import { checkServerIdentity } from '../../platform/server-identity.ts';
-import type { RunPosition } from '../../messages/detached-bodies.ts';
 
 /**
  * Special values in `SharedLeaseMemory.parts`. `free` marks an unused slot, and `alone` marks a delivery that has its

@@ -1,21 +1,21 @@
 import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits, headers } from '@rrmq/contract';
-import { POLL_MS_MAX } from '../../transport/api-caller.ts';
-import type { ReplyBody } from '../../transport/reply.ts';
 import { RrmqError, hasCode } from '../../common/error.ts';
+import { isBodyRefusal } from '../../handlers/settle-errors.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { coalesce, delay } from '../../platform/delay.ts';
 import { randomUUID } from '../../platform/runtime.ts';
 import { type Timer, performance, setTimeout } from '../../platform/timers.ts';
-import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
+import { POLL_MS_MAX } from '../../transport/api-caller.ts';
+import type { ReplyBody } from '../../transport/reply.ts';
 import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
+import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
+import type { SettlerHooks } from '../settling/settler.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow, countSlotReceives } from './receive-window.ts';
 import { type Receive, type Received, Receiver, type ReceiverOptions } from './receiver.ts';
-import type { SettlerHooks } from '../settling/settler.ts';
-import { isBodyRefusal } from '../../handlers/settle-errors.ts';
 
 /**
  * Duration of a long poll on a topic with limits. Canceling a poll could discard a message that has already counted

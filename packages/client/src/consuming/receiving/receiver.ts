@@ -1,10 +1,7 @@
 import { type TopicSettingsBody, headers } from '@rrmq/contract';
 import { HOLD } from '@rrmq/contract/internal';
-import { ACCEPT_BYTES, type ApiCaller, type DataRequest } from '../../transport/api-caller.ts';
-import type { CallScope } from '../../transport/call-scope.ts';
-import type { ReceiveLane } from '../../transport/receive-lane.ts';
-import type { ReplyBody } from '../../transport/reply.ts';
 import { RrmqError } from '../../common/error.ts';
+import { asOutage } from '../../handlers/settle-errors.ts';
 import {
   type ReceivedText,
   decodeReceived,
@@ -13,7 +10,10 @@ import {
 } from '../../messages/message-codec.ts';
 import { HAS_SOCKETS } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
-import { asOutage } from '../../handlers/settle-errors.ts';
+import { ACCEPT_BYTES, type ApiCaller, type DataRequest } from '../../transport/api-caller.ts';
+import type { CallScope } from '../../transport/call-scope.ts';
+import type { ReceiveLane } from '../../transport/receive-lane.ts';
+import type { ReplyBody } from '../../transport/reply.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { SettleBatch } from '../settling/settle-batch.ts';
 import { settleRequest } from '../settling/settler.ts';

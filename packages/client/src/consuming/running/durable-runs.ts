@@ -14,9 +14,9 @@ import type {
 import { Execution } from '../../steps/execution.ts';
 import { JournalCache } from '../../steps/journal-cache.ts';
 import type { StepJournal } from '../../steps/step-journal.ts';
-import { UNOBSERVED } from '../leases/blocked-acks.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import type { JobRecord } from '../jobs/job-record.ts';
+import { UNOBSERVED } from '../leases/blocked-acks.ts';
 import { IDLE_RUNS_MAX } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';

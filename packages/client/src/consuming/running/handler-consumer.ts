@@ -1,8 +1,17 @@
 import { RrmqError } from '../../common/error.ts';
-import type { RawJson } from '../../messages/json-value.ts';
 import { checkOptions } from '../../common/option-check.ts';
 import { OPTIONS } from '../../common/option-names.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../../common/options.ts';
+import {
+  Reject,
+  type RetryLater,
+  Snooze,
+  isExpected,
+  isSnooze,
+  settlementOf,
+} from '../../handlers/handler-errors.ts';
+import { findReturnedError } from '../../handlers/returned-values.ts';
+import type { RawJson } from '../../messages/json-value.ts';
 import { coalesce } from '../../platform/delay.ts';
 import {
   type Timer,
@@ -14,26 +23,17 @@ import {
 } from '../../platform/timers.ts';
 import type { DurableOptions, Ending } from '../../steps/execution-host.ts';
 import type { Execution } from '../../steps/execution.ts';
-import { CompletionHooks, type Hook } from './completion-hooks.ts';
-import type { MakePrefetcher } from '../receiving/consumer.ts';
 import type { Delivery } from '../jobs/delivery.ts';
-import type { JobRecord } from '../jobs/job-record.ts';
-import { DurableRuns, type Place } from './durable-runs.ts';
-import { type Activity, joinEmbeddedQueue } from './embedded-link.ts';
 import { type HandlerCall, HandlerContext } from '../jobs/handler-context.ts';
-import {
-  Reject,
-  type RetryLater,
-  Snooze,
-  isExpected,
-  isSnooze,
-  settlementOf,
-} from '../../handlers/handler-errors.ts';
-import { findReturnedError } from '../../handlers/returned-values.ts';
-import type { Isolation, IsolationMember } from './isolation.ts';
+import type { JobRecord } from '../jobs/job-record.ts';
 import { Lifecycle } from '../lifecycle.ts';
+import type { MakePrefetcher } from '../receiving/consumer.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
 import type { Failure } from '../settling/settler.ts';
+import { CompletionHooks, type Hook } from './completion-hooks.ts';
+import { DurableRuns, type Place } from './durable-runs.ts';
+import { type Activity, joinEmbeddedQueue } from './embedded-link.ts';
+import type { Isolation, IsolationMember } from './isolation.ts';
 
 export { Reject, RetryLater, Snooze } from '../../handlers/handler-errors.ts';
 

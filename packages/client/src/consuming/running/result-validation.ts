@@ -1,8 +1,8 @@
-import type { Delivery } from '../jobs/delivery.ts';
-import { type Handler, Reject } from './handler-consumer.ts';
+import type { Validator } from '../../common/schema.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
 import { asReceived } from '../../messages/message-codec.ts';
-import type { Validator } from '../../common/schema.ts';
+import type { Delivery } from '../jobs/delivery.ts';
+import { type Handler, Reject } from './handler-consumer.ts';
 
 /** Wraps a handler so that an invalid result makes a dead letter. A retry would only repeat the handler's side effects. */
 export function validatingResults<Body>(

@@ -5,9 +5,9 @@ import { emitWarning, excuseRejection } from '../../platform/runtime.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../../platform/timers.ts';
 import { type StepJournal, resumeJob } from '../../steps/step-journal.ts';
 import { sendStepRequest } from '../../steps/step-requests.ts';
+import type { JobController } from '../jobs/job-record.ts';
 import { UNOBSERVED } from '../leases/blocked-acks.ts';
 import type { ConsumerLeases } from '../leases/consumer-leases.ts';
-import type { JobController } from '../jobs/job-record.ts';
 
 /** The most runs that a consumer remembers. The listeners of their signals can keep whole handlers in memory. */
 const RUNS_MAX = 10_000;

@@ -1,16 +1,16 @@
 /** Settles deliveries that no consumer manages, which come from `Topic.receive` or from another process. */
 import { deliveriesOf } from '@rrmq/contract';
-import { LARGE_RESULTS, checkFeature, explainOutdated } from '../../transport/feature-support.ts';
 import { RrmqError, hasCode } from '../../common/error.ts';
+import type { CallOptions } from '../../common/options.ts';
+import type { AckOptions, JobParts, NackOptions, ReleaseOptions } from '../../handlers/job.ts';
+import { isBlockedCode, settleError } from '../../handlers/settle-errors.ts';
 import { encodeProgress, encodeResult } from '../../messages/json-value.ts';
 import type { Settlement } from '../../messages/message-codec.ts';
-import type { CallOptions } from '../../common/options.ts';
 import { type AckPayload, FollowUps } from '../../publishing/follow-ups.ts';
-import type { DeliverySettler, JobRecord, SettleItem } from '../jobs/job-record.ts';
+import { LARGE_RESULTS, checkFeature, explainOutdated } from '../../transport/feature-support.ts';
 import { warnOfLostValue } from '../jobs/error-reporting.ts';
-import type { AckOptions, JobParts, NackOptions, ReleaseOptions } from '../../handlers/job.ts';
+import type { DeliverySettler, JobRecord, SettleItem } from '../jobs/job-record.ts';
 import { ProgressReporter } from '../jobs/progress-reporter.ts';
-import { isBlockedCode, settleError } from '../../handlers/settle-errors.ts';
 import { Settler, settleRequest } from './settler.ts';
 
 interface Leased {

@@ -1,13 +1,6 @@
 import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN } from '@rrmq/contract';
-import { type ApiCaller, type DataRequest, FETCH_AHEAD } from '../../transport/api-caller.ts';
-import { explainOutdated } from '../../transport/feature-support.ts';
 import { RrmqError, type RrmqErrorCode, hasCode } from '../../common/error.ts';
-import { type Settlement, decodeSettled } from '../../messages/message-codec.ts';
 import { wholeNumber } from '../../common/options.ts';
-import { coalesce } from '../../platform/delay.ts';
-import { type Timer, clearTimeout, setTimeout } from '../../platform/timers.ts';
-import type { SettleItem } from '../jobs/job-record.ts';
-import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
 import {
   asOutage,
   isBlockedCode,
@@ -15,6 +8,13 @@ import {
   settleError,
 } from '../../handlers/settle-errors.ts';
 import { describeRiskyFeature } from '../../handlers/settlements.ts';
+import { type Settlement, decodeSettled } from '../../messages/message-codec.ts';
+import { coalesce } from '../../platform/delay.ts';
+import { type Timer, clearTimeout, setTimeout } from '../../platform/timers.ts';
+import { type ApiCaller, type DataRequest, FETCH_AHEAD } from '../../transport/api-caller.ts';
+import { explainOutdated } from '../../transport/feature-support.ts';
+import type { SettleItem } from '../jobs/job-record.ts';
+import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
 
 /** Maximum number of concurrent requests per lane, so that one can be sent while another is being committed. */
 const CALLS_MAX = 2;

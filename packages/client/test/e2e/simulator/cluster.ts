@@ -2,8 +2,8 @@ import type { Duplex } from 'node:stream';
 import { type SimulatedNode, startSimulatedNode } from '@rrmq/test-support/simulated-node';
 import { type RrmqClient, connectWith } from '../../../src/client.ts';
 import { type ConnectOptions, parseOptions } from '../../../src/common/options.ts';
-import { Isolation } from '../../../src/consuming/running/isolation.ts';
 import { LeaseThread } from '../../../src/consuming/leases/lease-thread.web.ts';
+import { Isolation } from '../../../src/consuming/running/isolation.ts';
 import type { Process, Simulation } from './simulation.ts';
 import { SimulatedTransport } from './transport.ts';
 

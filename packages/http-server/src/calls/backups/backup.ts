@@ -1,12 +1,12 @@
 import { pipeline } from 'node:stream/promises';
 import { BACKUP_MEDIA_TYPE } from '@rrmq/contract';
 import type { MachineSnapshot } from '@rrmq/raft';
-import { encodeSnapshot, explainDamage } from './backup-stream.ts';
-import type { Call } from '../../request/call.ts';
 import { withPeriod } from '../../replies/error-text.ts';
 import { ErrorReply } from '../../replies/reply.ts';
-import { endWhenIdle } from '../../wire/slow-clients/send-queues.ts';
+import type { Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
+import { endWhenIdle } from '../../wire/slow-clients/send-queues.ts';
+import { encodeSnapshot, explainDamage } from './backup-stream.ts';
 
 /**
  * Maximum number of concurrent backups per node. Each backup keeps a snapshot of the store open, and there is rarely a

@@ -28,11 +28,11 @@ import {
   type Term,
   acceptedVersion,
 } from '@rrmq/raft';
-import { withPeriod } from '../../replies/error-text.ts';
 import { checkFeature, checkVersion, willHaveSoon } from '../../node/cluster-version.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
+import { withPeriod } from '../../replies/error-text.ts';
 import { groupErrors } from '../../replies/errors.ts';
 import { ErrorReply, jsonReply } from '../../replies/reply.ts';
-import type { ServingNode } from '../../node/serving-node.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { type TokensBefore, captureTokens, restoredBody } from './restored-body.ts';
 

@@ -2,8 +2,8 @@
 import type { Restored } from '@rrmq/contract';
 import type { QueueView } from '@rrmq/queue';
 import type { ServingNode } from '../../node/serving-node.ts';
-import { schedulesToResume } from './resume-restored.ts';
 import { messagesIn } from '../topics/topic-body.ts';
+import { schedulesToResume } from './resume-restored.ts';
 
 /** The cluster's tokens before a restore. Only the restore can change them while it runs. */
 export interface TokensBefore {

@@ -7,15 +7,15 @@ import {
   chargeMaxOf,
 } from '@rrmq/queue';
 import type { Call } from '../../request/call.ts';
+import { narrow } from '../../selecting/filters.ts';
+import { parkedFilter } from '../../selecting/parked-jobs.ts';
+import { type Scan, stillExists } from '../../selecting/scanning.ts';
+import { Selection } from '../../selecting/selection.ts';
 import { Admission, NOTHING_ADMITTED } from './admission.ts';
 import type { BulkCursor } from './bulk-cursor.ts';
 import { type Forecast, Forecaster } from './bulk-forecast.ts';
 import { type BulkRequest, BulkScope, findHolders, nextHolderCursor } from './bulk-scope.ts';
-import { narrow } from '../../selecting/filters.ts';
 import { resolveIds, sortDistinct } from './id-lists.ts';
-import { parkedFilter } from '../../selecting/parked-jobs.ts';
-import { type Scan, stillExists } from '../../selecting/scanning.ts';
-import { Selection } from '../../selecting/selection.ts';
 
 export interface BulkPlan extends Forecast {
   readonly topic: TopicView;

@@ -1,14 +1,14 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { MoveTask, QueueView } from '@rrmq/queue';
 import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { timeText } from '../../json/message-text.ts';
-import { queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { type Reply, invalidField, jsonReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
+import { afterPurge, commit, confirm, withTopic } from '../../request/proposals.ts';
+import { queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { serveRead } from '../../request/reads.ts';
 import { findFirstResponse, withFirstResponse } from '../../request/repeats.ts';
-import { afterPurge, commit, confirm, withTopic } from '../../request/proposals.ts';
 
 export const moveCalls = {
   startMove(call, { topic, body }) {

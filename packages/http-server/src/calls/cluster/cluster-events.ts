@@ -1,9 +1,9 @@
 import type { NodeEvent } from '@rrmq/raft';
-import type { MaybeReply, Call } from '../../request/call.ts';
-import { EventStream } from '../../wire/event-stream.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
 import { groupErrors } from '../../replies/errors.ts';
 import { ErrorReply } from '../../replies/reply.ts';
-import type { ServingNode } from '../../node/serving-node.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { EventStream } from '../../wire/event-stream.ts';
 import { clusterView, memberViews } from './cluster.ts';
 
 /**

@@ -9,14 +9,14 @@ import {
   type WatchedMember,
   nodeReportSchema,
 } from '@rrmq/contract';
+import { LeaderLink, type LinkOptions } from '../../forwarding/leader-link.ts';
+import type { TopicSums } from '../../metrics/topic-sums.ts';
 import { versionView } from '../../node/cluster-version.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
+import { groupErrors } from '../../replies/errors.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { EventStream } from '../../wire/event-stream.ts';
 import { allowsForwarding } from '../../wire/hop-headers.ts';
-import { LeaderLink, type LinkOptions } from '../../forwarding/leader-link.ts';
-import type { TopicSums } from '../../metrics/topic-sums.ts';
-import { groupErrors } from '../../replies/errors.ts';
-import type { ServingNode } from '../../node/serving-node.ts';
 import { BACKLOG_BYTES_MAX, TOO_MANY, WATCHERS_MAX } from './cluster-events.ts';
 import { memberViews } from './cluster.ts';
 import { EVENTS_MAX, type NodeHistory } from './node-history.ts';

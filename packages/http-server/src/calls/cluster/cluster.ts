@@ -17,13 +17,13 @@ import {
   type VersionOffer,
   nodeId,
 } from '@rrmq/raft';
-import type { MaybeReply, Call } from '../../request/call.ts';
 import { versionView } from '../../node/cluster-version.ts';
-import { asSentence } from '../../replies/error-text.ts';
-import { notLeader } from '../../request/leader-errors.ts';
-import { ErrorReply, type Reply, invalidParameter, jsonReply } from '../../replies/reply.ts';
 import { type ServingNode, baseUrl } from '../../node/serving-node.ts';
+import { asSentence } from '../../replies/error-text.ts';
+import { ErrorReply, type Reply, invalidParameter, jsonReply } from '../../replies/reply.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
+import { notLeader } from '../../request/leader-errors.ts';
 import { finalizeUpgrade } from './finalize-upgrade.ts';
 import { checkReplaceable } from './replaced-member.ts';
 

@@ -1,10 +1,10 @@
 import { has } from '@rrmq/contract/features';
 import { silentMembers } from '@rrmq/queue';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { nodeList, versionView } from '../../node/cluster-version.ts';
-import { commandError } from '../../request/queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import { confirm, propose } from '../../request/proposals.ts';
+import { commandError } from '../../request/queue-errors.ts';
 
 /** Raises the cluster version to the newest one, even if members hold it back. Succeeds if there is nothing to raise. */
 export function finalizeUpgrade(call: Call): MaybeReply {

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { NodeId } from '@rrmq/raft';
-import { ErrorReply } from '../../replies/reply.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
+import { ErrorReply } from '../../replies/reply.ts';
 
 /**
  * How long to wait for a member that is connected but has not responded recently. A healthy member is briefly in that

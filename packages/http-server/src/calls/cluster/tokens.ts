@@ -8,8 +8,6 @@ import type {
 import type { ClientToken } from '@rrmq/queue';
 import { NO_ACCESS, newToken } from '../../access/tokens.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
-import type { Call } from '../../request/call.ts';
-import { commandError, queueError } from '../../request/queue-errors.ts';
 import {
   ErrorReply,
   type Reply,
@@ -17,8 +15,10 @@ import {
   invalidField,
   jsonReply,
 } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { confirm, propose } from '../../request/proposals.ts';
+import { commandError, queueError } from '../../request/queue-errors.ts';
 import { pageOf } from '../../request/reads.ts';
 
 const EXPIRY_IN_PAST = invalidField('expiresAt', 'must be in the future.');

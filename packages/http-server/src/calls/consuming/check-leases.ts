@@ -1,6 +1,6 @@
 import { rangeOfToken } from '@rrmq/queue';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { jsonReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
 import { withTopic } from '../../request/proposals.ts';
 import { parseLeaseToken } from './settlements.ts';

@@ -21,9 +21,15 @@ import {
   leaseTerms,
   prefetchReserveMs,
 } from '@rrmq/queue';
-import type { MaybeReply, Call } from '../../request/call.ts';
-import { checkFeature } from '../../node/cluster-version.ts';
 import { JsonText } from '../../json/message-text.ts';
+import { maxFailuresBody } from '../../json/retry-fields.ts';
+import { checkFeature } from '../../node/cluster-version.ts';
+import { newSecret } from '../../node/serving-node.ts';
+import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
+import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../replies/reply.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import type { Input } from '../../request/handler-types.ts';
+import { groupError, leadershipMoved } from '../../request/leader-errors.ts';
 import {
   MINIMAL_APPLIED,
   isPrefetching,
@@ -34,17 +40,11 @@ import {
   wantsNoLease,
   wantsRawBodies,
 } from '../../request/parameters.ts';
+import { afterPurge, commit, propose, retrySoon } from '../../request/proposals.ts';
 import { commandError, queueError, receivingPaused } from '../../request/queue-errors.ts';
-import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
-import { groupError, leadershipMoved } from '../../request/leader-errors.ts';
-import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../replies/reply.ts';
-import { newSecret } from '../../node/serving-node.ts';
+import { toStoredKey } from '../../request/request-hash.ts';
 import type { LaneRequest } from '../../wire/slow-clients/receive-lanes.ts';
 import { SEND_BUDGET_EXCEEDED } from '../../wire/slow-clients/send-budget.ts';
-import type { Input } from '../../request/handler-types.ts';
-import { afterPurge, commit, propose, retrySoon } from '../../request/proposals.ts';
-import { toStoredKey } from '../../request/request-hash.ts';
-import { maxFailuresBody } from '../../json/retry-fields.ts';
 import { HeldReceive } from './held-receive.ts';
 import { settledText } from './settle.ts';
 import { settlementsOf } from './settlements.ts';

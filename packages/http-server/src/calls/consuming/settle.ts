@@ -1,13 +1,13 @@
 import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract';
 import type { Settled } from '@rrmq/queue';
-import type { MaybeReply, Call } from '../../request/call.ts';
 import { type Clocks, timeText } from '../../json/message-text.ts';
-import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
 import { ErrorReply, invalidBody, jsonTextReply } from '../../replies/reply.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
+import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
+import { commit, withTopic } from '../../request/proposals.ts';
 import { checkLeases } from './check-leases.ts';
 import { settlementsOf } from './settlements.ts';
-import { commit, withTopic } from '../../request/proposals.ts';
 
 const NO_SETTLEMENTS = invalidBody(
   'The request must contain at least one lease token to ack, nack, release, reject or extend.',

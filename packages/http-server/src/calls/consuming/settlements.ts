@@ -13,10 +13,10 @@ import { type FollowUp, type Settlement, leaseTerms, reasonBytesMax } from '@rrm
 import { encodeDroppedResult } from '@rrmq/queue/internal';
 import { assert } from '@rrmq/raft';
 import { forbidden } from '../../access/guard.ts';
-import type { Call } from '../../request/call.ts';
 import { JsonBytes } from '../../json/parse-json.ts';
 import { workerOf } from '../../observations/worker-name.ts';
 import { ErrorReply, invalidField } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import { parseMessagesAt } from '../publishing/new-messages.ts';
 
 interface SettleRequest {

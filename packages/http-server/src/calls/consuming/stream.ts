@@ -1,13 +1,13 @@
 import { STREAM_CREDIT_DEFAULT } from '@rrmq/contract';
 import type { Delivery, MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue';
-import type { MaybeReply, Call } from '../../request/call.ts';
-import { quote } from '../../replies/error-text.ts';
-import { EventStream, encodeEvent } from '../../wire/event-stream.ts';
 import { JsonText } from '../../json/message-text.ts';
-import { leadershipMoved } from '../../request/leader-errors.ts';
+import { quote } from '../../replies/error-text.ts';
 import { ErrorReply } from '../../replies/reply.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
+import { leadershipMoved } from '../../request/leader-errors.ts';
 import { withTopic } from '../../request/proposals.ts';
+import { EventStream, encodeEvent } from '../../wire/event-stream.ts';
 import { receiveError } from './receive.ts';
 import { findJobsWithSteps } from './step-hints.ts';
 

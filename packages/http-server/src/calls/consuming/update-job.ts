@@ -2,8 +2,8 @@ import { bufferOf } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
 import { ErrorReply, jsonReply } from '../../replies/reply.ts';
 import type { Handlers } from '../../request/handler-types.ts';
-import { newMessage } from '../publishing/new-messages.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
+import { newMessage } from '../publishing/new-messages.ts';
 import { parseLeaseToken } from './settlements.ts';
 
 /** Changes the body or the priority of a message under its lease. */

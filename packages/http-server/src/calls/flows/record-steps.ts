@@ -1,12 +1,12 @@
 import { type QueueResult, commandEffect, proposeWhole } from '@rrmq/queue';
 import type { Outcome } from '@rrmq/raft';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
-import { groupError } from '../../request/leader-errors.ts';
-import { queueError } from '../../request/queue-errors.ts';
 import { ErrorReply, jsonTextReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
+import { groupError } from '../../request/leader-errors.ts';
 import { propose, retryOrFail, withTopic } from '../../request/proposals.ts';
+import { queueError } from '../../request/queue-errors.ts';
 import { ChangesEncoder } from './step-changes.ts';
 import { describeJobStep } from './step-text.ts';
 import { type JobRequest, parseJobRequest } from './step-updates.ts';

@@ -1,10 +1,10 @@
 import { has } from '@rrmq/contract/features';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { jsonReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
-import { parseLeaseToken } from '../consuming/settlements.ts';
 import { isPrefetching } from '../../request/parameters.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
+import { parseLeaseToken } from '../consuming/settlements.ts';
 
 /** Leases a suspended job again to the worker whose handler has continued. */
 export function resumeJob(call: Call, { topic, body }: Input<'resumeJob'>): MaybeReply {

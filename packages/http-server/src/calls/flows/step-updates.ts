@@ -3,10 +3,10 @@ import { STEP_ERROR_BYTES_MAX, type StepUpdateBody, type V1BodyOf } from '@rrmq/
 import { newerFeature } from '@rrmq/contract/features';
 import { type Command, type StepUpdate, bufferOf, commandFeature } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
-import type { Call } from '../../request/call.ts';
-import { checkFeature } from '../../node/cluster-version.ts';
 import { JsonBytes } from '../../json/parse-json.ts';
+import { checkFeature } from '../../node/cluster-version.ts';
 import { ErrorReply, invalidField } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import { parseLeaseToken, storedResult, truncateReason } from '../consuming/settlements.ts';
 import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
 

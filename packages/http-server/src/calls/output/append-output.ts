@@ -8,13 +8,13 @@ import {
 } from '@rrmq/queue';
 import type { JobOutput, OutputItem } from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
-import { queueError } from '../../request/queue-errors.ts';
 import { ErrorReply, jsonReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
-import { parseLeaseToken, storedJson } from '../consuming/settlements.ts';
 import { retryOrFail, withTopic } from '../../request/proposals.ts';
+import { queueError } from '../../request/queue-errors.ts';
+import { parseLeaseToken, storedJson } from '../consuming/settlements.ts';
 
 const DROPPED: OutputItem = { kind: 'dropped' };
 

@@ -8,9 +8,9 @@ import {
   type Subscription,
   attributeNamesIn,
 } from '@rrmq/queue';
+import type { ServingNode } from '../../node/serving-node.ts';
 import { quote } from '../../replies/error-text.ts';
 import { type ErrorReply, type Reply, invalidField } from '../../replies/reply.ts';
-import type { ServingNode } from '../../node/serving-node.ts';
 
 /** Returns the direct and indirect subscriptions to a topic, nearest first. */
 function subscriptionsTo(queue: QueueView, source: string): Subscription[] {

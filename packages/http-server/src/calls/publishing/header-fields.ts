@@ -8,11 +8,11 @@ import {
   optionHeaders,
 } from '@rrmq/contract/internal';
 import type { Attributes, NewMessage } from '@rrmq/queue';
-import type { Call } from '../../request/call.ts';
+import { type ParsedMessage, groupJobOptions, isOrdered } from '../../json/retry-fields.ts';
 import { quote } from '../../replies/error-text.ts';
 import { ErrorReply, invalidParameter } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import { filteredNames } from './fan-out.ts';
-import { type ParsedMessage, groupJobOptions, isOrdered } from '../../json/retry-fields.ts';
 
 const NUMBER = /^-?\d{1,15}(?:\.\d+)?$/;
 const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();

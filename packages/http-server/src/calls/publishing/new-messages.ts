@@ -8,7 +8,6 @@ import {
   publishManySchema,
 } from '@rrmq/contract';
 import type { Attributes, NewMessage } from '@rrmq/queue';
-import type { Call } from '../../request/call.ts';
 import {
   type Content,
   JSON_TYPE,
@@ -17,8 +16,11 @@ import {
   takeBodies,
 } from '../../json/content.ts';
 import { JsonBytes, isJson, isObject, stripBom } from '../../json/parse-json.ts';
-import { ErrorReply, invalidBody, invalidField, invalidParameter } from '../../replies/reply.ts';
+import { groupJobOptions } from '../../json/retry-fields.ts';
+import { withTypedAttributes } from '../../json/typed-attributes.ts';
 import type { ServingNode } from '../../node/serving-node.ts';
+import { ErrorReply, invalidBody, invalidField, invalidParameter } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import {
   SHARED_DEDUP_ID,
   fitsAttributeLimits,
@@ -26,8 +28,6 @@ import {
   withHeaderFields,
 } from './header-fields.ts';
 import { fastParseMessage, fastParseMessages } from './message-fast-path.ts';
-import { groupJobOptions } from '../../json/retry-fields.ts';
-import { withTypedAttributes } from '../../json/typed-attributes.ts';
 
 /** Parses the body of a publish request, which is either JSON messages or the raw bytes of one message. */
 export function parseMessages(

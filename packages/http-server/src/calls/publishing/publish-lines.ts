@@ -17,15 +17,11 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
-import type { MaybeReply, Call } from '../../request/call.ts';
-import { checkFeature } from '../../node/cluster-version.ts';
 import { explainLine } from '../../json/json-reader.ts';
 import { parsePublish, stripBom } from '../../json/parse-json.ts';
 import { SPACES } from '../../json/value-end.ts';
-import { PRODUCER_HEADERS } from '../../request/parameters.ts';
-import { commandError, unknownTopic } from '../../request/queue-errors.ts';
+import { checkFeature } from '../../node/cluster-version.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
-import { groupError } from '../../request/leader-errors.ts';
 import {
   ErrorReply,
   type Reply,
@@ -34,8 +30,13 @@ import {
   invalidParameter,
   jsonReply,
 } from '../../replies/reply.ts';
-import { BODY_BUDGET_EXCEEDED } from '../../wire/request-body.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
+import { groupError } from '../../request/leader-errors.ts';
+import { PRODUCER_HEADERS } from '../../request/parameters.ts';
+import { undelayedCount } from '../../request/proposals.ts';
+import { commandError, unknownTopic } from '../../request/queue-errors.ts';
+import { BODY_BUDGET_EXCEEDED } from '../../wire/request-body.ts';
 import { checkUniqueJobs } from './fan-out.ts';
 import {
   type HeaderFields,
@@ -43,7 +44,6 @@ import {
   parseHeaderFields,
   withHeaderFields,
 } from './header-fields.ts';
-import { undelayedCount } from '../../request/proposals.ts';
 import { checkDeliverAt, parseMessage, withTraceContext } from './new-messages.ts';
 
 /** Number of bytes read ahead while a batch is being committed. This also bounds the size of the next batch. */

@@ -1,17 +1,17 @@
 import { BODY_BYTES_MAX, BYTES_CODING, headers, listsBytesCoding } from '@rrmq/contract';
 import { type Published, type QueueView, messageId } from '@rrmq/queue';
 import type { LogTime } from '@rrmq/raft';
-import type { Call } from '../../request/call.ts';
 import { type Clocks, timeText } from '../../json/message-text.ts';
-import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../../request/parameters.ts';
-import { commandError } from '../../request/queue-errors.ts';
 import { ErrorReply, type Reply, invalidParameter, jsonTextReply } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
-import { checkUniqueJobs, withBlocked } from './fan-out.ts';
+import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../../request/parameters.ts';
 import { propose, withIdempotencyKey, withTopic } from '../../request/proposals.ts';
+import { commandError } from '../../request/queue-errors.ts';
+import { findResult, withFirstResponse } from '../../request/repeats.ts';
+import { checkUniqueJobs, withBlocked } from './fan-out.ts';
 import { checkDeliverAt, isList, parseMessages, withTraceContext } from './new-messages.ts';
 import { publishLines } from './publish-lines.ts';
-import { findResult, withFirstResponse } from '../../request/repeats.ts';
 
 const DEDUP_CONFLICT = invalidParameter(
   'dedupId cannot be combined with Producer-* headers, which already deduplicate retries. Use one or the other.',

@@ -11,13 +11,13 @@ import {
   messageId,
   nextTime,
 } from '@rrmq/queue';
-import type { Call } from '../../request/call.ts';
-import { checkFeature } from '../../node/cluster-version.ts';
 import { JSON_TYPE, OCTETS_TYPE } from '../../json/content.ts';
-import { type ErrorReply, invalidBody } from '../../replies/reply.ts';
-import type { ServingNode } from '../../node/serving-node.ts';
 import { overridesBody } from '../../json/retry-fields.ts';
 import { typedAttributesBody } from '../../json/typed-attributes.ts';
+import { checkFeature } from '../../node/cluster-version.ts';
+import type { ServingNode } from '../../node/serving-node.ts';
+import { type ErrorReply, invalidBody } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 
 /**
  * Formats a timestamp from a schedule. Schedules store wall-clock times rather than log times, so no clock offset is

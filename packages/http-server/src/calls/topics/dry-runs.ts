@@ -1,6 +1,6 @@
 import { type Command, commandFeature } from '@rrmq/queue';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { checkFeature, willHaveSoon } from '../../node/cluster-version.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import { queueError } from '../../request/queue-errors.ts';
 
 /** Returns the error that a dry run must report because the cluster would not accept the real command at all. */

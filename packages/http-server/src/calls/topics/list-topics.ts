@@ -1,7 +1,7 @@
 import type { TopicPage } from '@rrmq/contract';
 import { NotInLog } from '@rrmq/raft';
-import type { MaybeReply, Call } from '../../request/call.ts';
 import { type Reply, jsonReply } from '../../replies/reply.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { serveRead, pageOf } from '../../request/reads.ts';
 import { statsBody } from './topic-body.ts';

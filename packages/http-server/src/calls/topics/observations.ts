@@ -1,12 +1,12 @@
 import type { HistoryBody, WorkerList } from '@rrmq/contract';
 import type { TopicView } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
-import type { Call } from '../../request/call.ts';
 import { STEP_MS } from '../../observations/series.ts';
-import { unknownTopic } from '../../request/queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { confirm } from '../../request/proposals.ts';
+import { unknownTopic } from '../../request/queue-errors.ts';
 
 /** Maximum number of workers in a response. */
 const LISTED_MAX = 1000;

@@ -1,16 +1,16 @@
 import type { SubscribeBody, SubscriptionBody } from '@rrmq/contract';
 import { type Subscription, findMatchProblem, subscriptionEtag } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
-import type { Call, MaybeReply } from '../../request/call.ts';
+import { knowsSubscriptionOptions } from '../../compat/released-clients.ts';
 import { quote, topicPath } from '../../replies/error-text.ts';
+import { ErrorReply, invalidField, jsonReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
+import type { Handlers, Input } from '../../request/handler-types.ts';
 import { parseTopic } from '../../request/parameters.ts';
 import { checkEtag, etagHead, shownEtag } from '../../request/preconditions.ts';
-import { queueError, unknownTopic } from '../../request/queue-errors.ts';
-import { knowsSubscriptionOptions } from '../../compat/released-clients.ts';
-import { ErrorReply, invalidField, jsonReply } from '../../replies/reply.ts';
-import type { Handlers, Input } from '../../request/handler-types.ts';
-import { serveRead } from '../../request/reads.ts';
 import { commitOrRetry, confirm } from '../../request/proposals.ts';
+import { queueError, unknownTopic } from '../../request/queue-errors.ts';
+import { serveRead } from '../../request/reads.ts';
 
 export const subscriptionCalls = {
   subscribe,

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { V1ParameterValue } from '@rrmq/contract';
-import { passesFilter } from '../../observations/filters.ts';
 import { type ServingNode, logTimeOf } from '../../node/serving-node.ts';
+import { passesFilter } from '../../observations/filters.ts';
 
 type Sort = V1ParameterValue<'sort'> | 'created';
 type Filter = V1ParameterValue<'topicFilter'> | undefined;

@@ -10,15 +10,16 @@ import {
 } from '@rrmq/queue';
 import { findPriorityConflict } from '@rrmq/queue/internal';
 import { checkTransfer } from '../../access/transfers.ts';
-import type { MaybeReply, Call } from '../../request/call.ts';
-import { type Precondition, isMet, parsePrecondition } from '../../request/preconditions.ts';
-import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { ErrorReply, invalidBody, invalidField, jsonReply } from '../../replies/reply.ts';
+import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
-import { replyWith, selectInState, withCascade } from '../cascades/cascade-counts.ts';
+import { type Precondition, isMet, parsePrecondition } from '../../request/preconditions.ts';
 import { type Success, commit, confirm, propose, withTopic } from '../../request/proposals.ts';
+import { commandError, queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { serveRead } from '../../request/reads.ts';
 import { findRepeated } from '../../request/repeats.ts';
+import { replyWith, selectInState, withCascade } from '../cascades/cascade-counts.ts';
+import { checkProposal } from './dry-runs.ts';
 import {
   etagOf,
   messagesIn,
@@ -28,7 +29,6 @@ import {
   settingsOf,
   topicReply,
 } from './topic-body.ts';
-import { checkProposal } from './dry-runs.ts';
 
 /** Handlers that read, create, update, delete, pause and resume topics. */
 export const topicCalls = {

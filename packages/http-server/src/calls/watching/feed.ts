@@ -1,11 +1,11 @@
 import { NotInLog } from '@rrmq/raft';
-import type { Call } from '../../request/call.ts';
-import { EventStream } from '../../wire/event-stream.ts';
 import type { Wait } from '../../node/outcome-waits.ts';
 import { ErrorReply } from '../../replies/reply.ts';
-import { LARGE_RESPONSE_BYTES_MIN } from '../../wire/slow-clients/send-queues.ts';
-import { REPLACED } from '../../request/reads.ts';
+import type { Call } from '../../request/call.ts';
 import { admitWaiter } from '../../request/long-polls.ts';
+import { REPLACED } from '../../request/reads.ts';
+import { EventStream } from '../../wire/event-stream.ts';
+import { LARGE_RESPONSE_BYTES_MIN } from '../../wire/slow-clients/send-queues.ts';
 
 /** How often a stream sends a keep-alive, checks that its node still has a leader, and retries its large events. */
 const CHECK_MS = 500;

@@ -1,14 +1,14 @@
 import type { V1BodyOf } from '@rrmq/contract';
-import type { Call, MaybeReply } from '../../request/call.ts';
-import { encodeEvent } from '../../wire/event-stream.ts';
 import type { Wait } from '../../node/outcome-waits.ts';
 import { ErrorReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
-import { flowReader } from '../flows/flow-lookup.ts';
+import { type Reader, TOO_MANY_WAITS } from '../../request/long-polls.ts';
 import { whenFresh } from '../../request/reads.ts';
+import { encodeEvent } from '../../wire/event-stream.ts';
+import { flowReader } from '../flows/flow-lookup.ts';
 import { Feed, type Source } from './feed.ts';
 import { jobReader } from './job-readers.ts';
-import { type Reader, TOO_MANY_WAITS } from '../../request/long-polls.ts';
 
 type Reference = V1BodyOf<'waitForMany'>['waits'][number];
 

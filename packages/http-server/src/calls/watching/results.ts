@@ -1,11 +1,11 @@
 import { RESULT_BYTES_MAX } from '@rrmq/contract';
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { storedText } from '../../json/job-text.ts';
 import type { WaitTarget } from '../../node/outcome-waits.ts';
 import { ErrorReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
-import { jobReader } from './job-readers.ts';
 import { type Reader, serveBatchPoll } from '../../request/long-polls.ts';
+import { jobReader } from './job-readers.ts';
 
 /** After this many bytes of results above `RESULT_BYTES_MAX`, a response leaves the other jobs to the next request. */
 const LARGE_BYTES_MAX = 4_194_304;

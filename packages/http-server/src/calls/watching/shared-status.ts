@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { NotInLog } from '@rrmq/raft';
-import type { Call } from '../../request/call.ts';
-import { encodeEvent } from '../../wire/event-stream.ts';
 import type { OutcomeWaits, Wait } from '../../node/outcome-waits.ts';
 import { ErrorReply } from '../../replies/reply.ts';
-import { LARGE_RESPONSE_BYTES_MIN } from '../../wire/slow-clients/send-queues.ts';
-import { REPLACED } from '../../request/reads.ts';
+import type { Call } from '../../request/call.ts';
 import { type Reader, TOO_MANY_WAITS, type Watchable } from '../../request/long-polls.ts';
+import { REPLACED } from '../../request/reads.ts';
+import { encodeEvent } from '../../wire/event-stream.ts';
+import { LARGE_RESPONSE_BYTES_MIN } from '../../wire/slow-clients/send-queues.ts';
 
 /** The pause after a read is at least this long. It grows with the size of the event, to bound the cost of a watched job. */
 const PAUSE_MS_MIN = 10;

@@ -1,12 +1,12 @@
 // Streams the changes and outcomes of jobs and flows.
-import type { Call, MaybeReply } from '../../request/call.ts';
 import { ErrorReply } from '../../replies/reply.ts';
+import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
-import { watchableFlow } from '../flows/flow-lookup.ts';
+import type { Watchable } from '../../request/long-polls.ts';
 import { type ReadInput, readState, whenFresh } from '../../request/reads.ts';
+import { watchableFlow } from '../flows/flow-lookup.ts';
 import { Feed, type Source } from './feed.ts';
 import { watchableJob } from './job-readers.ts';
-import type { Watchable } from '../../request/long-polls.ts';
 import { waitForMany } from './many-waits.ts';
 import { SharedStatus } from './shared-status.ts';
 

@@ -1,22 +1,22 @@
 // Runs the queued work of flows within the budget of an entry. See `docs/internals/queue-rules.md#flows`.
 import { has } from '@rrmq/contract/features';
-import { hasBudget, newBudget } from '../../state/entry-budget.ts';
 import { withEvent } from '../../message/delivery-history.ts';
+import { countDeath } from '../../observations/attempt-outcomes.ts';
+import { keepFlow } from '../../observations/watchers.ts';
+import { hasBudget, newBudget } from '../../state/entry-budget.ts';
 import { type FlowTask, type StepRow, hasMessage } from '../../state/jobs/flow-rows.ts';
 import type { StepId } from '../../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../../state/queue-state.ts';
 import type { Topic } from '../../state/topics/topic.ts';
-import { countDeath } from '../../observations/attempt-outcomes.ts';
 import { chargeMessage, readLive, sizeOf } from '../budget.ts';
 import { addDeadLetter, republishDeadLetter } from '../dead-letter.ts';
+import { pendingTimingOf } from '../reruns.ts';
+import { endWait, leaveState } from '../transitions.ts';
 import { runDurableTask } from './durable-tasks.ts';
 import { holdStep, releaseHeldSteps } from './held-steps.ts';
 import { removeStep } from './job-outcomes.ts';
-import { pendingTimingOf } from '../reruns.ts';
 import { endRetention } from './step-changes.ts';
 import { isTimerHeld, startTimer } from './step-timers.ts';
-import { endWait, leaveState } from '../transitions.ts';
-import { keepFlow } from '../../observations/watchers.ts';
 
 type Notify = Extract<FlowTask, { kind: 'notify' }>;
 

@@ -1,7 +1,6 @@
 import { ByteReader, TWO_32, u32At } from '../../bytes/byte-reader.ts';
 import { ByteWriter, LENGTH_BYTES, byteLength } from '../../bytes/byte-writer.ts';
 import { type Layout, toBytes } from '../../bytes/layout.ts';
-import type { Completion } from '../../views/job-view.ts';
 import {
   DELIVERED_ONCE,
   type DeliveryHistory,
@@ -10,6 +9,7 @@ import {
 } from '../../message/delivery-history.ts';
 import { attributeCostIn, readStored } from '../../message/message-encoding.ts';
 import type { Message } from '../../message/message.ts';
+import type { Completion } from '../../views/job-view.ts';
 
 /*
  * A page holds messages in the order of their completion. A removed record leaves a gap, so that the positions of the

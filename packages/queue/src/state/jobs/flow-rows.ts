@@ -21,8 +21,6 @@ import {
   u64Within,
   where,
 } from '../../bytes/layout.ts';
-import { ATTRIBUTES } from '../../message/attributes.ts';
-import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../views/job-view.ts';
 import {
   FLOW_RETENTION_MS_MAX,
   JOB_STEPS_MAX,
@@ -30,8 +28,10 @@ import {
   OUTPUT_TOPICS_MAX,
   RECENT_CHANGES_MAX,
 } from '../../limits.ts';
+import { ATTRIBUTES } from '../../message/attributes.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
+import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../views/job-view.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
 import { FLOW_SIZE } from './job-data.ts';

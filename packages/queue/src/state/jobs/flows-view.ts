@@ -1,5 +1,5 @@
-import type { DurableStep, FlowSnapshot, FlowStep } from '../../views/job-view.ts';
 import { ensure } from '../../store/store-map.ts';
+import type { DurableStep, FlowSnapshot, FlowStep } from '../../views/job-view.ts';
 import type { OutputPage, OutputPosition, OutputsView } from '../../views/output-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';

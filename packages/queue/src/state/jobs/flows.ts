@@ -3,8 +3,6 @@ import { fromBytes, toBytes } from '../../bytes/layout.ts';
 import { Cache } from '../../collections/cache.ts';
 import { patch } from '../../collections/patch.ts';
 import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
-import { ensure } from '../../store/store-map.ts';
-import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
 import {
   RowKind,
   endOf,
@@ -15,6 +13,8 @@ import {
   u64Text,
   u8Text,
 } from '../../store/keys.ts';
+import { ensure } from '../../store/store-map.ts';
+import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
 import { Decoded, OrderedRows, type Rows } from '../persistence/rows.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import { INBOX, type Inbox, SPARES } from './durable-rows.ts';

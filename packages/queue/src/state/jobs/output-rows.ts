@@ -1,5 +1,6 @@
 // The stored formats of a job's output. One row holds everything that a small append reads and changes.
 import { ByteReader } from '../../bytes/byte-reader.ts';
+import { ByteCounter, ByteWriter } from '../../bytes/byte-writer.ts';
 import {
   BOOLEAN,
   FIELD,
@@ -15,7 +16,6 @@ import {
   u32Within,
   where,
 } from '../../bytes/layout.ts';
-import { ByteCounter, ByteWriter } from '../../bytes/byte-writer.ts';
 import { OUTPUT_TOPICS_MAX, STEP_NAME_BYTES_MAX } from '../../limits.ts';
 import { JOB_ID, type JobId } from '../../message/job-fields.ts';
 import {

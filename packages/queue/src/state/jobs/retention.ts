@@ -1,6 +1,6 @@
 import { SortedList } from '../../collections/sorted-list.ts';
-import { NO_JOB_DATA } from './job-data.ts';
 import type { Topic } from '../topics/topic.ts';
+import { NO_JOB_DATA } from './job-data.ts';
 
 /** Returns from what time the oldest completed message must be removed, or `Infinity` if it may stay. */
 export function removalTimeOf({ jobs, jobData, settings: { retention } }: Topic): number {

@@ -1,6 +1,6 @@
+import { DELIVERED_ONCE, type DeliveryHistory } from '../../message/delivery-history.ts';
 import type { MessageMeta } from '../../message/message.ts';
 import type { LanePosition } from '../../views/queue-view.ts';
-import { DELIVERED_ONCE, type DeliveryHistory } from '../../message/delivery-history.ts';
 
 /** The fields that are shared by all leases granted by the same command. */
 export interface Grant {

@@ -7,14 +7,14 @@
 import { has } from '@rrmq/contract/features';
 import { IN_FLIGHT_MAX } from '../../limits.ts';
 import type { MessageMeta } from '../../message/message.ts';
-import { type DueItem, type DueItems, DueKind } from '../timers.ts';
-import type { KeyRate, KeyRates } from './key-rates.ts';
 import {
   type KeySettings,
   type Rate,
   defaultKeySettings,
   limitsOfKey,
 } from '../../settings/limit-settings.ts';
+import { type DueItem, type DueItems, DueKind } from '../timers.ts';
+import type { KeyRate, KeyRates } from './key-rates.ts';
 import {
   type Bucket,
   type Refills,

@@ -1,7 +1,7 @@
 import { BOOLEAN, type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
 import { RowKind, endOf, nameText, slotPrefix } from '../../store/keys.ts';
-import { BUCKET, type Bucket } from './rate.ts';
 import type { Rows } from '../persistence/rows.ts';
+import { BUCKET, type Bucket } from './rate.ts';
 
 /**
  * The rate limit usage of a key. This record is kept until its deliveries no longer count, even if the key has no

@@ -1,12 +1,12 @@
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { encode } from '../../bytes/byte-writer.ts';
 import { U64, flagged, optional } from '../../bytes/layout.ts';
+import { type DeliveryHistory, readHistory, writeHistory } from '../../message/delivery-history.ts';
 import { readStored } from '../../message/message-encoding.ts';
 import type { Message, MessageMeta } from '../../message/message.ts';
-import type { Death } from '../../views/queue-view.ts';
 import { RowKind, lastU64Of, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Row } from '../../store/store-map.ts';
-import { type DeliveryHistory, readHistory, writeHistory } from '../../message/delivery-history.ts';
+import type { Death } from '../../views/queue-view.ts';
 import {
   type Counting,
   DETAIL_BYTES_MIN,

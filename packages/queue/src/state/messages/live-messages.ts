@@ -8,9 +8,9 @@ import { MessageRun, writePrefix } from '../../store/message-run.ts';
 import type { ReadMeter } from '../../store/read-meter.ts';
 import { StoreCorrupt } from '../../store/store-map.ts';
 import type { MessageRange, Store } from '../../store/store.ts';
-import { type Added, type Origin, RecentMessages } from './recent-messages.ts';
 import type { Flushable, Transaction } from '../persistence/flushable.ts';
 import { ROW_BYTES } from '../persistence/rows.ts';
+import { type Added, type Origin, RecentMessages } from './recent-messages.ts';
 
 /** Estimated cost in bytes of adding or removing a message, excluding its body. This includes disk space and memory. */
 const MESSAGE_BYTES = 128;

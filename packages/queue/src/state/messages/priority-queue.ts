@@ -1,12 +1,12 @@
 import { assert } from '@rrmq/raft';
 import { U64, fromBytes, toBytes } from '../../bytes/layout.ts';
+import { type DeliveryHistory, HISTORY, NEVER_DELIVERED } from '../../message/delivery-history.ts';
 import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../../store/keys.ts';
 import type { MessageRun } from '../../store/message-run.ts';
 import { StoreCorrupt } from '../../store/store-map.ts';
-import { type DeliveryHistory, HISTORY, NEVER_DELIVERED } from '../../message/delivery-history.ts';
+import { OrderedRows, type Rows } from '../persistence/rows.ts';
 import type { LiveMessages } from './live-messages.ts';
 import { ReadMessage, type ReadyMessage } from './ready-message.ts';
-import { OrderedRows, type Rows } from '../persistence/rows.ts';
 
 /**
  * An inclusive range of sequences, some of whose messages may have been removed. A range that is stored in a row always

@@ -14,16 +14,16 @@ import {
 import { StoreCorrupt, type StoreEntry, portionsOf } from '../../store/store-map.ts';
 import type { Store, StoreHost } from '../../store/store.ts';
 import { TokenPart } from '../client-tokens.ts';
+import { type QueueState, type StateOptions, emptyState, registerTopic } from '../queue-state.ts';
+import type { TopicRecord } from '../topics/topic-record.ts';
+import { type Topic, topicOf } from '../topics/topic.ts';
 import {
   type RestoreProgress,
   type StoredAccess,
   decodeMeta,
   decodeRestore,
 } from './meta-record.ts';
-import { type QueueState, type StateOptions, emptyState, registerTopic } from '../queue-state.ts';
 import { type StoreRecord, readRecord } from './records.ts';
-import type { TopicRecord } from '../topics/topic-record.ts';
-import { type Topic, topicOf } from '../topics/topic.ts';
 
 interface LoadSource extends StateOptions {
   readonly store: Store;

@@ -1,20 +1,20 @@
 import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { ByteReader } from '../../bytes/byte-reader.ts';
 import { U64, struct, u32Within } from '../../bytes/layout.ts';
-import { SECRET_BYTES } from '../../message/lease-token.ts';
 import {
   type BudgetLimits,
   CLIENT_TOKENS_MAX,
   INITIAL_BUDGET,
   SCHEDULES_MAX,
 } from '../../limits.ts';
-import type { RecordStreamState } from '../../store/snapshot-format.ts';
+import { SECRET_BYTES } from '../../message/lease-token.ts';
 import { META_KEY, RESTORE_KEY } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
+import type { RecordStreamState } from '../../store/snapshot-format.ts';
 import { StoreCorrupt, type StoreEntry, ensureSupported } from '../../store/store-map.ts';
+import { PAST_OFFSETS, type PastOffset } from '../../views/clock-offsets.ts';
 import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
 import { COUNTING, type Counting, startCounting } from '../jobs/job-data.ts';
-import { PAST_OFFSETS, type PastOffset } from '../../views/clock-offsets.ts';
 
 /**
  * The meta record holds the global fields of the state, little-endian. It is stored on disk and is exchanged between

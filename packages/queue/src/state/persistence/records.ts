@@ -1,31 +1,31 @@
 import { isUtf8 } from 'node:buffer';
 import type { ByteReader } from '../../bytes/byte-reader.ts';
-import type { ClientToken } from '../../views/queue-view.ts';
+import { readHistory } from '../../message/delivery-history.ts';
 import { type KindName, type ParsedKey, parseKey } from '../../store/keys.ts';
 import { decodeMessage } from '../../store/message-run.ts';
 import { openRowReader } from '../../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensure } from '../../store/store-map.ts';
+import type { ClientToken } from '../../views/queue-view.ts';
 import { TOKEN_ROW, TokenPart, isTokenId } from '../client-tokens.ts';
-import { LISTED_HASHES } from '../jobs/job-index.ts';
-import { readDeadLetter } from '../messages/dead-letter-table.ts';
 import { Bitmap } from '../dedup/dedup-messages.ts';
 import { type TimerPage, readTimerPage } from '../dedup/dedup-timers.ts';
 import { readDedupRecord } from '../dedup/dedup.ts';
-import { readHistory } from '../../message/delivery-history.ts';
-import { DueKind, type DueRow, dueKindOf, readDelayedRow } from '../timers.ts';
+import { decodeProducer } from '../dedup/producers.ts';
+import { ORDER_ROW, REQUEST_ROW } from '../dedup/requests.ts';
 import { ATTEMPT } from '../jobs/attempts.ts';
 import { BLOCK_BYTES, pagesInBlock } from '../jobs/completed-index.ts';
 import { readCompletedPage } from '../jobs/completed-page.ts';
 import { FLOW_ROW, FLOW_TASK, readStepPart } from '../jobs/flow-rows.ts';
-import { KEY_RATE } from '../limits/key-rates.ts';
+import { LISTED_HASHES } from '../jobs/job-index.ts';
 import { readKeyRow, readKeyedRow, readTurnRow } from '../keys/key-rows.ts';
 import { readLeases } from '../leases/leases.ts';
-import { decodeMeta, decodeRestore } from './meta-record.ts';
-import { decodeProducer } from '../dedup/producers.ts';
-import { ORDER_ROW, REQUEST_ROW } from '../dedup/requests.ts';
-import { SCHEDULE_ROW } from '../schedules.ts';
 import { SETTLEMENTS_PAGE_BYTES } from '../leases/settlements.ts';
+import { KEY_RATE } from '../limits/key-rates.ts';
+import { readDeadLetter } from '../messages/dead-letter-table.ts';
+import { SCHEDULE_ROW } from '../schedules.ts';
+import { DueKind, type DueRow, dueKindOf, readDelayedRow } from '../timers.ts';
 import { decodeTopic } from '../topics/topic-record.ts';
+import { decodeMeta, decodeRestore } from './meta-record.ts';
 
 /** The value decoder for each key kind. Each format is documented next to its encoder. */
 const VALUES = {

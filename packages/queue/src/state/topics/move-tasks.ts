@@ -1,7 +1,7 @@
 import { U64, U64_OR_NONE, listOf, maybe, oneOf, struct, u32Within } from '../../bytes/layout.ts';
 import { MOVES_KEPT_MAX } from '../../limits.ts';
-import type { MoveTask } from '../../views/queue-view.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
+import type { MoveTask } from '../../views/queue-view.ts';
 
 /** The recent move tasks of a topic, newest first. The index of each choice is stored on disk. */
 export const MOVE_TASKS = listOf(

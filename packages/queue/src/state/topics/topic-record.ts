@@ -15,19 +15,6 @@ import {
 } from '../../bytes/layout.ts';
 import { PRIORITY_MAX } from '../../limits.ts';
 import type { MessageState } from '../../message/message.ts';
-import type { MoveTask, TopicView } from '../../views/queue-view.ts';
-import { KeyKind, slotKey } from '../../store/keys.ts';
-import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
-import type { StoreEntry } from '../../store/store-map.ts';
-import { JOB_DATA, type JobData } from '../jobs/job-data.ts';
-import { TOPIC_INDEX, type TopicIndex } from '../jobs/job-index.ts';
-import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
-import type { DeadCounts } from '../messages/dead-letter-table.ts';
-import type { PriorityQueueRecord } from '../messages/priority-queue.ts';
-import type { Limiting, ReviewTask } from '../limits/delivery-limits.ts';
-import { BUCKET } from '../limits/rate.ts';
-import { NOTHING_READY, type ReadyRecord } from '../messages/ready.ts';
-import { MOVE_TASKS } from './move-tasks.ts';
 import { SUBSCRIBERS, type Subscriber, subscriptionFeature } from '../../settings/subscribers.ts';
 import {
   SETTINGS,
@@ -36,7 +23,20 @@ import {
   defaultTopicSettings,
   settingsFeature,
 } from '../../settings/topic-settings.ts';
+import { KeyKind, slotKey } from '../../store/keys.ts';
+import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
+import type { StoreEntry } from '../../store/store-map.ts';
+import type { MoveTask, TopicView } from '../../views/queue-view.ts';
+import { JOB_DATA, type JobData } from '../jobs/job-data.ts';
+import { TOPIC_INDEX, type TopicIndex } from '../jobs/job-index.ts';
+import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
+import type { Limiting, ReviewTask } from '../limits/delivery-limits.ts';
+import { BUCKET } from '../limits/rate.ts';
+import type { DeadCounts } from '../messages/dead-letter-table.ts';
 import { DEAD_ORDERING, type DeadOrdering } from '../messages/dead-order.ts';
+import type { PriorityQueueRecord } from '../messages/priority-queue.ts';
+import { NOTHING_READY, type ReadyRecord } from '../messages/ready.ts';
+import { MOVE_TASKS } from './move-tasks.ts';
 
 /** The fields that a topic and its record share. */
 export interface TopicFields {

@@ -1,8 +1,8 @@
 import { EntryBatch, EntryType } from '../../../src/core/entries.ts';
 import { type LogIndex, logIndex, logTime, nodeId, term } from '../../../src/core/numbers.ts';
 import type { Install, LogWrite, SnapshotMark } from '../../../src/core/ready.ts';
-import { DurableLog } from '../../../src/log/log.ts';
 import type { LogOptions, NewDirectory, SegmentBytes } from '../../../src/log/log-options.ts';
+import { DurableLog } from '../../../src/log/log.ts';
 import type { Disk } from '../../../src/ports.ts';
 import { SimDisk } from '../../../src/testing/sim-disk.ts';
 import type { DiskOperation } from '../../../src/testing/sim-store.ts';

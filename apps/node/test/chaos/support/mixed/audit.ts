@@ -7,9 +7,9 @@ import { brief } from './history.ts';
 import { KEEPS_IDENTITY, jobIdOf } from './ledger.ts';
 import { type TopicView, listMessages, readTopic } from './listings.ts';
 import { SCHEDULES } from './managing.ts';
+import { replaceSettings } from './managing.ts';
 import { auditOutput } from './output.ts';
 import { UNIQUE_DEDUP_PREFIX } from './publishing.ts';
-import { replaceSettings } from './managing.ts';
 
 /** The state of one node. */
 interface NodeView {
