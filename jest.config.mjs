@@ -94,6 +94,15 @@ const SUITES = Object.entries({
 /** The suites of `npm test` and of each package's `test` script. */
 export const QUICK_SUITES = ['unit', 'smoke'];
 
+/** Jest would insert `<rootDir>` into a regular expression without escaping it. */
+const ROOT = import.meta.dirname.replaceAll('\\', '/').replaceAll(/[$()*+.?[\]^{|}]/g, '\\$&');
+
+/**
+ * Matches the folders with these names in the repository, but not the folders that contain it.
+ * @param {string[]} names
+ */
+const ownFolders = (...names) => [`^${ROOT}/(?:.+/)?(?:${names.join('|')})/`];
+
 /** @param {string} pattern */
 const include = (pattern) => `**/${pattern}.test.ts`;
 /** @param {string} pattern */
@@ -117,8 +126,8 @@ const suite = (displayName, testMatch) => ({
     '^@rrmq/([a-z-]+)(/[a-z]+)?$': '<rootDir>/packages/$1/src$2/index.ts',
   },
   extensionsToTreatAsEsm: ['.ts'],
-  modulePathIgnorePatterns: ['/dist/', '/out/', '/.turbo/'],
-  coveragePathIgnorePatterns: ['/node_modules/', '/dist/', '/test/', '/test-support/', '/scripts/'],
+  modulePathIgnorePatterns: ownFolders('dist', 'out', '\\.turbo'),
+  coveragePathIgnorePatterns: ownFolders('node_modules', 'dist', 'test', 'test-support', 'scripts'),
   transform: {
     '^.+\\.ts$': /** @type {[string, Record<string, unknown>]} */ ([
       '@swc/jest',
