@@ -30,6 +30,8 @@ async function beginReceive(port: number, ca?: string): Promise<IncomingMessage>
   });
   outgoing.end(JSON.stringify({ leaseMs: LEASE_MS, max: 2 }));
   const [answer] = (await once(outgoing, 'response')) as [IncomingMessage];
+  // Node.js 26 reports a connection that the server resets on the request too.
+  outgoing.on('error', () => undefined);
   return answer.pause();
 }
 

@@ -3,6 +3,7 @@ import { type ServerResponse, get as getPlain } from 'node:http';
 import { get, request } from 'node:https';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { PEER_PROTOCOL } from '@rrmq/raft';
 import { generate } from 'selfsigned';
 import { defaultHttpLimits } from '../src/replies/limits.ts';
 import { HttpPort, type PortTls } from '../src/wire/port.ts';
@@ -64,13 +65,14 @@ describe('a port with TLS', () => {
     await expect(once(call, 'response')).rejects.toMatchObject({ code: expect.any(String) });
   });
 
-  it('hands upgrades over', async () => {
+  it("hands a peer's upgrade over", async () => {
     const place = { host: '127.0.0.1', port: await start(), agent: false, ca: tls.cert };
     port.server.on('upgrade', (_, socket) => {
-      socket.end('HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n');
+      socket.end(`HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: ${PEER_PROTOCOL}\r\n\r\n`);
     });
-    const call = request({ ...place, headers: { Connection: 'Upgrade', Upgrade: 'x' } }).end();
-    await once(call, 'upgrade');
+    const headers = { Connection: 'Upgrade', Upgrade: PEER_PROTOCOL };
+    const upgraded = once(request({ ...place, headers }).end(), 'upgrade');
+    expect((await upgraded)[0]).toMatchObject({ statusCode: 101 });
   });
 
   it('has the same limits as one without', async () => {
