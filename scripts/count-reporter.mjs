@@ -6,7 +6,7 @@ const SLOW_MS = 60_000;
 
 /**
  * Prints the result of a test run as its last line, such as `12 passed, 0 failed, 1 skipped`. A test file that fails to
- * load counts as one failure. The totals include the steps that `scripts/test-all.mjs` ran before Jest.
+ * load counts as one failure. So does each step that failed in `scripts/test-all.mjs` before Jest.
  */
 export default class CountReporter {
   /** @type {{ path: string, ms: number }[]} */
@@ -35,8 +35,7 @@ export default class CountReporter {
     const steps = (process.env.RRMQ_FAILED_STEPS ?? '').split(' ').filter((step) => step !== '');
     const failed = results.numFailedTests + results.numRuntimeErrorTestSuites + steps.length;
     const skipped = results.numPendingTests + results.numTodoTests;
-    const passed = results.numPassedTests + Number(process.env.RRMQ_PASSED_TESTS ?? 0);
-    const outcome = `${passed} passed, ${failed} failed`;
+    const outcome = `${results.numPassedTests} passed, ${failed} failed`;
     // Jest prints its summary and its open-handle warning after the last reporter has finished.
     process.once('exit', () => {
       this.#printSlowest();

@@ -1,6 +1,6 @@
 /**
  * Tests the build on other Node.js versions, which it downloads with npm. Usage: `node scripts/node-versions.mjs
- * [--short | --all] [version ...]`. Exits with 1 if a test failed, or with 2 if a version is not available on this
+ * [--all] [version ...]`. Exits with 1 if a test failed, or with 2 if a version is not available on this
  * machine.
  */
 import { spawnSync } from 'node:child_process';
@@ -24,12 +24,6 @@ const USUAL = [
   'packages/client/test/e2e/consume.test.ts',
   'apps/node/test/compiled-program.test.ts',
   'apps/cli/test/tls.test.ts',
-];
-
-/** The subset for `npm run test:slow`: TLS with the SDK and the CLI, leader changes under load, and the heap settings. */
-const SHORT = [
-  ...e2e('leadership', 'locks', 'memory-budget'),
-  '--testNamePattern=a rolling restart|TLS is spoken by nodes|heap settings',
 ];
 
 /**
@@ -59,14 +53,11 @@ function tryVersion(version, tests) {
 }
 
 const { values, positionals } = parseArgs({
-  options: { short: { type: 'boolean' }, all: { type: 'boolean' } },
+  options: { all: { type: 'boolean' } },
   allowPositionals: true,
 });
-const isShort = values.short === true;
-const defaults = isShort ? [RECOMMENDED] : VERSIONS;
-const chosen = isShort ? SHORT : USUAL;
-const results = (positionals.length > 0 ? positionals : defaults).map((version) =>
-  tryVersion(version, values.all === true ? [] : chosen),
+const results = (positionals.length > 0 ? positionals : VERSIONS).map((version) =>
+  tryVersion(version, values.all === true ? [] : USUAL),
 );
 for (const { version, outcome } of results) console.log(`Node.js ${version}: ${outcome}`);
 const outcomes = results.map(({ outcome }) => outcome);

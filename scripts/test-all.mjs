@@ -1,15 +1,14 @@
 /**
- * Runs the steps of `npm test`: the installation, the build, and the unit and smoke suites. With `--slow`, runs the steps of
- * `npm run test:slow` instead: the build with type declarations, the static checks, a short run on the recommended Node.js
- * version, and all other suites. Each `--part=<name>` selects a part of CI, and only the part `required` has the checks and the
- * short run. A failed step fails the run, but only a static check stops it. Other arguments are passed to Jest, can select
- * tests of any suite, and skip the short run.
+ * Runs the steps of `npm test`: the installation, the build, and the unit and smoke suites. With
+ * `--slow`, runs the steps of `npm run test:slow` instead: the build with type declarations, the
+ * static checks, and all other suites. Each `--part=<name>` selects a part of CI, and only the part
+ * `required` has the checks. A failed step fails the run, but only a static check stops it. Other
+ * arguments are passed to Jest, and can select tests of any suite.
  */
-import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { QUICK_SUITES } from '../jest.config.mjs';
-import { attempt, fetchNode, installDependencies } from './packing/commands.mjs';
+import { attempt, installDependencies } from './packing/commands.mjs';
 import { root } from './packing/workspace.mjs';
 
 // npx puts the directory of Node.js first on the PATH, where a system Python would hide the virtual environment.
@@ -18,8 +17,6 @@ if (VIRTUAL_ENV) process.env['PATH'] = join(VIRTUAL_ENV, 'bin') + delimiter + PA
 
 /** @type {string[]} */
 const failedSteps = [];
-/** Number of passed steps that count as one test each. */
-let passedTests = 0;
 const OWN_FLAG = /^--(?:slow$|part=)/;
 const isSlow = process.argv.some((each) => OWN_FLAG.test(each));
 const jestArguments = process.argv.slice(2).filter((each) => !OWN_FLAG.test(each));
@@ -44,52 +41,22 @@ const hasChecks = isSlow && parts.includes('required');
  * @param {string[]} args
  */
 function run(step, args) {
-  const env = {
-    ...process.env,
-    RRMQ_FAILED_STEPS: failedSteps.join(' '),
-    RRMQ_PASSED_TESTS: String(passedTests),
-  };
+  const env = { ...process.env, RRMQ_FAILED_STEPS: failedSteps.join(' ') };
   const { status } = attempt('pnpm', args, { stdio: 'inherit', env });
   if (status !== 0) failedSteps.push(step);
   return status === 0;
-}
-
-/** Runs a few tests on the recommended Node.js version. The step is skipped if that version is not available. */
-function tryRecommendedNode() {
-  const args = ['scripts/node-versions.mjs', '--short'];
-  const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
-  if (status === 0) passedTests += 1;
-  else if (status !== 2) failedSteps.push('node-version');
-}
-
-/** Runs the tests that only compute on the recommended version, which needs a third less CPU time than Node.js 20. */
-function chooseBackgroundNode() {
-  const version = readFileSync(join(root, '.node-version'), 'utf8').trim();
-  try {
-    process.env['RRMQ_BACKGROUND_NODE'] = fetchNode(version).path;
-  } catch {
-    console.error(`Node.js ${version} is not available, so all tests run on ${process.version}.`);
-  }
 }
 
 installDependencies();
 const isQuick = !isSlow && jestArguments.length === 0;
 // Only the lint rules and some slow tests need the type declarations and the benchmarks.
 const tasks = isQuick ? ['build', '--filter=!@rrmq/bench'] : ['build', 'types'];
-const isBuilt = run('build', [
-  'exec',
-  'turbo',
-  'run',
-  ...tasks,
-  '--continue=dependencies-successful',
-]);
+run('build', ['exec', 'turbo', 'run', ...tasks, '--continue=dependencies-successful']);
 if (hasChecks && !run('check', ['run', 'check'])) {
   console.log(`Failed before the tests: ${failedSteps.join(', ')}`);
   console.log(`0 passed, ${failedSteps.length} failed`);
   process.exit(1);
 }
-if (hasChecks && isBuilt && jestArguments.length === 0) tryRecommendedNode();
-if (isSlow && jestArguments.length === 0) chooseBackgroundNode();
 if (isQuick)
   process.env['RRMQ_CLOSING_HINT'] =
     'These were the quick tests. To run all other tests, the type check and the linter, use "npm run test:slow".';

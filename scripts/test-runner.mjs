@@ -3,8 +3,6 @@
  * workers runs the tests that only compute. That pool has a low priority, unless the run has only quick tests. Those
  * hardly depend on real time, and a busy machine would starve them.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
-import childProcess from 'node:child_process';
 import runner from 'jest-runner';
 import { QUICK_SUITES } from '../jest.config.mjs';
 
@@ -55,26 +53,6 @@ function isListed(prefixes, { path, context }) {
 /** @param {Test} test */
 const isQuick = ({ context }) => QUICK_SUITES.includes(context.config.displayName?.name ?? '');
 
-/**
- * The Node.js executable of the current pool's workers, including those that Jest restarts. Jest has no option for it.
- * @type {AsyncLocalStorage<string | undefined>}
- */
-const workerNode = new AsyncLocalStorage();
-const { fork } = childProcess;
-
-/**
- * @param {string} file
- * @param {readonly string[]} args
- * @param {import('node:child_process').ForkOptions} options
- */
-function forkWorker(file, args, options) {
-  const execPath = workerNode.getStore();
-  if (execPath === undefined) return fork(file, args, options);
-  // This flag saves CPU time on Node.js 20, but can cost much more on Node.js 26.
-  const execArgv = options.execArgv?.filter((flag) => flag !== '--single-threaded-gc');
-  return fork(file, args, { ...options, execPath, execArgv });
-}
-
 export default class TestRunner extends JestRunner {
   #background;
   #lowPriority;
@@ -123,12 +101,9 @@ export default class TestRunner extends JestRunner {
     if (options.serial || background.length === 0 || foreground.length === 0)
       return super.runTests(sorted, watcher, options);
     const pool = tests.every((test) => isQuick(test)) ? this.#background : this.#lowPriority;
-    Reflect.set(childProcess, 'fork', forkWorker);
     await Promise.all([
       super.runTests(foreground, watcher, options),
-      workerNode.run(process.env['RRMQ_BACKGROUND_NODE'], () =>
-        pool.runTests(background, watcher, options),
-      ),
+      pool.runTests(background, watcher, options),
     ]);
   }
 }

@@ -18,7 +18,7 @@ function testBackups(...args: string[]): [number | null, string | undefined] {
     ['../../scripts/test-package.mjs', ...args],
     {
       cwd: join(root, 'packages/backups'),
-      env: { ...environmentForPnpm(), RRMQ_FAILED_STEPS: '', RRMQ_PASSED_TESTS: '0' },
+      env: { ...environmentForPnpm(), RRMQ_FAILED_STEPS: '' },
       encoding: 'utf8',
     },
   );

@@ -43,7 +43,6 @@ jobs:
               RRMQ_FUZZ_SEED=$SEED pnpm test:long requests
               RRMQ_GENERATED_SEED=$SEED RRMQ_GENERATED_RUNS=2000 pnpm jest packages/http-server/test/generated/
           - name: Generated handlers
-            node: 26
             run: pnpm test:long handlers --seed "$SEED"
           - name: Generated workloads
             run: RRMQ_SEED=$SEED pnpm test:long problems
@@ -82,7 +81,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node || 20 }}
+          node-version-file: .node-version
           package-manager-cache: false
       - run: npm install --global pnpm@10.34.9 && pnpm install --frozen-lockfile && pnpm build
       - name: Run the test
