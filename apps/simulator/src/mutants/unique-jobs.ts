@@ -51,8 +51,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/duplicates.ts',
-        find: 'if (index !== undefined && replaces)',
-        replace: 'if (false)',
+        find: 'if (replaces) added[index] =',
+        replace: 'if (false) added[index] =',
       },
     ],
   },

@@ -47,36 +47,81 @@ export function* deduplicate(
   const added: IncomingMessage[] = [];
   const repeated: Repeated[] = [];
   const requested = new Map<number, IncomingMessage | undefined>();
-  const earlier = new Map<string, number>();
-  const acked = ack?.topic === topic ? ack.sequence : undefined;
-  // Refusing a follow-up would repeat the work of its job, so a stranded holder lets the message through instead.
-  const skipsStranded = ack !== undefined && has(state, 'uniqueFanOut');
+  const context: Context = {
+    earlier: new Map(),
+    acked: ack?.topic === topic ? ack.sequence : undefined,
+    // Refusing a follow-up would repeat the work of its job, so a stranded holder lets the message through instead.
+    skipsStranded: ack !== undefined && has(state, 'uniqueFanOut'),
+  };
   for (const [position, message] of messages.entries()) {
     if (state.reads.endsSlice()) yield;
     const { dedupId, job } = message;
     const replaces = job?.onDuplicate === 'replace';
-    // A replacement would not reach the copies of the job, so subscribers get a new job instead.
-    const isChecked = dedupId !== undefined && !(replaces && topic.subscribers.length > 0);
-    const index = isChecked ? earlier.get(dedupId) : undefined;
-    let found =
-      isChecked && index === undefined
-        ? findOriginal(state, topic, { dedupId, message, acked })
-        : undefined;
-    if (skipsStranded && job?.dedupUntil && found?.run && isStranded(state, topic, found))
-      found = undefined;
-    const sequence = index === undefined ? found?.original : topic.lastSequence + index + 1;
-    if (sequence === undefined) {
-      if (dedupId !== undefined) earlier.set(dedupId, added.length);
-      added.push(replaces ? { ...message, job: mergeJobFields(job, job) } : message);
-      continue;
+    const verdict = classify(state, topic, message, context);
+    switch (verdict.kind) {
+      case 'new':
+        if (dedupId !== undefined) context.earlier.set(dedupId, added.length);
+        added.push(replaces ? { ...message, job: mergeJobFields(job, job) } : message);
+        break;
+      case 'repeats-message': {
+        const { index } = verdict;
+        repeated.push(toRepeated(position, topic.lastSequence + index + 1, replaces));
+        if (replaces) added[index] = { ...message, job: mergeJobFields(added[index]?.job, job) };
+        break;
+      }
+      case 'repeats-job': {
+        const { holder } = verdict;
+        repeated.push(toRepeated(position, holder.original, replaces));
+        if (holder.run === undefined || !needsUnstarted(holder, message)) break;
+        const { sequence } = holder.run;
+        requested.set(sequence, replaces ? message : requested.get(sequence));
+      }
     }
-    repeated.push(replaces ? { position, sequence, replaced: true } : { position, sequence });
-    if (index !== undefined && replaces)
-      added[index] = { ...message, job: mergeJobFields(added[index]?.job, job) };
-    if (found?.run !== undefined && needsUnstarted(found, message))
-      requested.set(found.run.sequence, replaces ? message : requested.get(found.run.sequence));
   }
   return { added, repeated, requested };
+}
+
+const toRepeated = (position: number, sequence: number, replaced: boolean): Repeated =>
+  replaced ? { position, sequence, replaced } : { position, sequence };
+
+interface Context {
+  /** The index in `added` of the latest message with each dedup ID. */
+  readonly earlier: Map<string, number>;
+  /** The sequence of the job that is being acked, if it is in the same topic. */
+  readonly acked: number | undefined;
+  readonly skipsStranded: boolean;
+}
+
+/** The job that has a dedup ID. A job that is gone can still reserve its ID against plain messages. */
+type Original = Holder | { readonly original: number; readonly run?: undefined };
+
+type Verdict =
+  | { readonly kind: 'new' }
+  /** An earlier message of the same command has the dedup ID. */
+  | { readonly kind: 'repeats-message'; readonly index: number }
+  /** A job of the topic has the dedup ID. */
+  | { readonly kind: 'repeats-job'; readonly holder: Original };
+
+const NEW: Verdict = { kind: 'new' };
+
+/** Decides whether a message is new, or what it is a duplicate of. */
+function classify(
+  state: QueueState,
+  topic: Topic,
+  message: IncomingMessage,
+  { earlier, acked, skipsStranded }: Context,
+): Verdict {
+  const { dedupId, job } = message;
+  if (dedupId === undefined) return NEW;
+  // A replacement would not reach the copies of the job, so subscribers get a new job instead.
+  if (job?.onDuplicate === 'replace' && topic.subscribers.length > 0) return NEW;
+  const index = earlier.get(dedupId);
+  if (index !== undefined) return { kind: 'repeats-message', index };
+  const holder = findOriginal(state, topic, { dedupId, message, acked });
+  if (holder === undefined) return NEW;
+  const mayPass = skipsStranded && job?.dedupUntil !== undefined;
+  if (mayPass && holder.run !== undefined && isStranded(state, topic, holder)) return NEW;
+  return { kind: 'repeats-job', holder };
 }
 
 interface Candidate {
@@ -85,12 +130,12 @@ interface Candidate {
   readonly acked: number | undefined;
 }
 
-/** Returns the job that a message is a duplicate of. A plain message can be a duplicate of a job that is gone. */
+/** Returns the job that a message is a duplicate of. */
 function findOriginal(
   state: QueueState,
   topic: Topic,
   { dedupId, message, acked }: Candidate,
-): Holder | { readonly original: number; readonly run?: undefined } | undefined {
+): Original | undefined {
   const reserved = knownSequenceOf(state, topic, dedupId);
   const unique = findUnique(state, topic, dedupId, acked);
   const isUniqueNewer = unique !== undefined && unique.original > (reserved ?? 0);
