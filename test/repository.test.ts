@@ -270,6 +270,21 @@ describe("the queue's observations", () => {
     );
     expect(findAll(readableField, others)).toEqual([]);
   });
+
+  it('leave the rules only the local values that the architecture page names', () => {
+    const rules = sources.filter((file) =>
+      isIn(file, 'commands/', 'lifecycle/', 'snapshot/', 'compat/'),
+    );
+    const local =
+      /\b(?:dirtyBytes|dirtyCount|flushedThrough|cleanThrough|allLeases\.changes|isResultRead|supportedVersion|recentHashes)\b/g;
+    const uses = findAll(local, rules).map((found) => found.replace(`${queue}/`, ''));
+    expect([...new Set(uses)].toSorted()).toEqual([
+      'commands/compare-states.ts: recentHashes',
+      'commands/once.ts: isResultRead',
+      'commands/raise-version.ts: supportedVersion',
+      'lifecycle/lease.ts: isResultRead',
+    ]);
+  });
 });
 
 describe('the folder tables of the architecture page', () => {

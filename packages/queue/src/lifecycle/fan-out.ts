@@ -159,7 +159,7 @@ function* addShares(state: QueueState, routes: Routes, run?: NewRun): Sliced<Und
   }
   for (const { source: from, subscriber, count } of copies) {
     subscriber.copied += count;
-    from.copiesMade += count;
+    from.localCounts.countCopies(count);
     state.dirty.touched(from);
   }
   return undeliverable;

@@ -21,11 +21,11 @@ export function activityOf(
   return {
     heldBack: leasableIn(topic, applied) > 0 ? ready.keys.counts.blockedCount : ready.count,
     available: availableIn(topic, { at: now, version: applied.version }),
-    copiesMade: topic.copiesMade,
+    copiesMade: readable(topic.localCounts).copiesMade,
     oldestCompletedAt: topic.jobs?.oldestAt || undefined,
     oldestPublishedAt: live.oldest()?.publishedAt,
     oldestReadyAt: withOldestReady ? findOldestReady(topic)?.readyAt : undefined,
-    rates: rates.at(now, counters),
+    rates: readable(rates).at(now, counters),
   };
 }
 

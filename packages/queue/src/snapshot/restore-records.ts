@@ -305,7 +305,7 @@ class RecordRestorer {
     const incoming = incomingOf(message);
     topic.live.add(sequence, { message: incoming, lifetime: message }, this.#state);
     this.#state.dirty.added(topic, 1, body.length);
-    this.#state.dirty.addAttributes(incoming.attributes.length + typedCostOf(message.job));
+    this.#state.dirty.cost.addAttributes(incoming.attributes.length + typedCostOf(message.job));
     progress.filled = { slot, sequence };
   }
 

@@ -30,26 +30,23 @@ import { decodedOf } from '../message/incoming-message.ts';
 import { typedCostOf } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
+import { ScheduleActivity } from '../observations/schedule-activity.ts';
+import type { WriteOnly } from '../observations/write-only.ts';
 import { etagOf } from '../settings/etags.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { RowKind, nameText, u8Text } from '../store/keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
-import {
-  OUTAGE_MS,
-  type Schedule,
-  type ScheduleCounts,
-  type ScheduleRun,
-  type ScheduleTiming,
-  type SchedulesView,
-  type SkippedRuns,
+import type {
+  Schedule,
+  ScheduleCounts,
+  ScheduleRun,
+  ScheduleTiming,
 } from '../views/schedule-view.ts';
 import { TOPIC_NUMBERS } from './jobs/job-index.ts';
 import type { Rows } from './persistence/rows.ts';
 
-const failuresOf = ({ counts }: Schedule): number => counts.missed + counts.refused;
-
 /** All schedules. The schedules are kept in memory, but their messages are read from rows on demand. */
-export class Schedules implements SchedulesView {
+export class Schedules {
   readonly #rows: Rows;
   readonly #byName = new Map<string, Schedule>();
   readonly #names = new SortedList<string>(byCodeUnits);
@@ -62,22 +59,13 @@ export class Schedules implements SchedulesView {
     (a, b) => a.doneThrough - b.doneThrough || byCodeUnits(a.name, b.name),
   );
   readonly #counts = { paused: 0, published: 0, missed: 0, refused: 0, skipped: 0 };
-  readonly #handled = { published: 0, missed: 0, refused: 0, skipped: 0 };
   /** Caches ETags, because computing one reads and hashes the schedule's message. */
   readonly #etags = new Map<string, string>();
-  /** Not replicated. A frequent schedule stores too few runs to show how long it has skipped. */
-  readonly #skipped = new Map<string, SkippedRuns>();
-  readonly #isAwaited: () => boolean;
-  readonly failed: Partial<Record<ScheduleRun['outcome'], number>> = {};
   readonly pausedByRestore = new Map<string, number>();
-  readonly unchecked = new Set<string>();
-  #lastRunAt = 0;
-  #outageEndedAt = 0;
+  readonly activity: WriteOnly<ScheduleActivity> = new ScheduleActivity();
 
-  /** `isAwaited` returns whether a caller on this node awaits the entry that is being applied. */
-  constructor(rows: Rows, isAwaited: () => boolean) {
+  constructor(rows: Rows) {
     this.#rows = rows;
-    this.#isAwaited = isAwaited;
   }
 
   get size(): number {
@@ -88,10 +76,6 @@ export class Schedules implements SchedulesView {
     return withoutZeroSkipped(this.#counts);
   }
 
-  get handled(): ScheduleCounts {
-    return withoutZeroSkipped(this.#handled);
-  }
-
   /** The finished one-off schedule that ran first. */
   get firstFinished(): Schedule | undefined {
     return this.#finished.first;
@@ -99,10 +83,6 @@ export class Schedules implements SchedulesView {
 
   find(name: string): Schedule | undefined {
     return this.#byName.get(name);
-  }
-
-  skippedRuns(name: string): SkippedRuns | undefined {
-    return this.#skipped.get(name);
   }
 
   after(name: string): Iterable<Schedule> {
@@ -115,16 +95,6 @@ export class Schedules implements SchedulesView {
 
   get nextAt(): number | undefined {
     return this.#byNextRun.first?.nextAt;
-  }
-
-  outageEndedAt(dueAt: number, now: number): number {
-    return now - Math.max(dueAt, this.#lastRunAt) > OUTAGE_MS ? now : this.#outageEndedAt;
-  }
-
-  /** Records that a run was handled, so that any node can tell a backlog from an outage if it becomes the leader. */
-  noteRun(dueAt: number, now: number): void {
-    this.#outageEndedAt = this.outageEndedAt(dueAt, now);
-    this.#lastRunAt = now;
   }
 
   messageOf(name: string): DecodedMessage {
@@ -148,20 +118,13 @@ export class Schedules implements SchedulesView {
     const message = newMessage ?? this.messageOf(schedule.name);
     this.#rows.put(keyOf(schedule.name), toBytes(SCHEDULE_ROW, { schedule, message }));
     // A restored schedule brings its earlier runs, which this process did not handle.
-    const before = this.#byName.get(schedule.name) ?? schedule;
-    for (const outcome of OUTCOMES)
-      this.#handled[outcome] += (schedule.counts[outcome] ?? 0) - (before.counts[outcome] ?? 0);
-    const run = schedule.runs.at(-1);
-    if (run !== undefined && failuresOf(schedule) > failuresOf(before) && this.#isAwaited())
-      this.failed[run.outcome] = (this.failed[run.outcome] ?? 0) + 1;
+    this.activity.countRuns(this.#byName.get(schedule.name) ?? schedule, schedule);
     this.load(schedule);
   }
 
   /** Adds a schedule to the in-memory indexes without writing its row. */
   load(schedule: Schedule): void {
-    if (this.#byName.get(schedule.name)?.version !== schedule.version)
-      this.unchecked.add(schedule.name);
-    this.#countSkips(schedule);
+    this.activity.noteChange(this.#byName.get(schedule.name), schedule);
     this.#forget(schedule.name);
     this.#byName.set(schedule.name, schedule);
     this.#names.add(schedule.name);
@@ -173,27 +136,16 @@ export class Schedules implements SchedulesView {
   delete(name: string): void {
     this.#rows.delete(keyOf(name));
     this.#etags.delete(name);
-    this.unchecked.delete(name);
-    this.#skipped.delete(name);
+    this.activity.forget(name);
     this.#forget(name);
   }
 
   clocksSet(): void {
-    for (const name of this.#byName.keys()) this.unchecked.add(name);
+    this.activity.noteClocksSet(this.#byName.keys());
   }
 
   clear(): void {
     for (const name of this.#byName.keys()) this.delete(name);
-  }
-
-  #countSkips({ name, runs }: Schedule): void {
-    const known = this.#byName.get(name)?.runs ?? [];
-    for (const run of runs.filter((each) => !known.includes(each))) {
-      const { count = 0, firstAt = run.at } = this.#skipped.get(name) ?? {};
-      if (run.outcome === 'skipped')
-        this.#skipped.set(name, { count: count + 1, firstAt, last: run });
-      else if (run.outcome !== 'missed') this.#skipped.delete(name);
-    }
   }
 
   #forget(name: string): void {
@@ -218,7 +170,7 @@ export class Schedules implements SchedulesView {
 
 const OUTCOMES = ['published', 'missed', 'refused', 'skipped'] as const;
 
-const withoutZeroSkipped = <Counts extends { skipped: number }>({
+export const withoutZeroSkipped = <Counts extends { skipped: number }>({
   skipped,
   ...others
 }: Counts) => ({

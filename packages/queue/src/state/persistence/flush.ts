@@ -6,18 +6,6 @@ import { encodeTopic } from '../topics/topic-record.ts';
 import { type Topic, recordOf } from '../topics/topic.ts';
 import type { Flushable, Transaction } from './flushable.ts';
 import { encodeMeta, encodeRestore } from './meta-record.ts';
-import { CHANGE_BYTES, ROW_BYTES } from './rows.ts';
-
-/**
- * Returns the estimated cost of the next flush, in bytes. Changed keys have their own allowance. A key is written once
- * per flush, however many of its messages change, so early flushes would only write the same keys more often.
- */
-export function dirtyBytesOf(state: QueueState): number {
-  const { dirty, rows, keyCache, dedup, completed, producers, allLeases } = state;
-  const changes = producers.dirtyCount * CHANGE_BYTES + allLeases.changes * ROW_BYTES;
-  const others = dirty.bytes + rows.dirtyBytes + dedup.dirtyBytes + completed.dirtyBytes + changes;
-  return Math.ceil(Math.max(others, keyCache.dirtyBytes));
-}
 
 /**
  * Waits for `logged`, and then writes all unflushed changes to the store in one transaction. Resolves with the index of
