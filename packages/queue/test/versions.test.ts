@@ -10,24 +10,7 @@ import {
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import { chunksOf, create, install, machineAfter, openMachine, run } from './support/commands.ts';
-import {
-  goldenJobCommands,
-  goldenMoveCommands,
-  goldenVersion10Commands,
-  goldenVersion11Commands,
-  goldenVersion12Commands,
-  goldenVersion13Commands,
-  goldenVersion14Commands,
-  goldenVersion15Commands,
-  goldenVersion16Commands,
-  goldenVersion18Commands,
-  goldenVersion19Commands,
-  goldenVersion20Commands,
-  goldenVersion21Commands,
-  goldenVersion22Commands,
-  goldenVersion23Commands,
-  goldenVersion24Commands,
-} from './support/golden-job-commands.ts';
+import { goldenCommandsByVersion } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
 const limited = { ...create('t'), settings: { ...defaultTopicSettings, concurrency: 2 } };
@@ -78,29 +61,19 @@ describe('the cluster version', () => {
     expect(commandVersion(command)).toBe(version);
   });
 
-  describe.each([
-    [8, goldenJobCommands],
-    [9, goldenMoveCommands],
-    [10, goldenVersion10Commands],
-    [11, goldenVersion11Commands],
-    [12, goldenVersion12Commands],
-    [13, goldenVersion13Commands],
-    [14, goldenVersion14Commands],
-    [15, goldenVersion15Commands],
-    [16, goldenVersion16Commands],
-    [18, goldenVersion18Commands],
-    [19, goldenVersion19Commands],
-    [20, goldenVersion20Commands],
-    [21, goldenVersion21Commands],
-    [22, goldenVersion22Commands],
-    [23, goldenVersion23Commands],
-    [24, goldenVersion24Commands],
-  ])('%i', (version, commands) => {
-    it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
-      expect(commandVersion(command)).toBe(version);
-      const machine = await machineAfter([raise(version - 1), create('t')]);
-      expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
-    });
+  it('has golden bytes for its commands, up to the newest version', () => {
+    const versions = Array.from({ length: VERSION_MAX - 7 }, (_, at) => String(at + 8));
+    expect(Object.keys(goldenCommandsByVersion)).toEqual(versions);
+  });
+
+  it.each(
+    Object.entries(goldenCommandsByVersion).flatMap(([version, rows]) =>
+      rows.map(([name, , command]) => [Number(version), name, command] as const),
+    ),
+  )('%i is the first that accepts %s', async (version, _, command) => {
+    expect(commandVersion(command)).toBe(version);
+    const machine = await machineAfter([raise(version - 1), create('t')]);
+    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
   });
 
   it.each<[Command[], boolean]>([

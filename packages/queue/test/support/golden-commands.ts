@@ -7,24 +7,7 @@ import {
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import {
-  goldenJobCommands,
-  goldenMoveCommands,
-  goldenVersion10Commands,
-  goldenVersion11Commands,
-  goldenVersion12Commands,
-  goldenVersion13Commands,
-  goldenVersion14Commands,
-  goldenVersion15Commands,
-  goldenVersion16Commands,
-  goldenVersion18Commands,
-  goldenVersion19Commands,
-  goldenVersion20Commands,
-  goldenVersion21Commands,
-  goldenVersion22Commands,
-  goldenVersion23Commands,
-  goldenVersion24Commands,
-} from './golden-job-commands.ts';
+import { goldenCommandsByVersion } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
   leaseMs: 1000,
@@ -552,22 +535,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ['delete-token', '01 13 0000 02000000 6137', { kind: 'delete-token', id: 'a7' }],
   ['require-tokens', '01 14 0000 01', { kind: 'require-tokens', required: true }],
   ['not require-tokens', '01 14 0000 00', { kind: 'require-tokens', required: false }],
-  ...goldenJobCommands,
-  ...goldenMoveCommands,
-  ...goldenVersion10Commands,
-  ...goldenVersion11Commands,
-  ...goldenVersion12Commands,
-  ...goldenVersion13Commands,
-  ...goldenVersion14Commands,
-  ...goldenVersion15Commands,
-  ...goldenVersion16Commands,
-  ...goldenVersion18Commands,
-  ...goldenVersion19Commands,
-  ...goldenVersion20Commands,
-  ...goldenVersion21Commands,
-  ...goldenVersion22Commands,
-  ...goldenVersion23Commands,
-  ...goldenVersion24Commands,
+  ...Object.values(goldenCommandsByVersion).flat(),
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -40,7 +40,7 @@ const CHOSEN = '01000000 74 0200000000000000 01000000 0300000000000000';
 const json = Buffer.from('{}');
 
 /** The commands and fields of cluster version 8. These bytes must stay readable forever, so add rows but never change one. */
-export const goldenJobCommands: Row[] = [
+const version8: Row[] = [
   createWith(
     'retention',
     `00010000 30750000 0a000000 ${DEFAULTS} e803000000000000 0000000000000000 0500000001000000`,
@@ -145,7 +145,7 @@ const createWithFlags = (
 const receive = { kind: 'receive', topic: 't', max: 2, settle: [] } as const;
 
 /** The commands and fields of cluster version 9. Add rows but never change one. */
-export const goldenMoveCommands: Row[] = [
+const version9: Row[] = [
   createWithFlags('a dead-letter topic', '00080000', '01000000 75 01', {
     deadLetterTo: { topic: 'u', restartTtl: true },
   }),
@@ -183,7 +183,7 @@ const [expected, EXPECTED] = [{ etag }, `01 16000000 ${'61'.repeat(22)}`];
 const subscription = { topic: 't', source: 's' };
 
 /** The commands and fields of cluster version 10. Add rows but never change one. */
-export const goldenVersion10Commands: Row[] = [
+const version10: Row[] = [
   [
     'put-schedule of a new schedule',
     '01 19 0200 01000000 73 01000000 74 02 0700000000000000 01 00000000 01000000 61 01000000 62 0700000000000000 00',
@@ -231,7 +231,7 @@ export const goldenVersion10Commands: Row[] = [
 ];
 
 /** The commands and fields of cluster version 11. Add rows but never change one. */
-export const goldenVersion11Commands: Row[] = [
+const version11: Row[] = [
   [
     'store-response',
     '01 27 0000 02000000 7b7d',
@@ -251,7 +251,7 @@ export const goldenVersion11Commands: Row[] = [
 ];
 
 /** The commands and fields of cluster version 12. Add rows but never change one. */
-export const goldenVersion12Commands: Row[] = [
+const version12: Row[] = [
   [
     'subscribe with every option',
     '01 17 1e00 01000000 74 01000000 73 00000000 01 0b000000 7b22626f6479223a7b7d7d 01000000 64',
@@ -329,7 +329,7 @@ export const goldenVersion12Commands: Row[] = [
 const SKIP = { floor: 2 ** 32, gap: 7 };
 
 /** The commands and fields of cluster version 13. Add rows but never change one. */
-export const goldenVersion13Commands: Row[] = [
+const version13: Row[] = [
   [
     'redrive of parked jobs',
     '01 0c 1500 01000000 74 01000000 0200000000000000 01000000 75 00',
@@ -358,7 +358,7 @@ const LEASE_HEX = `01000000 74 1c000000 ${LEASE.token.toString('hex')}`;
 const FAILURE = { error: '{}', reason: 'r', isCaught: false };
 
 /** The commands and fields of cluster version 14. Add rows but never change one. */
-export const goldenVersion14Commands: Row[] = [
+const version14: Row[] = [
   [
     'record-steps with options',
     `01 29 3800 ${LEASE_HEX} 00000000 00 00 01000000 01000000 61 02`,
@@ -413,7 +413,7 @@ const publishUnique = (what: string, hex: string, job: NewMessage['job']): Row =
 ];
 
 /** The commands and fields of cluster version 15. Add rows but never change one. */
-export const goldenVersion15Commands: Row[] = [
+const version15: Row[] = [
   publishUnique('a unique job', '00 01 00 00', { dedupUntil: 'finished' }),
   publishUnique('a replacement', '00 03 01 00 00', {
     dedupUntil: 'started',
@@ -447,7 +447,7 @@ export const goldenVersion15Commands: Row[] = [
 ];
 
 /** The commands and fields of cluster version 16. Add rows but never change one. */
-export const goldenVersion16Commands: Row[] = [
+const version16: Row[] = [
   [
     'append-output',
     `01 2e 0000 01000000 74 02000000
@@ -499,7 +499,7 @@ export const goldenVersion16Commands: Row[] = [
 ];
 
 /** The fields of cluster version 18. Add rows but never change one. */
-export const goldenVersion18Commands: Row[] = [
+const version18: Row[] = [
   [
     'record-steps with differences',
     `01 29 4000 ${LEASE_HEX} 01000000 10 01000000 61 00 40 00 01000000 01000000 62 03 02`,
@@ -513,7 +513,7 @@ export const goldenVersion18Commands: Row[] = [
 ];
 
 /** The fields of cluster version 19. Add rows but never change one. */
-export const goldenVersion19Commands: Row[] = [
+const version19: Row[] = [
   [
     'record-steps with a rank',
     `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 00 80 01 0200000000000000 0300000000000000`,
@@ -526,7 +526,7 @@ export const goldenVersion19Commands: Row[] = [
 ];
 
 /** The fields of cluster version 20. Add rows but never change one. */
-export const goldenVersion20Commands: Row[] = [
+const version20: Row[] = [
   [
     'receive in a lane',
     '01 0a 2000 01000000 74 02000000 00000000 0500000000000000 0700000000000000',
@@ -540,14 +540,14 @@ export const goldenVersion20Commands: Row[] = [
 ];
 
 /** The settings of cluster version 21. Add rows but never change one. */
-export const goldenVersion21Commands: Row[] = [
+const version21: Row[] = [
   createWith('keys by priority', `40002000 30750000 0a000000 ${DEFAULTS} 01 01000000 00 00000000`, {
     keys: { concurrency: 1, rate: null, exceptions: [], byPriority: true },
   }),
 ];
 
 /** The fields of cluster version 22. Add rows but never change one. */
-export const goldenVersion22Commands: Row[] = [
+const version22: Row[] = [
   [
     'record-steps that closes one wait and reopens another',
     `01 29 0000 ${LEASE_HEX} 02000000 20 01000000 61 02 01 20 01000000 62 02 00`,
@@ -563,7 +563,7 @@ export const goldenVersion22Commands: Row[] = [
 ];
 
 /** The settings of cluster version 23. Add rows but never change one. */
-export const goldenVersion23Commands: Row[] = [
+const version23: Row[] = [
   createWith(
     'alerts',
     `00004000 30750000 0a000000 ${DEFAULTS} 01 fa000000 00 01 e803000000000000 00`,
@@ -576,7 +576,7 @@ export const goldenVersion23Commands: Row[] = [
 const NO_ALERTS = { maxDeadShare: null, maxFailedShare: null, maxWaitMs: null, maxSkippedMs: null };
 
 /** The settings of cluster version 24. Add rows but never change one. */
-export const goldenVersion24Commands: Row[] = [
+const version24: Row[] = [
   createWith(
     'a limit on the unattended time',
     `0000c000 30750000 0a000000 ${DEFAULTS} 00 00 00 00 01 e803000000000000`,
@@ -588,3 +588,25 @@ export const goldenVersion24Commands: Row[] = [
     { alerts: { ...NO_ALERTS, maxUnattendedMs: null } },
   ),
 ];
+
+/** The commands that each cluster version has introduced, from version 8 on. */
+export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {
+  8: version8,
+  9: version9,
+  10: version10,
+  11: version11,
+  12: version12,
+  13: version13,
+  14: version14,
+  15: version15,
+  16: version16,
+  // This version changed only rules.
+  17: [],
+  18: version18,
+  19: version19,
+  20: version20,
+  21: version21,
+  22: version22,
+  23: version23,
+  24: version24,
+};
