@@ -1,13 +1,20 @@
 import { describe, expect, it } from '@jest/globals';
 import * as current from '@rrmq/queue';
 import { BUDGET_SCRIPTS } from './support/former-rules/budget-scripts.ts';
+import { FEATURE_SCRIPTS } from './support/former-rules/feature-scripts.ts';
 import { MESSAGE_SCRIPTS } from './support/former-rules/message-scripts.ts';
 import { RESTORE_SCRIPTS } from './support/former-rules/restore-scripts.ts';
 import { recordScript } from './support/former-rules/script-recorder.ts';
 import { STEP_SCRIPTS } from './support/former-rules/step-scripts.ts';
 import { computeOutcome, readScriptedLogs, writeScriptedLog } from './support/scripted-logs.ts';
 
-const SCRIPTS = [...BUDGET_SCRIPTS, ...MESSAGE_SCRIPTS, ...RESTORE_SCRIPTS, ...STEP_SCRIPTS];
+const SCRIPTS = [
+  ...BUDGET_SCRIPTS,
+  ...MESSAGE_SCRIPTS,
+  ...RESTORE_SCRIPTS,
+  ...STEP_SCRIPTS,
+  ...FEATURE_SCRIPTS,
+];
 
 /** See "Recorded logs" in docs/internals/testing.md. */
 if (process.env['RRMQ_RECORD_SCRIPTS'] === '1') {

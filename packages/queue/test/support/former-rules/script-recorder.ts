@@ -1,13 +1,13 @@
 // Turns a script into a log, whose outcome comes from the earliest release that supports the log's cluster version.
 import assert from 'node:assert/strict';
 import { FEATURES } from '@rrmq/contract/features';
-import { type Command, type QueueResult, encodeCommand } from '@rrmq/queue';
+import { type Command, type QueueResult, VERSION_MAX, encodeCommand } from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
 import { INITIAL_BUDGET } from '../../../src/limits.ts';
 import type { RecordedEntry } from '../../../src/testing/recorded-logs.ts';
 import { chunksOf, openMachine, restoreOf, runBytes } from '../commands.ts';
 import { MachineTarget } from '../machine-target.ts';
-import { type QueueBuild, buildQueue } from '../replays/queue-build.ts';
+import { type QueueBuild, ROOT, buildQueue } from '../replays/queue-build.ts';
 import { Script } from '../script.ts';
 import { type ScriptedLog, computeOutcome } from '../scripted-logs.ts';
 
@@ -23,6 +23,9 @@ const RELEASES: readonly { readonly commit: string; readonly version: number }[]
   { commit: '75e43d2f', version: 23 },
   { commit: 'ed605ca7', version: 24 },
 ];
+
+/** The working tree defines the newest version until a release has it. */
+const UNRELEASED = 'unreleased';
 
 export interface RuleScript {
   /** Names the log and its file. It must not end with a number, because that marks a random log. */
@@ -90,9 +93,10 @@ export async function recordScript({ name, version, play }: RuleScript): Promise
   await play(script);
   const { entries, machine } = script.target;
   const needed = Math.max(version, machine.version);
-  const release = RELEASES.find((each) => each.version >= needed)?.commit;
-  assert(release !== undefined, `Add the first release of version ${needed} to RELEASES.`);
-  const build = builds.get(release) ?? (await buildQueue(release));
+  const release = RELEASES.find((each) => each.version >= needed)?.commit ?? UNRELEASED;
+  const isKnown = release !== UNRELEASED || needed === VERSION_MAX;
+  assert(isKnown, `Add the first release of version ${needed} to RELEASES.`);
+  const build = builds.get(release) ?? (await buildQueue(release === UNRELEASED ? ROOT : release));
   builds.set(release, build);
   return { name, version, release, ...(await computeOutcome(build, entries)), entries };
 }

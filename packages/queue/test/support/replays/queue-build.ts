@@ -13,7 +13,9 @@ export type QueueBuild = Pick<typeof Queue, 'QueueMachine' | 'MemoryStoreHost' |
 /** The root of this checkout. */
 export const ROOT: string = fileURLToPath(new URL('../../../../..', import.meta.url));
 
-const ENTRY = "export { QueueMachine, MemoryStoreHost, decodeCommand } from '@rrmq/queue';";
+const ENTRY = `
+export { QueueMachine, MemoryStoreHost, decodeCommand } from '@rrmq/queue';
+export { FEATURES } from '@rrmq/contract/features';`;
 
 /** The queue and the workspace packages that it imports. */
 const PACKAGES = ['packages/queue', 'packages/raft', 'packages/contract'];
