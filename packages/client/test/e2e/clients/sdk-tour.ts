@@ -1,6 +1,9 @@
 // Uses most of the SDK without any API of Node.js, and returns what it observed.
 import { RrmqError, type Topic, connect } from '@rrmq/client';
 
+// On Node.js 26, `mock.timers` replaces this function too.
+const abortAfter = AbortSignal.timeout.bind(AbortSignal);
+
 const codeOf = (call: Promise<unknown>): Promise<string> =>
   call.then(
     () => 'no error',
@@ -87,7 +90,7 @@ export async function tour(urls: string[], name: string): Promise<object> {
     members: (await client.cluster.reports()).length,
     missing: await codeOf(client.topic(`${name} is missing`).publish(1)),
     unnamed: await codeOf(client.topics.get('')),
-    aborted: await codeOf(topic.receive({ signal: AbortSignal.timeout(50) })),
+    aborted: await codeOf(topic.receive({ signal: abortAfter(50) })),
   };
   await client.close();
   return seen;
