@@ -63,7 +63,7 @@ describe('the backup schedule', () => {
     ['more backups than it keeps', [0, 1, 2, 3, 4], [2, 3, 4]],
     ['a long outage', [0, 100, 100.5], [0, 100]],
     ['a clock that was ahead', [5, 6, 7, 1, 1.5, 2, 3], [1, 2, 3]],
-    ['a clock that was behind', [10, 11, 12, 0, 0.5, 13], [0, 12, 13]],
+    ['a clock that was behind', [10, 11, 12, 0, 0.5, 13], [0, 11, 12, 13]],
   ])('handles %s', async (_, starts, hours) => {
     using site = new Site();
     for (const hour of starts) await site.startAt(hour);
@@ -84,6 +84,19 @@ describe('the backup schedule', () => {
     site.keepDays = 2;
     for (const hour of starts) await site.startAt(hour);
     expect(site.hours()).toEqual(hours);
+  });
+
+  it('keeps the newest and the daily backups after their numbers have restarted', async () => {
+    using site = new Site();
+    site.keepDays = 2;
+    mkdirSync(site.path);
+    const numbersByHour = { 0: 11, 24: 12, 48: 13, 72: 1, 96: 2, 100: 3, 101: 4, 102: 5 };
+    for (const [hour, number] of Object.entries(numbersByHour)) {
+      const name = formatBackupName({ atMs: Number(hour) * HOUR_MS, history: 'a-1', number });
+      writeFileSync(join(site.path, name), '');
+    }
+    await site.startAt(103);
+    expect(site.hours()).toEqual([24, 48, 72, 96, 101, 102, 103]);
   });
 
   it('waits for the rest of the interval after a restart', async () => {

@@ -10,12 +10,30 @@ export interface Retention {
 }
 
 /**
- * Returns the backups to delete, oldest first. `backups` has one history, newest first.
+ * Returns the backups to delete, oldest first. `backups` has one history, highest number first.
+ *
+ * Numbers restart while a backup disk is missing, and times jump with the clock, so a backup must
+ * have expired in both orders. One that is dated after `latestMs` has expired by time.
+ */
+export function listExpired<Backup extends AutomaticBackup>(
+  backups: readonly Backup[],
+  retention: Retention,
+  latestMs: number,
+): Backup[] {
+  const byTime = backups.filter(({ atMs }) => atMs <= latestMs).toSorted((a, b) => b.atMs - a.atMs);
+  const expiredByTime = new Set(listExpiredInOrder(byTime, retention));
+  return listExpiredInOrder(backups, retention).filter(
+    (backup) => backup.atMs > latestMs || expiredByTime.has(backup),
+  );
+}
+
+/**
+ * Applies the retention to backups that are sorted newest first.
  *
  * Only the UTC days that have a backup count, so neither an outage nor a jump of the clock deletes
  * the daily backups at once.
  */
-export function listExpired<Backup extends AutomaticBackup>(
+function listExpiredInOrder<Backup extends AutomaticBackup>(
   backups: readonly Backup[],
   { keep, keepDays }: Retention,
 ): Backup[] {

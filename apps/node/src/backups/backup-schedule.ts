@@ -114,9 +114,10 @@ export class BackupSchedule {
   }
 
   async #removeOld(location: BackupLocation, backups: readonly NamedBackup[]): Promise<void> {
-    const { logger } = this.#options;
+    const { now, logger } = this.#options;
+    const expired = listExpired(backups, this.#options, now() + CLOCK_TOLERANCE_MS);
     try {
-      for (const { name } of listExpired(backups, this.#options)) await location.remove(name);
+      for (const { name } of expired) await location.remove(name);
       this.#deletionFailure = undefined;
     } catch (error) {
       this.#deletionFailure = (error as Error).message;
