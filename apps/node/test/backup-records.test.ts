@@ -120,5 +120,20 @@ class Disks {
       disks.unmount();
       expect(await disks.check()).toBe('root');
     });
+
+    it.each(['first', 'second'])('is found again after the %s start lacked it', async (start) => {
+      using disks = new Disks();
+      disks.data = disks.other;
+      if (start === 'second') {
+        disks.mount();
+        await disks.check();
+        disks.unmount();
+      }
+      await disks.check();
+      disks.mount();
+      expect([await disks.check(), await disks.check()]).toEqual([undefined, undefined]);
+      disks.unmount();
+      expect([await disks.check(), await disks.check()]).toEqual(['root', 'root']);
+    });
   },
 );

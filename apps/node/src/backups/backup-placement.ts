@@ -1,5 +1,6 @@
 // A backup directory works even if it is not where the operator meant it to be.
 import { dirname, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { BackupReport } from '@rrmq/http-server';
 import * as z from 'zod';
 import {
@@ -33,7 +34,7 @@ export class BackupPlacement {
   readonly #path: string;
   readonly #directory: string;
   readonly #file: string;
-  /** Which file systems the directory has shared at every check so far. */
+  /** Which file systems the directory shared at the last check that found no problem. */
   #usual: Placement | undefined;
   #joined: 'data' | 'root' | undefined;
 
@@ -59,17 +60,11 @@ export class BackupPlacement {
     const current = await this.#measure().catch(() => undefined);
     if (current === undefined) return;
     const before = this.#usual;
-    const usual = {
-      path: this.#path,
-      sharesData: current.sharesData && before?.sharesData !== false,
-      sharesRoot: current.sharesRoot && before?.sharesRoot !== false,
-    };
-    if (current.sharesData !== usual.sharesData) this.#joined = 'data';
-    else this.#joined = current.sharesRoot === usual.sharesRoot ? undefined : 'root';
-    this.#usual = usual;
-    if (before?.sharesData === usual.sharesData && before.sharesRoot === usual.sharesRoot) return;
+    this.#joined = before && findJoined(before, current);
+    if (this.#joined !== undefined || isDeepStrictEqual(before, current)) return;
+    this.#usual = current;
     // Backups must continue while the data directory's disk is full.
-    await writeJsonAtomically(this.#file, usual).catch(() => undefined);
+    await writeJsonAtomically(this.#file, current).catch(() => undefined);
   }
 
   async #measure(): Promise<Placement> {
@@ -81,6 +76,14 @@ export class BackupPlacement {
       sharesRoot: device === (await findDevice(files, resolve('/'))),
     };
   }
+}
+
+/** Returns the file system that the directory has fallen back to, if any. */
+function findJoined(usual: Placement, current: Placement): 'data' | 'root' | undefined {
+  // Leaving the root file system is a mount, even if that volume is on the same disk as the data.
+  if (usual.sharesRoot && !current.sharesRoot) return undefined;
+  if (current.sharesData && !usual.sharesData) return 'data';
+  return current.sharesRoot && !usual.sharesRoot ? 'root' : undefined;
 }
 
 /** Returns the device of a directory, or the device on which a missing one would be created. */
