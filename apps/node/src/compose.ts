@@ -44,7 +44,7 @@ import { resolver } from './network/name-resolver.ts';
 import { describeAddressMismatch } from './peers/certificate-address.ts';
 import { askReadiness, queryPeer } from './peers/peer-query.ts';
 import { PeerRefusals } from './peers/peer-refusals.ts';
-import { collectBuffersIfNeeded } from './process/buffer-collector.ts';
+import { collectBuffersIfNeeded, limitBufferPool } from './process/buffer-collector.ts';
 import { IS_WINDOWS } from './process/platform.ts';
 import { DamageHandler, type Replacement } from './repair/damage-handler.ts';
 import { DataChecker } from './repair/data-checker.ts';
@@ -131,6 +131,7 @@ const UNFLUSHED_LOG_BYTES = 33_554_432;
  * and before the data directory is touched, so a port conflict leaves the data unchanged.
  */
 export async function startNode(plan: NodePlan, beforeData: () => void): Promise<RunningNode> {
+  limitBufferPool();
   const { address, held, secrets, settings } = plan;
   const origin = settings.listen === undefined ? plan.origin : 'listen';
   const addresses = listenAddresses(address, settings.listen);

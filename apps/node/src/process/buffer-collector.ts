@@ -44,3 +44,14 @@ function needsCollection(): boolean {
   lowestBytes = Math.min(lowestBytes, bufferBytes);
   return bufferBytes - lowestBytes >= GROWTH_BYTES_MIN && heapBytes + bufferBytes >= thresholdBytes;
 }
+
+/** The default size before Node.js 24.18 and 26.3, which raised it to 64 KiB. */
+const POOL_BYTES_MAX = 8192;
+
+/**
+ * Limits the pool from which this thread allocates small buffers. Each long-lived one, such as the
+ * body of a waiting request or the digest of a token, keeps its whole pool alive.
+ */
+export function limitBufferPool(): void {
+  Buffer.poolSize = Math.min(Buffer.poolSize, POOL_BYTES_MAX);
+}

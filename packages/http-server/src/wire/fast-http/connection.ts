@@ -103,7 +103,8 @@ export class FastHttpConnection {
     const head = readFastHttpHead(chunk);
     if (head === undefined) return undefined;
     if (known === undefined) this.#socket.setTimeout(this.#options.idleTimeoutMs);
-    this.#lastHead = { head, bytes: Buffer.from(chunk.subarray(0, head.bytes)) };
+    // Unlike `Buffer.from`, this copy does not keep a whole buffer pool alive.
+    this.#lastHead = { head, bytes: Buffer.alloc(head.bytes, chunk) };
     return head;
   }
 
