@@ -7,6 +7,7 @@ import { LocationError, isS3Url } from '@rrmq/backups';
 import { type Restored, problemCodes } from '@rrmq/contract';
 import type { HttpServer } from '@rrmq/http-server';
 import { type JoiningNode, type NewNode, NodeDisk } from '@rrmq/raft';
+import { requireSameDirectory } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import * as z from 'zod';
 import { warnOperator } from '../process/logger.ts';
@@ -86,6 +87,7 @@ export async function finishRestore(restoring: Restoring): Promise<void> {
     await sleep(Math.min(ms, RETRY_MS.max));
     outcome = await tryRestore(restoring);
   }
+  requireSameDirectory(file);
   rmSync(file);
   await new NodeDisk().syncParents(file);
   const { text, ...fields } = describeOutcome(outcome);

@@ -3,7 +3,7 @@ import { FEATURES } from '@rrmq/contract/features';
 import { SECRET_BYTES, encodeCommand } from '@rrmq/queue';
 import { planIdSkip } from '@rrmq/queue/internal';
 import { type NodeAddress, NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
-import { readLogEnd } from '@rrmq/raft/internal';
+import { readLogEnd, guardDataDirectory } from '@rrmq/raft/internal';
 import { endpointSchema, endpointText, isAnyAddress } from '../network/endpoints.ts';
 import { advertised } from '../network/own-address.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
@@ -26,6 +26,7 @@ export async function forceNewClusterCommand(
   directory: string,
   { confirm, advertise }: { confirm?: string; advertise?: string },
 ): Promise<ExitCode> {
+  guardDataDirectory(directory);
   try {
     const address =
       advertise === undefined ? undefined : await resolveAddress(directory, advertise);

@@ -1,5 +1,6 @@
 import { isatty } from 'node:tty';
 import { type Member, type NodeAddress, clusterIdOf, membersOf, nodeId } from '@rrmq/raft';
+import { guardDataDirectory } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import { type NodePlan, type RunningNode, startNode } from '../compose.ts';
 import type { WantedAddress } from '../join/join-flags.ts';
@@ -274,6 +275,7 @@ function setUp(
   { directory, unused }: DirectoryChoice,
   logFields: object,
 ): Setup {
+  guardDataDirectory(directory);
   const remembered = readRemembered(directory);
   const settings = resolveSettings(withoutRepeatedSecrets({ ...sources, remembered }));
   const memoryBytes = Math.max(settings.memoryBytes, SMALL_BUDGET_BYTES);

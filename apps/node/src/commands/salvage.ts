@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { StoreCorrupt, VersionUnsupported } from '@rrmq/queue';
 import { salvageStore } from '@rrmq/queue/internal';
 import { type Configuration, DirectoryLocked, NodeDisk } from '@rrmq/raft';
+import { guardDataDirectory, requireSameDirectory } from '@rrmq/raft/internal';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { findOwner } from '../salvage/directory-owner.ts';
 import { describeSalvage } from '../salvage/salvage-report.ts';
@@ -30,6 +31,7 @@ export async function salvageCommand(
   directory: string,
   { confirm }: { confirm?: string },
 ): Promise<ExitCode> {
+  guardDataDirectory(directory);
   try {
     requireDataDirectory(directory);
     const lock = await new NodeDisk().lock(directory);
@@ -38,6 +40,7 @@ export async function salvageCommand(
       const lines = await salvage(directory, confirm === CONFIRMATION);
       process.stdout.write(`${lines.join('\n')}\n`);
     } finally {
+      requireSameDirectory(directory);
       await rm(join(directory, WORK_DIRECTORY), { recursive: true, force: true });
       await lock.release();
     }
@@ -63,7 +66,9 @@ async function salvage(directory: string, areOthersLost: boolean): Promise<strin
   if (!isAlone && !areOthersLost) throw askForConfirmation(directory, configuration);
 
   const workDirectory = join(directory, WORK_DIRECTORY);
+  requireSameDirectory(directory);
   await rm(workDirectory, { recursive: true, force: true });
+  requireSameDirectory(directory);
   await mkdir(workDirectory);
   const file = toStoreFile(directory, findGeneration(directory, log));
   const salvaged = await salvageStore({

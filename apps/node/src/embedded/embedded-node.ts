@@ -2,6 +2,7 @@ import type { AddressInfo } from 'node:net';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { MemoryStoreHost } from '@rrmq/queue';
 import { DirectoryLocked, NodeRandom, WrongDirectory, newInstanceId, nodeId } from '@rrmq/raft';
+import { guardDataDirectory } from '@rrmq/raft/internal';
 import { type NodeOverrides, type RunningNode, startNode } from '../compose.ts';
 import { readManifest } from '../manifest.ts';
 import { HeldPort, holdPort } from '../network/ports.ts';
@@ -48,7 +49,10 @@ export async function startEmbeddedNode(
   const id = nodeId(1);
   // The ID is random because unrelated queues can get the same port. An existing directory keeps its stored ID.
   const clusterId = newInstanceId(new NodeRandom());
-  if (dataDir !== undefined) await claimDirectory(dataDir);
+  if (dataDir !== undefined) {
+    guardDataDirectory(dataDir);
+    await claimDirectory(dataDir);
+  }
   const storage = dataDir === undefined ? inMemory() : {};
   const running = await startNode(
     {

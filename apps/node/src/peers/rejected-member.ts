@@ -1,6 +1,6 @@
 // Handles the rejection of this node by the cluster. A node is rejected if it was removed while offline or has lost its
 // disk.
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DirectoryLocked, NodeDisk, type NodeEvent, SUPERSEDED_FILE } from '@rrmq/raft';
 import type { Logger } from 'pino';
@@ -68,11 +68,11 @@ export async function setAside(directory: string, logger: Logger): Promise<void>
     // Move this marker last, so that an interrupted move cannot leave the data unmarked.
     const isSuperseded = names.includes(SUPERSEDED_FILE);
     if (isSuperseded) files.push(SUPERSEDED_FILE);
-    if (files.length > 0) mkdirSync(moving, { recursive: true });
-    for (const name of files) renameSync(join(directory, name), join(moving, name));
-    if (existsSync(moving)) renameSync(moving, former);
+    if (files.length > 0) await disk.makeDirectory(moving);
+    for (const name of files) await disk.rename(join(directory, name), join(moving, name));
+    if (existsSync(moving)) await disk.rename(moving, former);
     await disk.syncParents(former);
-    rmSync(join(directory, REJECTED_MARKER_FILE));
+    await disk.unlink(join(directory, REJECTED_MARKER_FILE));
     const text = `Joining as a new member. The old data was moved to ${former}. ${isSuperseded ? HOLDS_WRITES : 'Keep it until this node is a voter again. Delete it when you no longer need it.'}`;
     logger.warn({ event: 'set-aside', directory: former }, text);
   } finally {

@@ -2,6 +2,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { NodeStoreHost, QueueResult } from '@rrmq/queue';
 import type { SnapshotChecks } from '@rrmq/queue/internal';
 import type { RaftNode } from '@rrmq/raft';
+import { DirectoryReplaced } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import { findDamagedPart } from './damage.ts';
 
@@ -34,6 +35,8 @@ interface DataCheckerOptions {
   readonly directory: string;
   readonly intervalMs: number;
   readonly logger: Logger;
+  /** Stops the node. */
+  readonly onFailure: (error: Error) => void;
 }
 
 /** Returns a function that rests long enough to limit the work between its calls to `share`. */
@@ -179,13 +182,20 @@ export class DataChecker implements SnapshotChecks {
     this.#options.logger.info({ event: 'data-checked' }, 'The log and the store are intact');
   }
 
-  /** Resolves to whether `check` succeeds. No error stops the node. `onFinding` replaces the report. */
+  /**
+   * Resolves to whether `check` succeeds. Only a replaced directory stops the node. `onFinding`
+   * replaces the report.
+   */
   async #attempt(check: () => Promise<void>, onFinding?: () => Promise<void>): Promise<boolean> {
     try {
       await check();
       return true;
     } catch (error) {
       if (this.signal.aborted) return false;
+      if (error instanceof DirectoryReplaced) {
+        this.#options.onFailure(error);
+        return false;
+      }
       const text = `Could not check the data, and will try again: ${String(error)}`;
       const isFinding = findDamagedPart(error) !== undefined;
       if (isFinding && onFinding === undefined) this.onDamage(error as Error);

@@ -6,6 +6,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { VERSION_MAX } from '@rrmq/queue';
 import { checkStoreFile, isUnfinishedStore } from '@rrmq/queue/internal';
 import { type NodeAddress, NodeDisk } from '@rrmq/raft';
+import { requireSameDirectory } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { type DiscoveryOptions, probeTargets, serveProbes } from '../peers/discovery.ts';
 import type { PeerTarget } from '../peers/peer-query.ts';
@@ -245,7 +246,9 @@ export class SelfReplacement implements Replacement {
   #save(change: Partial<RepairRecord>): boolean {
     this.#record = { ...this.#record, ...change };
     try {
+      requireSameDirectory(this.#file);
       writeFileSync(`${this.#file}.tmp`, `${JSON.stringify(this.#record)}\n`, { flush: true });
+      requireSameDirectory(this.#file);
       renameSync(`${this.#file}.tmp`, this.#file);
       return true;
     } catch {

@@ -3,7 +3,12 @@ import * as fs from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SalvagedStore } from '@rrmq/queue/internal';
 import { NodeDisk, NodeRandom, logIndex, logTime } from '@rrmq/raft';
-import { type DamagedLog, type DirectoryOwner, replaceLog } from '@rrmq/raft/internal';
+import {
+  type DamagedLog,
+  type DirectoryOwner,
+  replaceLog,
+  requireSameDirectory,
+} from '@rrmq/raft/internal';
 import { DATA_FILE, findNewestGeneration, toStoreFile } from '../storage/directory-check.ts';
 
 const disk = new NodeDisk();
@@ -13,14 +18,18 @@ export async function keepOriginals(directory: string, report: string): Promise<
   const names = await fs.readdir(directory);
   const numbers = names.map((name) => Number(/^damaged-(\d+)$/.exec(name)?.[1] ?? 0));
   const aside = join(directory, `damaged-${Math.max(0, ...numbers) + 1}`);
+  requireSameDirectory(aside);
   await fs.mkdir(aside);
+  requireSameDirectory(aside);
   await fs.writeFile(join(aside, '.gitignore'), '*\n');
   for (const name of names.filter((each) => DATA_FILE.test(each))) {
     const from = join(directory, name);
     const to = join(aside, name);
+    requireSameDirectory(to);
     // A hard link needs neither disk space nor readable blocks, but some file systems have none.
     await fs.link(from, to).catch(async () => copyDurably(from, to));
   }
+  requireSameDirectory(aside);
   await fs.writeFile(join(aside, 'report.txt'), report, { flush: true });
   await disk.syncDirectory(aside);
   await disk.syncDirectory(directory);
@@ -28,6 +37,7 @@ export async function keepOriginals(directory: string, report: string): Promise<
 }
 
 async function copyDurably(from: string, to: string): Promise<void> {
+  requireSameDirectory(to);
   await fs.copyFile(from, to);
   await disk.syncFile(to);
 }
@@ -41,9 +51,12 @@ export async function installStore(
 ): Promise<void> {
   const old = (await fs.readdir(directory)).filter((name) => DATA_FILE.test(name));
   const generation = Math.max(findNewestGeneration(directory), log.mark?.generation ?? 1) + 1;
-  await fs.rename(file, toStoreFile(directory, generation));
+  await disk.rename(file, toStoreFile(directory, generation));
   await disk.syncDirectory(directory);
   const store = { index: logIndex(report.index), at: logTime(report.at), generation };
   await replaceLog(log, { disk, random: new NodeRandom(), directory, owner, store });
-  for (const name of [...old, 'spare']) await fs.rm(join(directory, name), { force: true });
+  for (const name of [...old, 'spare']) {
+    requireSameDirectory(directory);
+    await fs.rm(join(directory, name), { force: true });
+  }
 }

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, readdirSync, renameSync, writeFileSync } from 
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { NodeDisk } from '@rrmq/raft';
-import { hideFromGit } from '@rrmq/raft/internal';
+import { hideFromGit, requireSameDirectory } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import type * as z from 'zod';
 import { warnOperator } from '../process/logger.ts';
@@ -41,9 +41,12 @@ export const createDataDirectory = (directory: string): void => hideFromGit(dire
 
 /** Atomically writes a JSON file, then syncs it and its parent directories to disk. */
 export async function writeJsonAtomically(file: string, value: object): Promise<void> {
+  requireSameDirectory(file);
   mkdirSync(dirname(file), { recursive: true });
   const temp = `${file}.tmp`;
+  requireSameDirectory(temp);
   writeFileSync(temp, `${JSON.stringify(value, undefined, 2)}\n`, { flush: true });
+  requireSameDirectory(file);
   renameSync(temp, file);
   await new NodeDisk().syncParents(file);
 }

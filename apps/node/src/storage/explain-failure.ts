@@ -17,6 +17,7 @@ import {
   LogRolledBack,
   WrongDirectory,
 } from '@rrmq/raft';
+import { DirectoryReplaced } from '@rrmq/raft/internal';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 import { shellWord } from './default-directory.ts';
 import { isEmbedded } from './directory-marker.ts';
@@ -33,6 +34,7 @@ export function explainFailure(error: unknown, context: FailureContext): NodeFai
   if (error instanceof NodeFailure) return error;
   if (error instanceof ApplyFailed) return applyFailure(error, context);
   if (error instanceof DirectoryLocked) return lockedFailure(error, context);
+  if (error instanceof DirectoryReplaced) return replacedFailure(error);
   if (error instanceof ClusterSuperseded) return supersededFailure(error);
   if (error instanceof WrongDirectory) return wrongDirectoryFailure(error);
   if (error instanceof LogRolledBack) return rolledBackFailure(error, context);
@@ -73,7 +75,7 @@ function applyFailure(
 ): NodeFailure {
   const entry = `log entry ${index} (${describeCommand(command)})`;
   const isLocal =
-    [LogCorrupt, StoreDamaged, StateDiverged, VersionUnsupported].some(
+    [DirectoryReplaced, LogCorrupt, StoreDamaged, StateDiverged, VersionUnsupported].some(
       (kind) => cause instanceof kind,
     ) || systemErrorCode(cause) !== undefined;
   if (isLocal) {
@@ -104,6 +106,12 @@ function lockedFailure(
     'The node may already be running. Stop the other process. If this is meant to be another node, use a different --data-dir.';
   const message = `Data directory ${directory} is in use by another process.`;
   return new NodeFailure(message, ExitCode.dataDirectory, hint, error);
+}
+
+function replacedFailure(error: DirectoryReplaced): NodeFailure {
+  const hint =
+    'The new directory was not changed. Jobs that this node accepted are in the original directory, which a mount may now hide. Before you start the node again, see "The data directory was replaced" in docs/operate/troubleshooting.md.';
+  return new NodeFailure(error.message, ExitCode.dataDirectory, hint, error);
 }
 
 function wrongDirectoryFailure(error: WrongDirectory): NodeFailure {

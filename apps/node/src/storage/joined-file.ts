@@ -2,6 +2,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { configurationSchema, nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
+import { requireSameDirectory } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { isMissing, readJsonFile, writeJsonAtomically } from './data-directory.ts';
@@ -61,6 +62,7 @@ export async function writeJoined(directory: string, joined: Joined): Promise<vo
 
 /** Deletes the saved join state. */
 export function forgetJoined(directory: string): void {
+  requireSameDirectory(directory);
   rmSync(join(directory, JOINED_FILE), { force: true });
 }
 

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { logIndex, logTime } from '@rrmq/raft';
-import type { DamagedLog } from '@rrmq/raft/internal';
+import { type DamagedLog, requireSameDirectory } from '@rrmq/raft/internal';
 import { encodeCommand } from '../commands/command.ts';
 import { QueueMachine } from '../queue-machine.ts';
 import { StoreFileReader } from '../store/node-file-reader.ts';
@@ -49,6 +49,7 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
   let problem: string | undefined;
   for (const base of ['current', 'previous', 'empty'] as const) {
     const directory = join(options.workDirectory, base);
+    requireSameDirectory(directory);
     await mkdir(directory);
     const next = await rebuild(options, base, directory).catch((error: unknown) => {
       // Damaged bytes can cause any error, except for a system error such as a full disk.
@@ -56,6 +57,7 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
       if (isSystemError || error instanceof VersionUnsupported) throw error;
       problem ??= error instanceof Error ? error.message : String(error);
     });
+    requireSameDirectory(directory);
     if (next !== undefined && (best === undefined || losesLess(next, best))) {
       if (best !== undefined) await rm(dirname(best.file), { recursive: true });
       best = next;

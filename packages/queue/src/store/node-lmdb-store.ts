@@ -5,6 +5,7 @@ import * as path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isDiskFull } from '@rrmq/raft';
+import { requireSameDirectory } from '@rrmq/raft/internal';
 import { type RootDatabase, type Transaction, open } from 'lmdb';
 import { StoreFileReader } from './node-file-reader.ts';
 import type { StoreFile } from './store-compactor.ts';
@@ -166,6 +167,7 @@ export class LmdbStore implements StoreFile {
     const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
     const neededBytes = 2 * bytes + FREE_BYTES_MIN;
     if ((await disk.freeBytes(path.dirname(this.#file))) < neededBytes) return true;
+    requireSameDirectory(this.#file);
     const trial = `${this.#file}-trial`;
     try {
       const pieces = Array.from({ length: Math.ceil(neededBytes / PIECE.length) }, () => PIECE);
@@ -175,6 +177,7 @@ export class LmdbStore implements StoreFile {
     } catch (error) {
       return isDiskFull(error);
     } finally {
+      requireSameDirectory(trial);
       await fs.rm(trial, { force: true });
     }
   }
@@ -237,6 +240,7 @@ type Lmdb = RootDatabase<Buffer, Buffer>;
  */
 export async function openLmdb(file: string, beforeLargeRead?: () => void): Promise<Lmdb> {
   await checkFile(file);
+  requireSameDirectory(file);
   return open<Buffer, Buffer>({
     path: file,
     noSubdir: true,
@@ -320,6 +324,7 @@ async function checkFile(file: string): Promise<void> {
   } finally {
     reader.close();
   }
+  requireSameDirectory(file);
   // Add the free pages at the end, because a mapped page beyond the file would cause a signal.
   if (bytes < reader.declaredBytes) await fs.truncate(file, reader.declaredBytes);
 }

@@ -2,6 +2,7 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
+import { requireSameDirectory } from '@rrmq/raft/internal';
 import { checkStoreFile } from './node-file-check.ts';
 import { isUnfinishedStore } from './node-file-reader.ts';
 import { LARGE_READ_BYTES_MIN, LmdbStore, openLmdb } from './node-lmdb-store.ts';
@@ -66,6 +67,7 @@ export class NodeStoreHost implements StoreHost {
   async open(generation: number, log?: LoggedCommands): Promise<Store> {
     // The previous generation's files will be deleted, so its compactor must stop creating and renaming them.
     await this.#compactor?.stop();
+    requireSameDirectory(this.#directory);
     const file = stateFile(this.#directory, generation);
     if (generation === 1 && log?.needsNoStore && isUnfinishedStore(file)) await remove(file);
     const isNew = generation === 1 && !(await this.#hasState());
@@ -125,7 +127,7 @@ export class NodeStoreHost implements StoreHost {
       keep: async () => {
         await store.close();
         await disk.syncFile(file);
-        await fs.rename(file, kept);
+        await disk.rename(file, kept);
         await remove(file);
         await disk.syncDirectory(this.#directory);
       },
@@ -152,7 +154,7 @@ export class NodeStoreHost implements StoreHost {
     for (const name of await fs.readdir(this.#directory)) {
       const file = path.join(this.#directory, name);
       if (HOST_FILE.test(name) && !this.#openFiles.has(file.replace(/-lock$/, '')))
-        await fs.unlink(file);
+        await disk.unlink(file);
     }
   }
 }
@@ -181,6 +183,7 @@ function temporaryFile(file: string): string {
 
 async function createCopy(file: string, beforeLargeRead?: () => void): Promise<FileCopy> {
   const temporary = temporaryFile(file);
+  requireSameDirectory(file);
   // After the rename, this handle is the only way to truncate the original file.
   const original = await fs.open(file, 'r+');
   const cleanUp = async (): Promise<void> => {
@@ -195,8 +198,8 @@ async function createCopy(file: string, beforeLargeRead?: () => void): Promise<F
       rename: async () => {
         await disk.syncFile(temporary);
         // A lock file holds no data. LMDB resets it when a process opens the store.
-        await fs.rename(`${temporary}-lock`, `${file}-lock`);
-        await fs.rename(temporary, file);
+        await disk.rename(`${temporary}-lock`, `${file}-lock`);
+        await disk.rename(temporary, file);
       },
       syncDirectory: async () => disk.syncDirectory(path.dirname(file)),
       freeOriginal: async (replaced, pause) => free(original, replaced, pause),
@@ -233,8 +236,10 @@ async function free(
 }
 
 async function remove(file: string): Promise<void> {
-  await fs.rm(file, { force: true });
-  await fs.rm(`${file}-lock`, { force: true });
+  for (const each of [file, `${file}-lock`]) {
+    requireSameDirectory(each);
+    await fs.rm(each, { force: true });
+  }
 }
 
 async function exists(file: string): Promise<boolean> {

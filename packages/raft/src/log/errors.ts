@@ -44,6 +44,17 @@ export class DirectoryLocked extends Error {
   }
 }
 
+/** Thrown when the path of an open data directory leads to another directory, as after a mount. */
+export class DirectoryReplaced extends Error {
+  override readonly name = 'DirectoryReplaced';
+  readonly directory: string;
+
+  constructor(directory: string) {
+    super(`Data directory ${directory} was replaced by another directory while it was in use.`);
+    this.directory = directory;
+  }
+}
+
 /** Thrown when the directory contains no log and the caller did not ask to create one. */
 export class NoLog extends Error {
   override readonly name = 'NoLog';

@@ -4,6 +4,7 @@ import * as path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { BlockingFile, DirectoryLock, Disk, DiskFile, OpenMode } from '../ports.ts';
 import { codeOf, isOutOfDescriptors } from './errors.ts';
+import { DirectoryGuard, requireSameDirectory } from './node-directory-guard.ts';
 import { lockDirectory } from './node-lock.ts';
 
 /**
@@ -34,12 +35,19 @@ const UNSYNCABLE: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EINVAL', '
 /** A `bsize` up to this value can be trusted as the unit of the file system's block counts. */
 const TRUSTED_BLOCK_BYTES = 4_096;
 
-/** The local file system. */
+/** The local file system. It refuses to use a directory that has replaced one that it has locked. */
 export class NodeDisk implements Disk {
   /** Cached results of `#blockBytesOf`, by directory. */
   readonly #blockBytes = new Map<string, number>();
+  readonly #guards = new Set<DirectoryGuard>();
+
+  #check(file: string): void {
+    requireSameDirectory(file);
+    for (const guard of this.#guards) guard.check(file);
+  }
 
   async makeDirectory(directory: string): Promise<void> {
+    this.#check(directory);
     await fs.promises.mkdir(directory, { recursive: true });
   }
 
@@ -60,24 +68,28 @@ export class NodeDisk implements Disk {
   }
 
   async list(directory: string): Promise<readonly string[]> {
+    this.#check(directory);
     const names = await fs.promises.readdir(directory);
     return names.toSorted();
   }
 
   async open(file: string, mode: OpenMode): Promise<DiskFile> {
-    const descriptor = await openWithRetry(file, FLAGS[mode]);
+    const descriptor = await openWithRetry(file, FLAGS[mode], () => this.#check(file));
     return new NodeFile(descriptor, mode === 'append' && SYNC_AFTER_APPEND);
   }
 
   openNow(file: string): BlockingFile {
+    this.#check(file);
     return new BlockingNodeFile(fs.openSync(file, 'r'));
   }
 
   async rename(from: string, to: string): Promise<void> {
+    this.#check(to);
     return fs.promises.rename(from, to);
   }
 
   async unlink(file: string): Promise<void> {
+    this.#check(file);
     return fs.promises.unlink(file);
   }
 
@@ -126,7 +138,19 @@ export class NodeDisk implements Disk {
   }
 
   async lock(directory: string): Promise<DirectoryLock | undefined> {
-    return lockDirectory(directory);
+    const guard = new DirectoryGuard(directory);
+    this.#guards.add(guard);
+    const forget = (): void => {
+      this.#guards.delete(guard);
+      guard.close();
+    };
+    let lock: DirectoryLock | undefined;
+    try {
+      lock = await lockDirectory(directory, () => this.#check(directory));
+    } finally {
+      if (lock === undefined) forget();
+    }
+    return lock && { release: async () => lock.release().finally(forget) };
   }
 }
 
@@ -218,8 +242,13 @@ class BlockingNodeFile implements BlockingFile {
 }
 
 /** Opens a file, retrying while no file descriptors are available. Unlike a failed write, a failed open is safe to retry. */
-async function openWithRetry(file: string, flags: string | number): Promise<number> {
+async function openWithRetry(
+  file: string,
+  flags: string | number,
+  check?: () => void,
+): Promise<number> {
   for (const giveUpAtMs = performance.now() + OPENING_MS_MAX; ;) {
+    check?.();
     try {
       return await promisified<number>((callback) => fs.open(file, flags, 0o644, callback));
     } catch (error) {

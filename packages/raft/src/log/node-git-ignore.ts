@@ -3,6 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { BALLAST, BALLAST_TEMP, SEGMENT_TEMP, SPARE } from './directory.ts';
+import { requireSameDirectory } from './node-directory-guard.ts';
 
 /** Patterns for the files of a log and its lock. */
 const LOG_FILES: readonly string[] = [
@@ -26,6 +27,7 @@ export function hideFromGit(directory: string, otherFiles: readonly string[]): v
   const itself = relative(directory, '.') === '' ? [] : ['.gitignore'];
   const patterns = [...itself, ...LOG_FILES, ...otherFiles].map((pattern) => `/${pattern}\n`);
   try {
+    requireSameDirectory(directory);
     mkdirSync(directory, { recursive: true });
     const text = `# RRMQ created this file to hide its data.\n${patterns.join('')}`;
     writeFileSync(join(directory, '.gitignore'), text, { flag: 'wx' });

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import * as path from 'node:path';
-import { codeOf, isDiskFull, isOutOfDescriptors } from './errors.ts';
+import { DirectoryReplaced, codeOf, isDiskFull, isOutOfDescriptors } from './errors.ts';
 
 export const SOCKET_NAME = /^lock-[\da-f]{12}\.sock$/;
 
@@ -22,7 +22,10 @@ export interface LockSocket {
 const randomId = (): string => randomBytes(6).toString('hex');
 
 /** Listens on a new socket in the directory. Returns `undefined` if the file system does not support sockets. */
-export async function openLockSocket(directory: string): Promise<LockSocket | undefined> {
+export async function openLockSocket(
+  directory: string,
+  check: () => void,
+): Promise<LockSocket | undefined> {
   const name = `lock-${randomId()}.sock`;
   const server = createServer((connection) => connection.destroy()).unref();
   try {
@@ -38,6 +41,12 @@ export async function openLockSocket(directory: string): Promise<LockSocket | un
   // A failure to accept a connection does not affect the lock.
   server.on('error', () => undefined);
   const close = async (): Promise<void> => {
+    try {
+      check();
+    } catch (error) {
+      // Closing deletes the socket by its path, which a copy of the directory has too.
+      if (error instanceof DirectoryReplaced) return;
+    }
     await once(server.close(), 'close');
     await fs.rm(path.join(directory, name), { force: true });
   };

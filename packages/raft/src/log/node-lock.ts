@@ -26,24 +26,30 @@ interface Holder {
   readonly socket?: string | undefined;
 }
 
-/** Locks a directory for this process. Returns `undefined` if any live process, including this one, holds the lock. */
-export async function lockDirectory(directory: string): Promise<DirectoryLock | undefined> {
+/**
+ * Locks a directory for this process. Returns `undefined` if any live process, including this one,
+ * holds the lock. `check` runs before each change, and throws if the directory has been replaced.
+ */
+export async function lockDirectory(
+  directory: string,
+  check: () => void,
+): Promise<DirectoryLock | undefined> {
   const highest = await highestLock(directory);
   if (highest > 0 && (await isHeld(directory, highest))) return undefined;
   // Listen before creating the lock file, so that the lock never appears to be stale.
-  const socket = await openLockSocket(directory);
+  check();
+  const socket = await openLockSocket(directory, check);
   let isTaken = false;
   try {
-    isTaken = await take(directory, highest + 1, {
-      ...(await thisProcess()),
-      socket: socket?.name,
-    });
+    const holder = { ...(await thisProcess()), socket: socket?.name };
+    isTaken = await take(directory, highest + 1, holder, check);
   } finally {
     if (!isTaken) await socket?.close();
   }
   if (!isTaken) return undefined;
   const release = async (): Promise<void> => {
     try {
+      check();
       await fs.promises.truncate(lockFile(directory, highest + 1), 0);
     } finally {
       await socket?.close();
@@ -58,20 +64,27 @@ export async function isDirectoryLocked(directory: string): Promise<boolean> {
   return highest > 0 && isHeld(directory, highest);
 }
 
-async function take(directory: string, mine: number, holder: Holder): Promise<boolean> {
+async function take(
+  directory: string,
+  mine: number,
+  holder: Holder,
+  check: () => void,
+): Promise<boolean> {
   // The name is random because processes in different containers can have the same PID.
   const temp = path.join(directory, `lock-temp-${randomUUID()}`);
   try {
+    check();
     await fs.promises.writeFile(temp, JSON.stringify(holder));
+    check();
     if (!(await linked(temp, lockFile(directory, mine)))) return false;
   } finally {
-    await fs.promises.rm(temp, { force: true });
+    await remove(temp, check);
   }
   if ((await highestLock(directory)) > mine) {
-    await fs.promises.rm(lockFile(directory, mine), { force: true });
+    await remove(lockFile(directory, mine), check);
     return false;
   }
-  await removeStale(directory, mine, holder);
+  await removeStale(directory, mine, holder, check);
   return true;
 }
 
@@ -87,13 +100,23 @@ const highestLock = async (directory: string): Promise<number> =>
   Math.max(0, ...(await lockNumbers(directory)));
 
 /** Deletes lower-numbered lock files, and the sockets of processes that have exited or lost the race for the lock. */
-async function removeStale(directory: string, mine: number, { socket }: Holder): Promise<void> {
+async function removeStale(
+  directory: string,
+  mine: number,
+  { socket }: Holder,
+  check: () => void,
+): Promise<void> {
   for (const name of await fs.promises.readdir(directory)) {
     const isStale = SOCKET_NAME.test(name)
       ? name !== socket
       : Number(LOCK_NAME.exec(name)?.[1]) < mine;
-    if (isStale) await fs.promises.rm(path.join(directory, name), { force: true });
+    if (isStale) await remove(path.join(directory, name), check);
   }
+}
+
+async function remove(file: string, check: () => void): Promise<void> {
+  check();
+  await fs.promises.rm(file, { force: true });
 }
 
 async function linked(from: string, to: string): Promise<boolean> {
