@@ -14,6 +14,13 @@ type NamedMessage<Jobs> = {
   [Name in NameOf<Jobs>]: NewMessage<JobTypes<Jobs[Name]>['input']> & { readonly name: Name };
 }[NameOf<Jobs>];
 
+type NamedHandlers<Jobs> = {
+  readonly [Name in keyof Jobs]: Handler<
+    JobTypes<Jobs[Name]>['body'],
+    JobTypes<Jobs[Name]>['result']
+  >;
+};
+
 /** The `Topic` of a definition with `jobs`, where the name of a job selects the types of its body and its result. */
 export interface NamedTopic<Jobs extends JobDefinitions> extends Omit<
   Topic<AnyBody<Jobs>, unknown, JobTypes<Jobs[keyof Jobs]>['input']>,
@@ -32,17 +39,14 @@ export interface NamedTopic<Jobs extends JobDefinitions> extends Omit<
     options: PublishOptions & { readonly name: Name },
   ): Promise<JobTypes<Jobs[Name]>['result']>;
   consume(
-    handlers: {
-      readonly [Name in keyof Jobs]: Handler<
-        JobTypes<Jobs[Name]>['body'],
-        JobTypes<Jobs[Name]>['result']
-      >;
-    },
-    options?: HandleOptions<AnyBody<Jobs>>,
-  ): HandlerConsumer<AnyBody<Jobs>>;
-  consume(
-    handler: Handler<AnyBody<Jobs>>,
+    handlers: NamedHandlers<Jobs>,
     options?: HandleOptions<AnyBody<Jobs>>,
   ): HandlerConsumer<AnyBody<Jobs>>;
   consume(options?: ConsumeOptions<AnyBody<Jobs>>): Consumer<AnyBody<Jobs>>;
+  // TypeScript 7 explains only why the last overload failed, so this one repeats the named handlers.
+  // They keep their own overload, because a job can have the name of a function's member, like `call`.
+  consume(
+    handler: Handler<AnyBody<Jobs>> | NamedHandlers<Jobs>,
+    options?: HandleOptions<AnyBody<Jobs>>,
+  ): HandlerConsumer<AnyBody<Jobs>>;
 }

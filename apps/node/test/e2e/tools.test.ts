@@ -124,6 +124,38 @@ describe('the testing guide passes with real and fake timers', () => {
   });
 });
 
+it('the compiler names the mistake in each call of consume for named jobs', async () => {
+  const calls = [
+    ['{ charge: ({ body }) => body.toFixed() }', "'refund' is missing"],
+    ['{ charge() {} }, { concurrency: 5 }', "'refund' is missing"],
+    ['new (class { charge() {} })()', "'refund' is missing"],
+    ['{ charge() {}, refund() {}, refnd() {} }', "'refnd' does not exist"],
+    ['{ charge() {}, refund() {}, prefetch: 1 }', "'prefetch' does not exist"],
+    ['(job: Delivery<boolean>) => job.body', "is not assignable to type 'boolean'"],
+    ['() => {}, { concurency: 5 }', "Did you mean to write 'concurrency'"],
+    ['{ prefech: 1 }', "'prefech' does not exist"],
+    ['{ charge: ({ body }) => body.toFixed(), refund: ({ body }) => body.trim() }'],
+    ['({ body }) => body.valueOf(), { onError: (_, { body }) => body.valueOf() }'],
+    ['{ onError: (_, { body }) => body.valueOf() }'],
+  ];
+  const program = [
+    `import { type Delivery, connect, defineTopic } from '@rrmq/client';`,
+    `import * as z from 'zod';`,
+    `const jobs = { charge: { schema: z.number() }, refund: { schema: z.string() } };`,
+    `const calls = connect('').topic(defineTopic('calls', { jobs: { call: jobs.charge } }));`,
+    `calls.consume({ call: ({ body }) => body.toFixed() });`,
+    `const billing = connect('http://127.0.0.1:7001').topic(defineTopic('billing', { jobs }));`,
+  ];
+  const lines = [...program, ...calls.map(([args]) => `billing.consume(${args});`)];
+  project.write({ 'named.mts': lines.join('\n') });
+  const flags = ['--strict', '--noEmit', '--skipLibCheck', '--module', 'node16', '--types', 'node'];
+  const { output } = await project.node('node_modules/typescript/bin/tsc', ...flags, 'named.mts');
+  const patterns = calls.flatMap(([, text], index) =>
+    text === undefined ? [] : RegExp(`^named.mts\\(${program.length + index + 1},.*${text}`, 's'),
+  );
+  expect(output.split(/^(?=\S)/m)).toEqual(patterns.map((each) => expect.stringMatching(each)));
+});
+
 /** A program that handles one message. Its short lease makes the SDK start its lease thread, which must be in the bundle. */
 const application = (start: string): string => `
 import { connect } from '@rrmq/client';
