@@ -5,8 +5,11 @@ import { dirname } from 'node:path';
 const MODULE_MS_MAX = 60_000;
 
 /** Runs a JavaScript module in its directory and returns its output and exit code. The code is `null` on timeout. */
-export async function runModule(file: string): Promise<{ code: number | null; output: string }> {
-  const child = spawn(process.execPath, [file], {
+export async function runModule(
+  file: string,
+  flags: readonly string[] = [],
+): Promise<{ code: number | null; output: string }> {
+  const child = spawn(process.execPath, [...flags, file], {
     cwd: dirname(file),
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: MODULE_MS_MAX,

@@ -5,6 +5,7 @@
  * The test environment loads this file before each in-process test file of the SDK and the HTTP server.
  */
 import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import perfHooks from 'node:perf_hooks';
 import timers from 'node:timers';
@@ -51,9 +52,18 @@ replaceExports('node:perf_hooks', perfHooks, {
   },
 });
 
-// The SDK's lease thread would mistake this clock for a blocked handler. The SDK also works without that thread.
+/** A thread that exits without running its code. */
+function createEndedThread(): EventEmitter {
+  const thread = Object.assign(new EventEmitter(), { postMessage() {}, terminate() {} });
+  queueMicrotask(() => thread.emit('exit', 0));
+  return thread;
+}
+
+// The SDK's lease thread would mistake this clock for a blocked handler. The SDK also works without
+// that thread, but warns if it is refused. Only the lease thread passes its code as a string.
 replaceExports('node:worker_threads', threads, {
-  Worker: function refuseThread(): never {
+  Worker: function replaceThread(_: unknown, options?: threads.WorkerOptions): EventEmitter {
+    if (options?.eval === true) return createEndedThread();
     throw new Error('A worker thread has the real clock. Add "@real-clock" to this test file.');
   },
 });

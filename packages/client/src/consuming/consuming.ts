@@ -93,7 +93,8 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
   readonly concurrency?: number | undefined;
   /**
    * Time limit for one handler call, in milliseconds. When the limit is reached, the consumer aborts `delivery.signal`,
-   * fails the attempt and frees the concurrency slot, even if the handler keeps running. Default: no limit.
+   * fails the attempt and frees the concurrency slot, even if the handler keeps running. If the process is blocked for
+   * this long, the consumer's leases are no longer extended, so its jobs run again. Default: no limit.
    */
   readonly jobTimeoutMs?: number | undefined;
   /** The retry policy of every durable step. A step's own policy overrides it field by field. Default: none. */

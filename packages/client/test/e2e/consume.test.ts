@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   connect,
@@ -14,6 +15,8 @@ import { runModule } from '@rrmq/test-support/run-module';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
+
+const BUILT_SDK = new URL('../../dist/index.js', import.meta.url).href;
 
 /** All tests in this file share one node, and each uses a separate topic. */
 let cluster: TestCluster;
@@ -45,7 +48,9 @@ async function topicOf<Body>(
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, number) => number);
 
-async function statsOf(topic: Topic): Promise<{ ready: number; leased: number; acked: number }> {
+async function statsOf(
+  topic: Topic,
+): Promise<Record<'ready' | 'leased' | 'acked' | 'failed', number>> {
   return (await client.topics.get(topic.name)).stats;
 }
 
@@ -359,14 +364,70 @@ describe('a message that blocks or crashes its consumer', () => {
     expect([handled, told]).toEqual([1, []]);
   });
 
+  it.each([{}, { extendForMs: Infinity }])(
+    'is redelivered once the process has been blocked for jobTimeoutMs, with %o',
+    async (options) => {
+      const [timed, untimed] = [await topicOf([1], { leaseMs: 2500 }), await topicOf([1])];
+      using folder = new TempFolder();
+      const [file, thaw] = [folder.file('worker.mjs'), folder.file('thaw')];
+      writeFileSync(
+        file,
+        `import { existsSync } from 'node:fs';
+         import { connect } from ${JSON.stringify(BUILT_SDK)};
+         const client = connect(${JSON.stringify(cluster.urls)});
+         const freeze = () => {
+           while (!existsSync(${JSON.stringify(thaw)}))
+             Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+           process.exit();
+         };
+         client.topic('${untimed.name}').consume(() => {
+           client.topic('${timed.name}').consume(freeze, { ...${inspect(options)}, jobTimeoutMs: 3000 });
+           return new Promise(() => {});
+         }, { leaseMs: 2500 });`,
+      );
+      const ran = runModule(file);
+      try {
+        await until('the lease expires', async () => (await statsOf(timed)).failed > 0);
+        // The same thread still extends the leases of a consumer without a timeout.
+        expect(await statsOf(untimed)).toMatchObject({ leased: 1, failed: 0 });
+      } finally {
+        writeFileSync(thaw, '');
+      }
+      expect(await ran).toEqual({ code: 0, output: '' });
+    },
+  );
+
+  it('causes one warning if the lease thread cannot start', async () => {
+    const { name } = await topicOf([1, 2]);
+    using folder = new TempFolder();
+    const file = folder.file('worker.mjs');
+    writeFileSync(
+      file,
+      `import { connect } from ${JSON.stringify(BUILT_SDK)};
+       for (const client of [1, 2].map(() => connect(${JSON.stringify(cluster.urls)}))) {
+         for await (const job of client.topic('${name}').consume()) {
+           await job.ack();
+           break;
+         }
+         await client.close();
+       }`,
+    );
+    const has = (flag: string): boolean => process.allowedNodeEnvironmentFlags.has(flag);
+    const { code, output } = await runModule(file, [
+      has('--permission') ? '--permission' : '--experimental-permission',
+      '--allow-fs-read=*',
+      ...['--allow-net'].filter(has),
+    ]);
+    expect([code, output.match(/RRMQ_\w+/g)]).toEqual([0, ['RRMQ_NO_LEASE_THREAD']]);
+  });
+
   it('is the only failure when the process dies, and prefetched messages are requeued', async () => {
     const { name } = await topicOf(['bad', ...numbers(9)], { leaseMs: 1000, maxFailures: 1 });
     using folder = new TempFolder();
     const file = folder.file('worker.mjs');
-    const main = new URL('../../dist/index.js', import.meta.url).href;
     writeFileSync(
       file,
-      `import { connect } from ${JSON.stringify(main)};
+      `import { connect } from ${JSON.stringify(BUILT_SDK)};
        const kill = () => process.kill(process.pid, 'SIGKILL');
        connect(${JSON.stringify(cluster.urls)}).topic('${name}').consume(kill, { prefetch: 10 });`,
     );

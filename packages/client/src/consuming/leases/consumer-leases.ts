@@ -175,7 +175,9 @@ export class ConsumerLeases implements DeliverySettler {
   }
 
   #watchInThread(leaseMs: number): void {
-    const { extendForMs, thread, topic } = this.#options;
+    const { jobTimeoutMs = Infinity, thread, topic } = this.#options;
+    // The timer of a job timeout cannot fire in a blocked process, so the lease must expire instead.
+    const extendForMs = Math.min(this.#options.extendForMs, jobTimeoutMs);
     const path = pathOf('extend', topic);
     const unwatch = this.#unwatch;
     this.#watchedLeaseMs = leaseMs;

@@ -1,9 +1,11 @@
 import type { Agent, ClientRequest, RequestOptions } from 'node:http';
 import { Worker } from 'node:worker_threads';
 import { TOKEN_LENGTH } from '@rrmq/contract';
+import { reasonOf } from '../../common/error.ts';
 import type { RunPosition } from '../../messages/detached-bodies.ts';
 import type { Network } from '../../platform/network.ts';
 import { createProxyRouter } from '../../platform/proxy-router.ts';
+import { emitWarning } from '../../platform/runtime.ts';
 import { checkServerIdentity } from '../../platform/server-identity.ts';
 
 /**
@@ -101,6 +103,7 @@ interface WatchedLeases extends SharedLeaseMemory {
   /** Percent-encoded path of the topic's extend endpoint. */
   readonly path: string;
   readonly leaseMs: number;
+  /** How long the main thread may be blocked before the extensions stop. */
   readonly extendForMs: number;
 }
 
@@ -127,6 +130,9 @@ type ThreadMessage =
   | { readonly kind: 'nodes'; readonly nodes: readonly string[] }
   | { readonly kind: 'watch'; readonly id: number; readonly leases: WatchedLeases }
   | { readonly kind: 'forget'; readonly id: number };
+
+/** Whether the process has warned that the thread is unavailable. Every client would fail alike. */
+let hasWarned = false;
 
 /**
  * A worker thread that extends leases while a CPU-bound handler blocks the event loop. The thread starts when the first
@@ -209,8 +215,8 @@ export class LeaseThread {
         part: LeaseSlot,
       };
       this.#worker = new Worker(code, { eval: true, execArgv: [], workerData });
-    } catch {
-      this.#isStopped = true;
+    } catch (error) {
+      this.#fail(error);
       return;
     }
     const worker = this.#worker;
@@ -222,10 +228,17 @@ export class LeaseThread {
       });
       worker.on('exit', () => resolve());
     });
-    worker.on('error', () => {
-      this.#isStopped = true;
-      this.#worker = undefined;
-    });
+    worker.on('error', (error) => this.#fail(error));
+  }
+
+  #fail(error: unknown): void {
+    this.#isStopped = true;
+    this.#worker = undefined;
+    if (hasWarned) return;
+    hasWarned = true;
+    const text =
+      'The SDK cannot run the worker thread that extends leases. If a handler blocks the event loop for longer than its lease, its job runs again. Allow worker threads, for example with --allow-worker, or increase leaseMs.';
+    emitWarning(text, 'RRMQ_NO_LEASE_THREAD', reasonOf(error));
   }
 
   #post(message: ThreadMessage): void {
