@@ -173,7 +173,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Server {{ $labels.job }} started empty beside the backups of earlier data.
-          description: Check the data disk and `--data-dir` first, because the data may only be unmounted. Then run `rrmq problems`.
+          description: Check the data disk and `--data-dir`. Before you mount a disk, stop the server and move its new files away. Do not delete them. See "Rescue the jobs of an empty replacement" in the manual, and run `rrmq problems`.
 
       - alert: RRMQRestoreUnfinished
         expr: max by (job) (max_over_time(rrmq_problems{kind="restore-unfinished"}[1m]))

@@ -125,6 +125,17 @@ describe('an empty start', () => {
     expect(t.texts[1]).toMatch(/^Resolved: A backup has been restored/);
   });
 
+  it('says how to mount the disk safely, and its notice keeps all of that advice', async () => {
+    await using t = await start({ restoreFrom: 'ignored' });
+    t.startEmpty();
+    await t.pass(2 * MINUTE_MS);
+    const steps = /stop the server and move its new files away\. Do not delete.*Rescue the jobs/;
+    const problem = { advice: expect.stringMatching(steps) };
+    expect(await t.list()).toMatchObject([problem, problem]);
+    expect(t.texts).toEqual([expect.stringMatching(steps)]);
+    expect(t.texts[0]).not.toContain('…');
+  });
+
   it('is the only reason to advise a restore for an ignored --restore-from', async () => {
     await using t = await start({ restoreFrom: 'ignored' });
     const setting = (advice: RegExp) => ({

@@ -7,6 +7,13 @@ import { shellWord } from './wording.ts';
 /** After a week of new jobs, the operator has evidently accepted the empty start. */
 const EMPTY_START_MS = 7 * 86_400_000;
 
+/**
+ * Files that stay below a mount would hide the next missing mount, and they may hold new jobs.
+ * A notice cuts advice at 300 characters.
+ */
+const RECOVERY_ADVICE =
+  'Check the data disk and --data-dir. Before you mount a disk, stop the server and move its new files away. Do not delete them. See "Rescue the jobs of an empty replacement" in the manual, or "Restore a backup" if the data is lost.';
+
 /** Describes a single server that started empty beside the backups of earlier data. */
 export function findEmptyStart({ info, queue, group }: ServingNode, now: number): Finding[] {
   const emptyStart = info.backups?.()?.emptyStart;
@@ -21,8 +28,7 @@ export function findEmptyStart({ info, queue, group }: ServingNode, now: number)
     kind: 'started-empty',
     severity: 'warning',
     summary: summarize('its backup location'),
-    advice:
-      'First check the data disk and --data-dir, because the data may only be unmounted. If it is lost, find a backup with "rrmq backup list", and follow "Restore a backup" in the manual. If you started empty on purpose, set --backup-to to another location.',
+    advice: `${RECOVERY_ADVICE} If you started empty on purpose, change --backup-to.`,
     command: 'rrmq backup list <location>',
     node: group.status().id,
   } as const;
@@ -34,8 +40,7 @@ export function findEmptyStart({ info, queue, group }: ServingNode, now: number)
 const REMOVAL_ADVICE =
   'Remove --restore-from or RRMQ_RESTORE_FROM from the settings, and restart the server.';
 
-const RESTORE_ADVICE =
-  'The setting restores only into an empty data directory. First check the data disk and --data-dir, because the data may only be unmounted. If it is lost, follow "Restore a backup" in the manual, which also rescues the jobs that this server has accepted.';
+const RESTORE_ADVICE = `The setting restores only into an empty data directory. ${RECOVERY_ADVICE}`;
 
 /** Describes a `--restore-from` of `node` that has nothing left to do. */
 export function describeRestoreSetting(
