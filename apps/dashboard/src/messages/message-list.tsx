@@ -97,7 +97,9 @@ export function MessageList({ topic, query }: Props) {
         <span class="muted">{scopeText(ids, query, isAmbiguous)}</span>
         <BulkActions
           topic={name}
-          chosen={ids.length > 0 ? { ids, state: filter.state } : filter}
+          chosen={
+            ids.length > 0 ? { ids: sortByPublication(ids, messages), state: filter.state } : filter
+          }
           states={statesOf(messages, ids, topic)}
           isDisabled={isAmbiguous}
         />
@@ -118,6 +120,12 @@ export function MessageList({ topic, query }: Props) {
       <Pager topic={topic} query={query} found={found} />
     </section>
   );
+}
+
+/** A download must keep the order of a key's jobs, however the list is sorted or was selected. */
+function sortByPublication(ids: readonly string[], messages: readonly Listed[]): string[] {
+  const sequences = new Map(messages.map(({ id, sequence }) => [id, sequence]));
+  return ids.toSorted((a, b) => (sequences.get(a) ?? 0) - (sequences.get(b) ?? 0));
 }
 
 /** Describes the rows of the page, such as `50 of 271 messages`. */
