@@ -19,7 +19,11 @@ function offersFor(query: Query, results: readonly PeekedBody[]) {
   const isForSteps = state === 'waiting' || (state === 'all' && !states.has('retrying'));
   const due = { ...query, state: isForSteps ? 'step-retrying' : state.replace('all', 'retrying') };
   const offers: [applies: boolean, label: string, FilterChange][] = [
-    [states.has('dead'), 'Redrive matching', { action: 'redrive', query }],
+    [
+      states.has('dead') || (state === 'dead' && states.size > 0),
+      'Redrive matching',
+      { action: 'redrive', query },
+    ],
     [
       (states.has(due.state) && /retrying|scheduled/.test(due.state)) ||
         (state === 'delayed' && states.size > 0),

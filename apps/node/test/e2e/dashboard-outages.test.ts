@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
@@ -119,6 +119,61 @@ withBrowser('An outage in a browser', () => {
       labels.push(String(body).split(' ')[0]);
     expect(labels).toEqual(Array.from({ length: 120 }, () => 'outage'));
     expect(tab.errors).toEqual([]);
+  });
+
+  it('links to the jobs that have moved to a dead-letter topic, and to no others there', async () => {
+    await using embedded = await startConnected({ frozenAt: Date.now() - MINUTE });
+    const { client, queue } = embedded;
+    await client.topics.create('failed');
+    await client.topic('failed').publish('published here');
+    for (const [topic, count] of [
+      ['refunds', 2],
+      ['orders', 60],
+    ] as const) {
+      await client.topics.create(topic, { deadLetterTo: { topic: 'failed' } });
+      await client.topic(topic).publishMany(Array.from({ length: count }, () => ({ body: topic })));
+    }
+    for (const topic of ['orders', 'refunds']) {
+      const tokens = (await receive(queue.url, topic, { max: 60 })).map(({ token }) => token);
+      await v1(queue.url, 'POST', `topics/${topic}/reject`, { tokens, reason: ERROR });
+    }
+    await queue.advance(MINUTE);
+
+    await using tab = await DashboardTab.open(browser, `${queue.url}/ui/#/topics/orders`);
+    await listEntries(tab, 'Problems').getByRole('link', { name: /jobs$/i }).click();
+    await tab.sees('Showing 50 jobs. There may be more.');
+    await tab.press('Find more');
+    await tab.sees(/^Showing 60 jobs\.$/);
+    await tab.press('Redrive matching');
+    await tab.page.getByRole('button', { name: 'Redrive 60 jobs' }).waitFor();
+    expect(tab.errors).toEqual([]);
+  });
+
+  it('downloads selected dead letters in the order of their publication', async () => {
+    await using embedded = await startConnected();
+    const { client, queue } = embedded;
+    await client.topics.create('ledger');
+    const bodies = Array.from({ length: 12 }, (_, n) => n + 1);
+    await client.topic('ledger').publishMany(bodies.map((body) => ({ body })));
+    const tokens = (await receive(queue.url, 'ledger', { max: 12 })).map(({ token }) => token);
+    await v1(queue.url, 'POST', 'topics/ledger/reject', { tokens });
+
+    await using tab = await DashboardTab.open(
+      browser,
+      `${queue.url}/ui/#/topics/ledger?state=dead`,
+    );
+    async function download(): Promise<unknown[]> {
+      const [file] = await Promise.all([tab.page.waitForEvent('download'), tab.press('Download')]);
+      const lines = readFileSync(await file.path(), 'utf8')
+        .trim()
+        .split('\n');
+      return lines.map((line) => (JSON.parse(line) as { body: unknown }).body);
+    }
+    const boxes = tab.page.locator('tbody').getByRole('checkbox');
+    for (const row of [2, 10, 0]) await boxes.nth(row).check();
+    expect(await download()).toEqual([2, 10, 12]);
+    await tab.page.locator('thead').getByRole('checkbox').check();
+    expect(await download()).toEqual(bodies);
   });
 
   it('shows failing backups on the Cluster page, where nothing is green', async () => {
