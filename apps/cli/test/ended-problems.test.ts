@@ -72,6 +72,8 @@ describe('an outage that has ended', () => {
     const screen = (await real.run(args, TERMINAL)).out;
     expect(screen).toMatch(/^ended \S+ ago: jobs-\w+ for .*It is down/s);
     expect(screen).toContain(COMPLETE);
+    // The job from before the restart could have been part of this outage.
+    expect(screen.replaceAll('\n', ' ')).toMatch(/before this leader took over.*not included/);
     const [, command = ''] = /^ {2}\$ (rrmq dead redrive .*)$/m.exec(screen) ?? [];
 
     const piped = await real.run(args);

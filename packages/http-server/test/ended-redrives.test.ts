@@ -1,7 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
+import { term } from '@rrmq/raft';
 import { JobCalls } from './support/job-calls.ts';
+import { startNode } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
 
 const MINUTE_MS = 60_000;
@@ -180,5 +182,114 @@ describe('an ended problem', () => {
     const { ended } = await list(t, await bearerOf(t.node, 'publish:orders'));
     expect(ended?.total).toBe(1);
     expect(JSON.stringify(ended)).not.toMatch(/name=|--until/);
+  });
+});
+
+describe.each([
+  ['in its topic', {}],
+  ['in a dead-letter topic', { deadLetterTo: { topic: 'failed' } }],
+])('an outage of one job name in a busy topic, with dead letters %s,', (_, settings) => {
+  const backoff = { initialMs: 90_000, maxMs: 90_000, jitter: 0 };
+
+  /** Adds 2 texts and 40 mails, and runs every ready job. Only the texts can fail. */
+  async function serve(t: JobCalls, rounds: number, isDown: boolean): Promise<void> {
+    for (let round = 0; round < rounds; round += 1) {
+      const names = Array.from({ length: 42 }, (_unused, n) => (n % 21 === 0 ? 'text' : 'mail'));
+      const messages = names.map((name) => ({ body: name, attributes: { name } }));
+      await t.ok('POST', 'topics/orders/messages', { messages });
+      const jobs = (await new TopicCalls(t.node, 'orders').receive({ max: 100 })).messages;
+      const failing = jobs.filter(({ body }) => isDown && body === 'text');
+      const ack = jobs.filter((job) => !failing.includes(job)).map(({ token }) => token);
+      const nack = failing.map(({ token }) => ({ token, reason: 'Down' }));
+      await t.ok('POST', 'topics/orders/settle', { ack, ...(isDown && { nack }) });
+      await pass(t, MINUTE_MS, 30_000);
+    }
+  }
+
+  async function play(maxFailures: number) {
+    await using t = await JobCalls.start({ maxFailures, backoff, ...settings });
+    await run(t, 'ack', 100, 'mail');
+    await serve(t, 10, true);
+    expect((await list(t)).problems).toMatchObject([{ name: 'text', action: 'run-now' }]);
+    await serve(t, 8, false);
+    const { problems, ended } = await list(t);
+    expect(problems).toEqual([]);
+    return await countSelected(
+      t,
+      ended?.problems.filter(({ action }) => action === 'redrive'),
+    );
+  }
+
+  it('offers a redrive when it ends, although it offered to run its retries until then', async () => {
+    // The texts of the first 6 rounds have had all 3 attempts.
+    expect(await play(3)).toEqual(['jobs-failing 12']);
+  });
+
+  it('offers no redrive if every job survived', async () => {
+    expect(await play(50)).toEqual([]);
+  });
+});
+
+it('an ended crash loop offers to redrive the jobs that it killed', async () => {
+  const alerts = { maxDeadShare: null, maxFailedShare: null, maxUnattendedMs: null };
+  await using t = await JobCalls.start({ maxFailures: 3, backoff: { initialMs: 0 }, alerts });
+  await t.ok('POST', 'topics/orders/messages', { messages: [{ body: 1 }, { body: 2 }] });
+  for (let attempt = 0; attempt < 3; attempt += 1) {
+    await new TopicCalls(t.node, 'orders').receive({ max: 2, leaseMs: 20_000 });
+    await pass(t, 30_000);
+  }
+  await pass(t, 20 * MINUTE_MS, MINUTE_MS);
+  expect(await countEnded(t)).toEqual(['workers-crashing 2']);
+});
+
+describe('the advice for a redrive', () => {
+  const MISSED = /before this leader took over, so jobs that died before \S+ are not included/;
+
+  async function failOver(t: JobCalls): Promise<void> {
+    await using previous = t.node;
+    t.node = await startNode();
+    t.node.group.applyLogOf(previous.group);
+    t.node.group.overrides = { term: term(4) };
+  }
+
+  async function restart(t: JobCalls): Promise<void> {
+    await using previous = t.node;
+    t.node = await startNode();
+    const finish = await t.node.group.install(previous.group);
+    await finish();
+    t.node.group.nowMs = previous.group.nowMs;
+  }
+
+  /** Returns the advice of two problems while they are listed, and after their end. */
+  async function collectAdvice(t: JobCalls): Promise<string[]> {
+    await run(t, 'nack', 20);
+    const { problems } = await list(t);
+    await recover(t);
+    const { ended } = await list(t);
+    const all = [...problems, ...(ended?.problems.slice(0, 2) ?? [])];
+    expect(all).toHaveLength(4);
+    return all.map(({ advice }) => advice);
+  }
+
+  it.each([
+    ['a failover', failOver],
+    ['a restart', restart],
+  ])('says that earlier deaths are not included after %s', async (_, changeLeader) => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    for (let round = 0; round < 15; round += 1) await run(t, 'nack', 20);
+    await changeLeader(t);
+    await pass(t, 30_000);
+    for (const advice of await collectAdvice(t)) {
+      expect(advice).toMatch(MISSED);
+      expect(advice).not.toContain('earlier outages');
+    }
+  });
+
+  it('does not mention the leader if it saw the outage begin', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await run(t, 'nack', 20);
+    await recover(t);
+    await pass(t, 2 * HOUR_MS, 10 * MINUTE_MS);
+    expect((await collectAdvice(t)).join()).not.toContain('leader');
   });
 });

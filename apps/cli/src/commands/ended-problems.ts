@@ -68,8 +68,6 @@ function formatProblem(io: Io, problem: EndedProblem): string {
 /** Formats what remains to be done about the dead letters. Any other advice applied only while the problem lasted. */
 function formatNextStep(io: Io, problem: EndedProblem): string[] {
   if (problem.action !== 'redrive') return [];
-  const { advice, command } = hasOpenRedrive(problem)
-    ? dropOpenRedrive(problem)
-    : { ...problem, advice: 'If the cause is fixed, redrive the dead letters of this outage.' };
+  const { advice, command } = dropOpenRedrive(problem);
   return command === undefined ? [] : [wrap(io, advice), `  $ ${onOneLine(command)}`];
 }

@@ -11,6 +11,7 @@ import {
   dropRepeats,
   groupByCause,
   groupByOutage,
+  mergeAdvice,
   selectEndedRedrives,
 } from './problem-groups.ts';
 import { Statements, labelOf } from './problem-list.tsx';
@@ -101,6 +102,11 @@ function EndedCause(props: { problems: Group; onChange: (change: FilterChange) =
           errorClass="muted"
           render={renderSummary}
         />
+        {mergeAdvice(redrives).map((advice) => (
+          <p key={advice} class="muted">
+            <TextWithTimes text={printable(advice)} />
+          </p>
+        ))}
         <p class="muted">
           <time dateTime={endedAt} title={`${formatDateTime(since)} to ${formatDateTime(endedAt)}`}>
             Lasted {formatDuration(Date.parse(endedAt) - Date.parse(since))}, until{' '}

@@ -6,7 +6,8 @@ import { findCause, summarizeCause } from '../reasons/reason-groups.ts';
 import { filterTime, withStepFailures } from '../selecting/filters.ts';
 import { asParked, findDeadLetterTopics } from '../selecting/parked-jobs.ts';
 import type { Examined, Finding } from './finding.ts';
-import { shellWord } from './wording.ts';
+import { QUIET_MS } from './outage-starts.ts';
+import { describeMissedStart, shellWord } from './wording.ts';
 
 /** A failed job that has not completed. The state is the filter that selects the job. */
 export interface Stored extends FoundJob {
@@ -83,13 +84,23 @@ export function findRemedy({ topic }: Examined, stored: readonly Stored[]): Reme
   return { state: 'all', advice, command: `rrmq topic show ${word}` };
 }
 
-/** Restricts the redrive that a finding offers to the jobs that have died since `startedAt`. */
-export function limitRedrive(examined: Examined, finding: Finding, startedAt: number): Finding {
-  const { details } = finding;
-  if (details?.fields.action !== 'redrive' || details.fields.jobs === undefined) return finding;
+/**
+ * Records that the outage of a finding began at `startedAt`, and restricts any redrive that the
+ * finding offers to the jobs that have died since.
+ */
+export function limitRedrive(examined: Examined, unlimited: Finding, startedAt: number): Finding {
+  const { details } = unlimited;
+  if (details?.fields.jobs === undefined) return unlimited;
   const since = timeText(startedAt, examined.node.queue);
-  const needsSince = mayHaveDiedBefore(examined, startedAt);
-  const warning = needsSince ? ` To leave out earlier outages, select those since ${since}.` : '';
+  const isOffered = details.fields.action === 'redrive';
+  // A failure shortly after a restart can continue an outage of which this node has no counts.
+  const hasMissedStart = startedAt - examined.leadsSince < QUIET_MS;
+  const needsSince = (isOffered || hasMissedStart) && mayHaveDiedBefore(examined, startedAt);
+  const mayStartEarlier = hasMissedStart && needsSince;
+  const finding = { ...unlimited, outage: { startedAt, since, mayStartEarlier } };
+  if (!isOffered) return finding;
+  let warning = needsSince ? ` To leave out earlier outages, select those since ${since}.` : '';
+  if (mayStartEarlier) warning = ` ${describeMissedStart(since)}`;
   const advice = finding.fields.advice + warning;
   const fields = {
     ...details.fields,

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { type Redrive, widenRedrive } from './ended-redrives.ts';
+import { type Redrive, noteDeaths, widenRedrive } from './ended-redrives.ts';
 import type { Check, Problem } from './problems.ts';
 
 const DAY_MS = 86_400_000;
@@ -40,7 +40,8 @@ export class ProblemHistory {
     return this.#completeSince;
   }
 
-  observe({ term, now, problems }: Check): void {
+  observe(check: Check): void {
+    const { term, now, problems } = check;
     if (term !== this.#term) {
       // A former leader cannot tell when its problems end.
       this.#open.clear();
@@ -54,21 +55,25 @@ export class ProblemHistory {
       const text = `Problem ended: ${problem.fields.summary}`;
       this.#log.info({ event: 'problem-ended', problem: toLogFields(problem) }, text);
     }
-    for (const problem of problems) this.#update(problem);
-    const ended = [...gone.map((problem) => ({ ...problem, endedAt: now })), ...this.#ended];
+    for (const problem of problems) this.#update(problem, check);
+    const ended = [
+      ...gone.map((each) => ({ ...each, redrive: noteDeaths(each.redrive, check), endedAt: now })),
+      ...this.#ended,
+    ];
     const droppedAt = ended[ENDED_MAX]?.endedAt ?? 0;
     this.#completeSince = Math.max(this.#completeSince, droppedAt, now - DAY_MS);
     this.#ended = ended.slice(0, ENDED_MAX).filter(({ endedAt }) => endedAt > now - DAY_MS);
   }
 
-  #update(problem: Problem): void {
+  #update(problem: Problem, check: Check): void {
     const known = this.#open.get(problem.id);
     if (known === undefined) {
       const text = `Problem started: ${problem.fields.summary}`;
       this.#log.warn({ event: 'problem-started', problem: toLogFields(problem) }, text);
     }
     const worst = known !== undefined && isMilder(problem, known) ? known : problem;
-    this.#open.set(problem.id, { ...worst, redrive: widenRedrive(known?.redrive, problem) });
+    const redrive = noteDeaths(widenRedrive(known?.redrive, problem), check);
+    this.#open.set(problem.id, { ...worst, redrive });
   }
 }
 

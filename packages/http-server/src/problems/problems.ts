@@ -4,6 +4,7 @@ import { PROBLEM_KINDS } from '@rrmq/contract/internal';
 import { NotInLog } from '@rrmq/raft';
 import type { ServingNode } from '../node/serving-node.ts';
 import { schedulesAfter } from '../observations/scheduled-jobs.ts';
+import { findDeadLetterTopics } from '../selecting/parked-jobs.ts';
 import { type Scan, topicsFrom } from '../selecting/scanning.ts';
 import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
 import { findDyingJobs } from './dying-jobs.ts';
@@ -54,6 +55,8 @@ export interface Check {
   readonly problems: readonly Problem[];
   /** Returns the latest time at which a worker is known to have served a topic, or 0. */
   readonly findAttendance?: (topic: string) => number;
+  /** Returns when a job of a topic last died, if that was recent and the topic can have dead letters. */
+  readonly findLastDeath?: (topic: string) => number | undefined;
 }
 
 type CheckListener = (check: Check) => void;
@@ -164,7 +167,17 @@ export class Problems {
     const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
     this.#reuse = { term, from: now, until };
     const findAttendance = (topic: string): number => this.#findAttendance(topic, now);
-    this.#onCheck?.({ term, now, problems: this.#listed, findAttendance });
+    const findLastDeath = (topic: string) => this.#findLastDeath(topic, now);
+    this.#onCheck?.({ term, now, problems: this.#listed, findAttendance, findLastDeath });
+  }
+
+  #findLastDeath(name: string, now: number): number | undefined {
+    const { queue } = this.#node;
+    const topic = queue.topic(name);
+    if (topic === undefined) return undefined;
+    const hasNone =
+      queue.stats(name)?.dead === 0 && findDeadLetterTopics(queue, topic).length === 0;
+    return hasNone ? undefined : queue.obstacles.deaths(name, now)?.examples.at(-1)?.at;
   }
 
   #findAttendance(name: string, now: number): number {

@@ -7,6 +7,9 @@ export function shellWord(name: string, placeholder = 'topic'): string {
   return /^[\w.:/@-]+$/.test(name) ? name : `'${name.replaceAll("'", String.raw`'\''`)}'`;
 }
 
+export const describeMissedStart = (since: string): string =>
+  `The outage may have begun before this leader took over, so jobs that died before ${since} are not included. Review those too.`;
+
 export const formatNumber = (count: number): string =>
   String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
 
