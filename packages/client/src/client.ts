@@ -3,6 +3,7 @@ import { BackupClient } from './admin/backup.ts';
 import { ClusterClient } from './admin/cluster.ts';
 import { FlowsClient } from './admin/flows.ts';
 import { JobsClient } from './admin/jobs.ts';
+import { listProblems } from './admin/problems.ts';
 import { SchedulesClient } from './admin/schedules.ts';
 import { TokensClient } from './admin/tokens.ts';
 import { TopicsClient } from './admin/topics.ts';
@@ -252,14 +253,15 @@ export class RrmqClient {
     );
   }
 
-  /** Returns what is wrong in the cluster now, worst first. The list is empty while the cluster is healthy. */
+  /**
+   * Returns what is wrong in the cluster now, worst first. The list is empty while the cluster is
+   * healthy. A later release can send a `kind` or an `action` that the types do not list.
+   */
   async problems(options: ProblemsOptions = {}): Promise<ProblemList> {
     checkOptions('problems()', options, OPTIONS.problems);
     const { ended } = options;
     const query = { topic: topicName(options.topic), ended };
-    const prefer = 'problems=all, problem-kinds=2, problem-kinds=3, problem-kinds=4';
-    const request = { name: 'listProblems', query, headers: { prefer } } as const;
-    const list = await requestWith(this.#api, 'the list of problems', request, options);
+    const list = await listProblems(this.#api, query, options);
     if (ended !== undefined && list.ended === undefined)
       throw describeOlderNode('the list of ended problems');
     return list;

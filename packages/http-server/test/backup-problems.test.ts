@@ -75,6 +75,7 @@ describe.each<[string, string, (t: Awaited<ReturnType<typeof start>>) => unknown
     cause(t);
     const known = 'problems=all, problem-kinds=2';
     for (const [Prefer, expected] of [
+      ['problem-kinds=any', kind],
       [`${known}, problem-kinds=3, problem-kinds=4`, kind],
       [`${known}, problem-kinds=3`, 'backup-failing'],
       [known, 'disk-low'],

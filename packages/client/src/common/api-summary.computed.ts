@@ -38,6 +38,11 @@ interface Definition {
   readonly entries?: object;
 }
 
+const { kind, action } = v1Endpoints.listProblems.replies[200].shape.problems.element.shape;
+
+/** The enums to which later releases can add values. One new value must not fail a whole response. */
+const OPEN_ENUMS = new Set<Schema>([kind, action.unwrap()]);
+
 /**
  * Converts a response schema. Bounds and custom rules are left to the node.
  * @throws {Error} for a schema that changes its value, such as one with a default.
@@ -59,6 +64,7 @@ function toShape(schema: Schema): Shape {
   if (element !== undefined) return { items: toShape(element) };
   if (options !== undefined) return { anyOf: options.map(toShape) };
   if (values !== undefined) return { values };
+  if (OPEN_ENUMS.has(schema)) return 'string';
   if (entries !== undefined) return { values: Object.values(entries) };
   if (type === 'string') return format === 'datetime' ? 'time' : 'string';
   if (type === 'number') return 'isInt' in schema && schema.isInt === true ? 'integer' : 'number';

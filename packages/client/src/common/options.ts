@@ -86,7 +86,10 @@ export interface ConnectOptions extends NetworkOptions {
   readonly worker?: string | undefined;
   /** Client token to send with every request. Create one with `client.tokens.create`. */
   readonly token?: string | undefined;
-  /** Admin token, sent instead of `token` for cluster changes, backups and token management. */
+  /**
+   * Admin token, sent instead of `token` for cluster changes, backups and token management.
+   * `problems()` uses it for the details that only administrators see.
+   */
   readonly adminToken?: string | undefined;
   /** Called before each retry, for logging and metrics. The callback must not throw. */
   readonly onRetry?: ((retry: Retry) => void) | undefined;

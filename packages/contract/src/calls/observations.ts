@@ -139,7 +139,7 @@ const clusterProblemSchema = object({
   ],
   action: [
     z.enum(['run-now', 'redrive', 'resume-receiving', 'resume-publishing']).exactOptional(),
-    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`.',
+    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`. Later releases can add actions.',
   ],
   jobs: [
     object({
@@ -180,7 +180,7 @@ const problemListSchema = object({
     object({
       problems: [
         z.array(clusterProblemSchema.extend({ endedAt: timeSchema })),
-        'Each problem as it was at its worst, latest end first. One that offered a redrive still does.',
+        'Each problem as it was at its worst, latest end first. One whose jobs died offers to redrive them.',
       ],
       total: [integer, 'Number of ended problems that the leader remembers.'],
       completeSince: [timeSchema, 'Problems that ended before this time may be missing.'],

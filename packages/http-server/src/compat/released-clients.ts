@@ -21,7 +21,8 @@ const THIRD_AGENT = `${EARLIER_SDK_AGENT}/3`;
  * The agent of the first SDK with a list of problems. Later ones also send `Prefer: problems=all`,
  * and add `problem-kinds=2` if they know `certificate-expiring`, `data-damaged` and `jobs-dying`.
  * Those that know `THIRD_KINDS` and `jobs.since` add `problem-kinds=3` as well, and those that know
- * `FOURTH_KINDS` add `problem-kinds=4`.
+ * `FOURTH_KINDS` add `problem-kinds=4`. The last value, `problem-kinds=any`, accepts every later kind
+ * and action.
  */
 const FOURTH_AGENT = `${EARLIER_SDK_AGENT}/4`;
 
@@ -85,8 +86,9 @@ export function readableProblem(
   current: ClusterProblem,
   needsSince: boolean,
 ): ClusterProblem {
-  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problem-kinds=4'))
+  if (headers['user-agent'] !== FOURTH_AGENT || headers['prefer']?.includes('problem-kinds=any'))
     return current;
+  if (headers['prefer']?.includes('problem-kinds=4')) return current;
   // `backup-failing` is the only kind about backups that the earlier clients can parse.
   const kind = FOURTH_KINDS.has(current.kind) ? 'backup-failing' : current.kind;
   const full = { ...current, kind };

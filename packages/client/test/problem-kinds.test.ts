@@ -1,0 +1,37 @@
+import { expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
+import { errorOf } from './support/fixture.ts';
+import { V1Node, json } from './support/v1-node.ts';
+
+const since = '2026-12-18T04:57:11.900Z';
+const KNOWN = {
+  id: 'a',
+  kind: 'disk-low',
+  severity: 'warning',
+  summary: 'Low.',
+  since,
+  advice: '',
+};
+const LATER = { ...KNOWN, id: 'b', kind: 'clock-skewed', action: 'restart-node' };
+
+const serve = (body: object) => V1Node.startAlone((_, response) => json(response, 200, body));
+
+it('problems() accepts the kinds and actions of a later release, and says so', async () => {
+  const ended = { problems: [{ ...LATER, endedAt: since }], total: 1, completeSince: since };
+  const list = { problems: [LATER, KNOWN], total: 2, ended };
+  await using node = await serve(list);
+  await using client = connect(node.url);
+  expect(await client.problems({ ended: 1 })).toEqual(list);
+  expect(node.seen[0]?.headers['prefer']).toBe(
+    'problems=all, problem-kinds=2, problem-kinds=3, problem-kinds=4, problem-kinds=any',
+  );
+});
+
+it.each([{ kind: 7 }, { action: null }, { severity: 'unheard-of' }])(
+  'problems() rejects a problem with %j',
+  async (fields) => {
+    await using node = await serve({ problems: [{ ...KNOWN, ...fields }], total: 1 });
+    await using client = connect(node.url);
+    expect(await errorOf(client.problems())).toMatchObject({ code: 'unexpected-reply' });
+  },
+);
