@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
-import { term } from '@rrmq/raft';
+import { logIndex, logTime, term } from '@rrmq/raft';
 import { JobCalls } from './support/job-calls.ts';
 import { startNode } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
@@ -169,6 +169,16 @@ describe('an ended problem', () => {
     await pass(t, MINUTE_MS);
     await recover(t);
     expect(await countEnded(t)).toEqual(['jobs-failing 15']);
+  });
+
+  it('still selects its first deaths after a correction of the clock', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    const { group } = t.node;
+    await run(t, 'nack', 30);
+    await recover(t);
+    const index = logIndex(group.machine.appliedIndex + 1);
+    group.machine.clocksSet(logTime(group.nowMs), { steppedMs: 0, aheadMs: 50 }, index);
+    expect(await countEnded(t)).toEqual(['jobs-failing 30', 'jobs-dying 30']);
   });
 
   it('prints its redrive, but not for a token that may not read the jobs', async () => {

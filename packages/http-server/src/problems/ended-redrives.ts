@@ -40,10 +40,15 @@ export function noteDeaths(redrive: Redrive | undefined, check: Check): Redrive 
   return { ...redrive, hasDeaths: diedAt >= redrive.startedAt };
 }
 
-/** Makes an ended problem offer `redrive` for the jobs that died before `until`, if any did. */
-export function offerRedrive(problem: Problem, redrive: Redrive, until: string): Problem {
+/** Makes an ended problem offer `redrive` for the jobs that died in a period, if any did. */
+export function offerRedrive(
+  problem: Problem,
+  redrive: Redrive,
+  since: string,
+  until: string,
+): Problem {
   if (!redrive.hasDeaths) return problem;
-  const { topic, since, attribute, topics, mayStartEarlier } = redrive;
+  const { topic, attribute, topics, mayStartEarlier } = redrive;
   const warning = mayStartEarlier ? ` ${describeMissedStart(since)}` : '';
   const option = attribute === undefined ? '' : ` -a ${shellWord(attribute, 'name')}`;
   const fields = {

@@ -97,7 +97,7 @@ export function limitRedrive(examined: Examined, unlimited: Finding, startedAt: 
   const hasMissedStart = startedAt - examined.leadsSince < QUIET_MS;
   const needsSince = (isOffered || hasMissedStart) && mayHaveDiedBefore(examined, startedAt);
   const mayStartEarlier = hasMissedStart && needsSince;
-  const finding = { ...unlimited, outage: { startedAt, since, mayStartEarlier } };
+  const finding = { ...unlimited, outage: { startedAt, mayStartEarlier } };
   if (!isOffered) return finding;
   let warning = needsSince ? ` To leave out earlier outages, select those since ${since}.` : '';
   if (mayStartEarlier) warning = ` ${describeMissedStart(since)}`;
