@@ -7,11 +7,24 @@ from datetime import date, datetime, timedelta, timezone
 from enum import Enum
 from pathlib import Path
 from typing import Annotated, Any, Literal
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import pytest
 from cluster import TIMEOUT, until
-from pydantic import AfterValidator, BaseModel, Field, FutureDatetime, ImportString, create_model
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    Field,
+    FutureDatetime,
+    ImportString,
+    PlainValidator,
+    WrapValidator,
+    create_model,
+    model_validator,
+)
+from pydantic.dataclasses import dataclass as validated
 from pydantic_core import PydanticCustomError
 from released_calls import VALUES, describe
 
@@ -48,6 +61,22 @@ def wrap(kind: Any) -> Any:
 def upgrade(old: Any, new: Any, value: object) -> tuple[type, object]:
     """Returns a model with the old type of a field, and an instance that has the new type."""
     return wrap(old), wrap(new)(field=value)
+
+
+def create_contact(*, is_validated: bool = False, **namespace: Any) -> Any:
+    kind = make_dataclass("Contact", [("phone", Any)], namespace=namespace)
+    return validated(kind) if is_validated else kind
+
+
+class Lead(BaseModel):
+    @model_validator(mode="before")
+    @classmethod
+    def read_phone(cls, fields: Any) -> Any:
+        return {"phone": fields["phone"]}
+
+
+def trim_phone(contact: Any) -> None:
+    contact.phone.strip()
 
 
 def create_sale(plan: type) -> Any:
@@ -95,6 +124,18 @@ def short_snoozes(monkeypatch: pytest.MonkeyPatch) -> None:
         upgrade(list[Cat | dict[str, str]], list[Cat | Fox], [Cat(), Fox(kind="fox"), Cat()]),
         upgrade(Annotated[Cat | Dog, Field(discriminator="kind")], Fox, {}),
         upgrade(create_sale(OldPlan) | Refund, create_sale(NewPlan), {"id": 1, "plan": NewPlan.TEAM}),
+        upgrade(Annotated[str, BeforeValidator(lambda it: it.strip())], str | None, None),
+        upgrade(Annotated[str, PlainValidator(lambda it: it.strip())], int, 1),
+        upgrade(Annotated[str, WrapValidator(lambda it, inner: inner(it.strip()))], int, 1),
+        upgrade(Annotated[str, AfterValidator(lambda it: {"eu": "eu"}[it])], str, "us"),
+        (Lead, create_model("Lead", mobile=(str, "1"))()),
+        (create_contact(__post_init__=trim_phone), create_contact()(None)),
+        (create_contact(__post_init__=lambda it: it.phone["home"]), create_contact()({"work": "1"})),
+        (
+            create_contact(is_validated=True, __post_init__=trim_phone),
+            create_contact(is_validated=True)(None),
+        ),
+        upgrade(create_contact(__post_init__=trim_phone), dict[str, None], {"phone": None}),
     ],
 )
 def test_a_call_waits_for_a_worker_that_can_restore_it(
@@ -143,7 +184,9 @@ class Slot(BaseModel):
     [
         (Coupon("a"), ValueError("It has expired.")),
         (Coupon("a"), TypeError("It has expired.")),
+        (Coupon("a"), IndexError("It has expired.")),
         (Voucher(code="a"), ValueError("It has expired.")),
+        (Voucher(code="a"), TypeError("It has expired.")),
         (Voucher(code="a"), LookupError("It has expired.")),
         (Voucher(code="a"), PydanticCustomError("coupon_type", "It has expired.")),
         (wrap(Checked | Literal[0])(field="a"), ValueError("It has expired.")),
@@ -160,6 +203,24 @@ def test_a_value_that_a_validator_refuses_dies_at_once(
     with pytest.raises(rrmq.JobFailed, match="not a valid call") as failure:
         jobs.wait_for(id, timeout=TIMEOUT)
     assert "It has expired" in failure.value.reason
+
+
+def test_a_malformed_standard_value_dies_at_once(jobs: rrmq.Topic) -> None:
+    task = deploy(jobs, UUID)
+    rrmq.start_tasks()
+    attributes = {"rrmq-types": '{"at":{"args":{"at":{"0":{"type":"UUID"}}}}}'}
+    with pytest.raises(rrmq.JobFailed, match="not a valid call") as failure:
+        jobs.publish_and_wait({"args": [1]}, name=task.name, attributes=attributes, timeout=TIMEOUT)
+    assert "AttributeError" in failure.value.reason
+
+
+def test_a_producer_gets_the_error_of_its_own_class(
+    offline: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    coupon = Coupon("a")
+    monkeypatch.setitem(globals(), "refusals", [KeyError("a")])
+    with pytest.raises(KeyError):
+        deploy(offline, Coupon).enqueue(coupon)
 
 
 def test_an_expired_call_frees_its_key_and_its_id_for_the_correction(jobs: rrmq.Topic) -> None:

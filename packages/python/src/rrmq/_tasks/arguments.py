@@ -24,7 +24,7 @@ from .._common.schema import ValueChanged, get_schema
 from .annotations import Classes, list_argument_classes, list_field_classes, name_argument
 from .calls import Declaration
 from .fields_set import apply_corrections, find_corrections, pack_corrections, unpack_corrections
-from .mismatches import ShapeMismatch, construct, load_model
+from .mismatches import ShapeMismatch, UnknownValue, construct, load_model
 
 TYPES_ATTRIBUTE = "rrmq-types"
 # This leaves a quarter of the space for attributes to the application and to tracing.
@@ -330,6 +330,9 @@ def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
     def convert(key: int | str, value: object) -> _Node:
         try:
             return _convert_argument(task, key, value, corrections)
+        except UnknownValue as unknown:
+            # The producer restores the value with its own classes, so no other release is involved.
+            raise unknown.error from None
         except (TypeError, ValueError, RecursionError) as error:
             raise _explain_refusal(task, key, error) from None
 

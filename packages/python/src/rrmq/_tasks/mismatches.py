@@ -1,7 +1,8 @@
 """Tells a call from another release of the application from a call with an invalid value.
 
 Only the first kind waits for another worker. A waiting call blocks its key, and its deduplication ID drops
-the call that would correct it, so a value that a validator refuses must fail at once.
+the call that would correct it, so a value that a validator refuses must fail at once. An `AttributeError`
+or a `KeyError` is not a refusal: the producer's code has accepted the value, and this code does not know it.
 """
 
 from collections import defaultdict
@@ -27,6 +28,14 @@ class ShapeMismatch(TypeError):
     """A call has a class, a parameter, a field, a type or an enum member that this process does not know."""
 
 
+class UnknownValue(ShapeMismatch):
+    """A validator or a constructor has failed on a value that it does not expect."""
+
+    def __init__(self, kind: type, error: AttributeError | KeyError) -> None:
+        super().__init__(f"{kind.__name__} raised {type(error).__name__}: {error}")
+        self.error = error
+
+
 def construct(kind: type[T], args: Sequence[Any], kwargs: Mapping[str, Any]) -> T:
     """Creates an instance. Raises `ShapeMismatch` if the fields do not fit the constructor's parameters."""
     try:
@@ -35,6 +44,8 @@ def construct(kind: type[T], args: Sequence[Any], kwargs: Mapping[str, Any]) -> 
         if mismatch := find_mismatch(kind, args, kwargs):
             raise ShapeMismatch(f"{kind.__name__} cannot take these fields: {mismatch}") from None
         raise
+    except (AttributeError, KeyError) as error:
+        raise UnknownValue(kind, error) from error
 
 
 def find_mismatch(function: Callable[..., object], args: Sequence[Any], kwargs: Mapping[str, Any]) -> str:
@@ -59,6 +70,8 @@ def load_model(kind: type, form: object) -> object:
         if _has_other_shape(form, list(map(_parse_problem, error.errors()))):
             raise ShapeMismatch(str(error)) from None
         raise
+    except (AttributeError, KeyError) as error:
+        raise UnknownValue(kind, error) from error
 
 
 def _parse_problem(error: Mapping[str, Any]) -> _Problem:
