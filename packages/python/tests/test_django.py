@@ -253,6 +253,45 @@ def test_an_eager_async_task_and_its_calls_stay_in_the_transaction_of_the_test(
         assert seen == [query("default", "SELECT txid_current()")] * 7
 
 
+DISPATCHES: dict[str, Callable[..., object]] = {
+    "enqueue": lambda task, *args: task.enqueue(*args),
+    "async_to_sync": lambda task, *args: async_to_sync(task.aenqueue)(*args),
+    "asyncio.run": lambda task, *args: asyncio.run(task.aenqueue(*args)),
+}
+
+
+@pytest.mark.parametrize("middleware", [[], [pass_on]])
+@pytest.mark.parametrize(("is_awaited", "form"), [*((True, each) for each in DISPATCHES), (False, "enqueue")])
+def test_a_regular_task_keeps_its_async_subtasks_in_the_transaction_of_an_async_test(
+    offline: rrmq.Topic, is_awaited: bool, form: str, middleware: list[Any]
+) -> None:
+    seen: list[int] = []
+
+    @offline.task
+    async def record(depth: int) -> None:
+        seen.append(await sync_to_async(query)("default", "SELECT txid_current()"))
+        if depth:
+            await dispatch.aenqueue(depth - 1)
+            await sync_to_async(dispatch.enqueue)(depth - 1, form="enqueue")
+
+    @offline.task
+    def dispatch(depth: int, form: str = form, relays: int = 1) -> None:
+        if relays:
+            dispatch.enqueue(depth, form, relays - 1)
+        else:
+            DISPATCHES[form](record, depth)
+
+    async def test() -> None:
+        if is_awaited:
+            await dispatch.aenqueue(1)
+        else:
+            dispatch.enqueue(1)
+
+    with transaction.atomic(), eager(middleware=middleware):
+        async_to_sync(test)()
+        assert seen == [query("default", "SELECT txid_current()")] * 3
+
+
 def test_eager_tasks_keep_their_loop_and_leave_asgiref_as_it_was(offline: rrmq.Topic) -> None:
     loops: list[object] = []
     ended, outliving = threading.Event(), []

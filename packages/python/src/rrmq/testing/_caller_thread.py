@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
+from threading import Thread, current_thread
 from typing import Any, TypeVar
 
 from .._tasks.loops import Loop, Work, _current_call
@@ -25,6 +26,11 @@ def find_executor() -> Executor | None:
     """Returns the executor of the thread that waits for the calling asyncio task, if asgiref knows one."""
     asgiref = _find_asgiref()
     return getattr(asgiref.AsyncToSync.executors, "current", None) if asgiref else None
+
+
+def find_calling_thread(executor: Executor | None) -> Thread:
+    """Returns the thread that waits in the executor's `async_to_sync` call, or else the current thread."""
+    return getattr(executor, "_work_thread", None) or current_thread()
 
 
 def _call(outcome: Future[T], function: Callable[[], T]) -> None:

@@ -7,6 +7,8 @@ from contextlib import contextmanager
 from contextvars import Context, ContextVar
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import count
+from threading import Thread, current_thread
 from typing import Any
 
 from typing_extensions import Unpack
@@ -26,7 +28,7 @@ from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
 from .._tasks.task import AnyTask, declared
-from ._caller_thread import CallerLoop, find_executor
+from ._caller_thread import CallerLoop, find_calling_thread, find_executor
 from ._calls import TaskCall
 from ._capture import Recorder
 from ._cluster import Topic
@@ -56,11 +58,23 @@ class _Chain:
     # Whether the latest call came from an event loop, and where that caller's `sync_to_async` calls run.
     is_async: bool = False
     executor: Executor | None = None
+    # The thread in which the latest call runs if its task is a regular function.
+    thread: Thread | None = None
     # As in a cluster, a failed call does not fail the task that has enqueued it.
     errors: list[BaseException] = field(default_factory=list)
 
 
 _current_chain: ContextVar[_Chain] = ContextVar("current_chain")
+
+
+def _extend_chain(*, is_async: bool) -> _Chain:
+    """Returns the chain for a new call, with the place where its `sync_to_async` calls run."""
+    chain = _current_chain.get(_Chain())
+    executor = find_executor() if is_async else None
+    # A regular task that async code has called runs outside the test's thread, so it passes on its executor.
+    if chain.is_async and chain.thread is find_calling_thread(executor):
+        return chain
+    return replace(chain, is_async=is_async, executor=executor)
 
 
 class _Runner(Runner):
@@ -112,17 +126,18 @@ class _Eager(Recorder):
     def enqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
         _require_event_loops()
-        chain = replace(_current_chain.get(_Chain()), is_async=False, executor=None)
-        if loop := find_running_loop():
-            chain = replace(chain, blocked=(*chain.blocked, loop), is_async=True, executor=find_executor())
+        loop = find_running_loop()
+        chain = _extend_chain(is_async=loop is not None)
+        if loop:
+            chain = replace(chain, blocked=(*chain.blocked, loop))
         return copy_for_threads().run(self._run, task, message, self._record(task, message), chain)
 
     async def aenqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
         _require_event_loops()
         loop, call = asyncio.get_running_loop(), self._record(task, message)
-        chain = _current_chain.get(_Chain())
-        chain = replace(chain, awaiting=(*chain.awaiting, loop), is_async=True, executor=find_executor())
+        chain = _extend_chain(is_async=True)
+        chain = replace(chain, awaiting=(*chain.awaiting, loop))
         # Nested calls could exhaust the loop's own executor.
         thread = ThreadPoolExecutor(1)
         running = thread.submit(copy_for_threads().run, lambda: self._run(task, message, call, chain))
@@ -131,7 +146,7 @@ class _Eager(Recorder):
 
     def _run(self, task: AnyTask, message: bytes, call: TaskCall, chain: _Chain) -> Receipt:
         __tracebackhide__ = True
-        _current_chain.set(replace(chain, depth=chain.depth + 1))
+        _current_chain.set(replace(chain, depth=chain.depth + 1, thread=current_thread()))
         current_delivery.set(None)
         try:
             self._run_job(task, message, call, chain)
@@ -161,7 +176,9 @@ class _Eager(Recorder):
         own, started, context = self._started.get(name, (None, {}, self._context))
         free = (each for each in (own, *chain.awaiting) if each and each not in chain.blocked)
         running = next((each for each in free if each.is_running()), None)
-        running = running or get_shared_loop(len(chain.blocked))
+        # asgiref can run a later async test on a shared loop, which that test may then block.
+        shared = map(get_shared_loop, count(len(chain.blocked)))
+        running = running or next(each for each in shared if each not in chain.blocked)
         loop = CallerLoop(running, chain.executor, is_caller_async=chain.is_async)
         given: Any = {
             key: each for key, each in self._options.items() if key in WorkerOptions.__annotations__
