@@ -146,6 +146,21 @@ def start_tasks(urls: str, topic: str, **options: Any) -> list[rrmq.Worker]:
     return rrmq.start_tasks(concurrency=2, **options)
 
 
+def start_two_queues(urls: str, topic: str) -> list[rrmq.Worker]:
+    other = rrmq.connect(urls).topic(f"{topic}-other")
+
+    @other.task(name="wait")
+    def wait() -> None:
+        wait.job.sleep("nap", 600)
+
+    @other.task(name="sleep")
+    async def sleep() -> None:
+        note("sleep")
+        await asyncio.sleep(120)
+
+    return start_tasks(urls, topic, idle=600)
+
+
 def start_timed_tasks(urls: str, topic: str) -> list[rrmq.Worker]:
     return start_tasks(urls, topic, job_timeout=TIMEOUT_SECONDS)
 

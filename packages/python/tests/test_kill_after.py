@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from functools import partial
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,9 @@ class Story(Command):
     def wait_for_line(self, text: str) -> None:
         assert any(text in line for line in self.process.stderr or ())
 
+    def read_until(self, text: str) -> str:
+        return "".join(takewhile(lambda line: text not in line, self.process.stderr or ()))
+
     def end(self) -> str:
         """Lets every surviving handler and subprocess finish, and checks that none had a side effect."""
         (self.folder / "gate").touch()
@@ -73,7 +77,36 @@ def ends_a_canceled_job(story: Story, function: str, body: str, *flags: str, she
     assert len(set(story.list_starts("neighbor"))) == 2
     log = story.end()
     assert f"Job {id} in {story.topic.name!r} was still running 0.5 s after it was canceled" in log
-    assert log.count("was killed") == 1
+    assert log.count("was killed") == log.count("was interrupted") == 1
+    assert f"Job {neighbor} in {story.topic.name!r} was interrupted" in log
+
+
+def names_each_interrupted_job(story: Story, body: str, *flags: str) -> None:
+    story.run("start_two_queues", *flags, grace=LONG_GRACE_SECONDS)
+    story.wait_for_line("Consuming")
+    with rrmq.connect(story.cluster.urls) as client:
+        other = client.topic(f"{story.topic.name}-other")
+        waiting = other.publish({"args": []}, name="wait").id
+        until(lambda: other.steps(waiting))
+        running = other.publish({"args": []}, name="sleep").id
+        story.list_starts("sleep", 1)
+        story.enqueue("slow", body)
+        log = story.read_until("is being replaced")
+    for id, name in ((waiting, "wait"), (running, "sleep")):
+        assert log.count(f"{id} named {name!r} in {other.name!r}") == 1, log
+    assert "It runs again" in log
+    assert f"named 'slow' in {story.topic.name!r} was interrupted" not in log
+    story.abort()
+    story.finish(0)
+
+
+def names_a_neighbor_at_the_hard_timeout(story: Story) -> None:
+    receipts = story.topic.publish_many(["neighbor", "tidy"], max_failures=1)
+    story.start("kill_after_app:start", "--hard-timeout", "3")
+    log = story.read_until("is being replaced")
+    assert [log.count(f"{each.id} in {story.topic.name!r}") for each in receipts] == [1, 1], log
+    story.abort()
+    story.finish(0)
 
 
 def ends_each_attempt(story: Story, *flags: str) -> None:
@@ -279,6 +312,9 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
         it, "--processes", "2"
     ),
     "gives the slot of a timed-out handler to no other job": keeps_the_slot_until_the_kill,
+    "names the interrupted jobs of another queue": lambda it: names_each_interrupted_job(it, "convert"),
+    "names the interrupted jobs of a frozen process": lambda it: names_each_interrupted_job(it, "freeze"),
+    "names the jobs that the hard timeout interrupts": names_a_neighbor_at_the_hard_timeout,
     "releases prefetched jobs": releases_prefetched_jobs,
     "spares the other processes": spares_other_processes,
     "counts a timeout that the process could not send": lambda it: counts_an_unreported_timeout(

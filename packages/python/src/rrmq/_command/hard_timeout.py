@@ -78,6 +78,7 @@ class Running:
 class Overdue:
     """A handler that still runs although its job has timed out or was canceled."""
 
+    token: str
     label: str
     event: str
     kill_at: float
@@ -92,6 +93,8 @@ class JobTracker:
         # The leases by token, and the duration of those whose handler has started.
         self._held: dict[str, _Worker] = {}
         self._leases: dict[str, float] = {}
+        # The labels of the started jobs by token. A job stays here during a durable wait and until its ack.
+        self._labels: dict[str, str] = {}
         # The leases that must stay marked as prefetched.
         self._spared: set[str] = set()
         # The handlers that occupy a slot, oldest first.
@@ -114,6 +117,7 @@ class JobTracker:
             case ["drop", token]:
                 self._held.pop(token, None)
                 self._leases.pop(token, None)
+                self._labels.pop(token, None)
                 self._spared.discard(token)
                 self._failed.pop(token, None)
             case ["spare", token] if token in self._held:
@@ -122,12 +126,13 @@ class JobTracker:
                 self._running[key] = Running(id, token, monotonic(), label, is_last, self._hard_limit)
                 if token in self._held:
                     self._leases[token] = lease
+                    self._labels[token] = label
             case ["end", key]:
                 self._running.pop(key, None)
             case ["limit", key, limit]:
                 self._set_limit(key, TimeLimit(*limit))
             case ["overdue", key, token, label, event, limit]:
-                self._overdue[key] = Overdue(label, event, monotonic() + self._kill_after)
+                self._overdue[key] = Overdue(token, label, event, monotonic() + self._kill_after)
                 self._set_limit(key, None)
                 if limit and token in self._held:
                     self._failed[token] = TimeLimit(*limit)
@@ -154,6 +159,14 @@ class JobTracker:
         """Returns whether a kill makes the job a dead letter. The job of a hook has no lease anymore."""
         is_final = culprit.is_last_attempt or culprit.limit.kind == "reject"
         return is_final and culprit.token in self._held
+
+    def list_interrupted(self, culprits: Collection[Running | Overdue]) -> list[tuple[str, bool]]:
+        """Returns the label of each other job that a kill has interrupted, and whether it is released."""
+        handlers: list[Running | Overdue] = [*self._running.values(), *self._overdue.values()]
+        labels = self._labels | {each.token: each.label for each in handlers}
+        for each in culprits:
+            labels.pop(each.token, None)
+        return [(label, token in self._held and token not in self._failed) for token, label in labels.items()]
 
     def keep_leases(self) -> None:
         """Extends the leases of a frozen child. Their expiry would count against each of its jobs."""

@@ -5,7 +5,7 @@ import logging
 import math
 import signal
 from collections import Counter, deque
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Collection, Iterable
 from time import monotonic
 
 from .._common.log import log
@@ -32,6 +32,12 @@ def _describe_exit(code: int) -> str:
 
 def _count_busy(processes: Iterable[ChildProcess]) -> Counter[str]:
     return sum((Counter(each.busy or {}) for each in processes), Counter())
+
+
+def _log_interrupted(process: ChildProcess, culprits: Collection[Running | Overdue]) -> None:
+    for label, is_released in process.jobs.list_interrupted(culprits):
+        fate = " It runs again, unless it is past its TTL or was canceled." if is_released else ""
+        log.warning("Job %s was interrupted by the kill of process %d.%s", label, process.popen.pid, fate)
 
 
 async def _see_off(
@@ -143,6 +149,7 @@ class Supervisor:
         await process.kill()
         text = "Job %s was still running %g s after it %s, so process %d was killed."
         log.error(text, overdue.label, self._settings.kill_after, overdue.event, process.popen.pid)
+        _log_interrupted(process, [overdue])
         await process.jobs.settle(None)
 
     async def _enforce_timeout(self, process: ChildProcess, culprits: list[Running]) -> None:
@@ -153,9 +160,11 @@ class Supervisor:
             fate = " The job becomes a dead letter." if process.jobs.is_fatal(culprits[0]) else ""
             text = "Job %s exceeded %s, so process %d was killed.%s"
             log.error(text, names, limit_name, process.popen.pid, fate)
+            _log_interrupted(process, culprits)
             return await process.jobs.settle(culprits[0])
         text = "Process %d was frozen at %s and was killed. Each of these jobs will run alone: %s"
         log.error(text, process.popen.pid, limit_name, names)
+        _log_interrupted(process, culprits)
         ids = [each.id for each in culprits]
         self._suspects += ids
         for other in self._processes:
