@@ -93,6 +93,24 @@ def gevent_without_threads() -> None:
     asyncio.run(ship.aenqueue(0))
 
 
+def gevent_like_grequests() -> None:
+    async def view() -> None:
+        # Each client looks up the host name again.
+        for number in range(3):
+            async with rrmq.connect_async(URLS) as own:
+                task = own.topic(TOPIC).task(name=f"ship-{number}")(ship.func)
+                turns: list[int] = []
+                asyncio.get_running_loop().call_soon(turns.append, 1)
+                await task.aenqueue(0)
+                assert turns
+        # These greenlets see the running loop, which is not theirs.
+        gevent.joinall([gevent.spawn(enqueue, each) for each in range(5)], raise_error=True)
+
+    patch(thread=False, select=False)
+    gevent: Any = importlib.import_module("gevent")
+    asyncio.run(view())
+
+
 def no_thread() -> None:
     use_every_call()
     client.close()

@@ -14,6 +14,7 @@ PROGRAMS = {
     "gevent_after_use": 112,
     "gevent_without_threads": 112,
     "gevent_beside_a_loop": 7,
+    "gevent_like_grequests": 8,
     "no_thread": 4,
     "after_main_thread": 5,
     "at_exit": 4,

@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import replace
 from functools import partial
-from queue import SimpleQueue
 from typing import Any
 
 from .._common.log import log, log_safely
@@ -15,6 +14,7 @@ from .._handlers.reports import capture, identify, tag_events
 from .._handlers.returned import require_finished, resolve
 from .._messages.delivery import current_delivery
 from .._platform.process import ending_forks
+from .._platform.threads import SimpleQueue
 from .consumer import Consumer
 from .context import isolate
 from .job import BaseJob, current_consumer

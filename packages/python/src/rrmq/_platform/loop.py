@@ -1,5 +1,6 @@
 """The background event loop for workers and asyncio clients. A blocked handler cannot delay its requests."""
 
+import _socket
 import asyncio
 import os
 import socket
@@ -7,9 +8,11 @@ import threading
 from collections.abc import Coroutine
 from concurrent.futures import Future
 from contextlib import suppress
+from functools import partial
 from typing import Any, TypeVar
 
-from .process import has_green_threads
+from .process import has_green_sockets, has_green_threads
+from .threads import call_in_new_thread
 
 T = TypeVar("T")
 
@@ -29,6 +32,10 @@ class _Loop(asyncio.SelectorEventLoop):
 
     async def getaddrinfo(self, *args: Any, **kwargs: Any) -> Any:
         try:
+            if has_green_sockets():
+                # The patched function would leave a hub with open files behind in each thread.
+                lookup = partial(_socket.getaddrinfo, *args, **kwargs)
+                return await asyncio.wrap_future(call_in_new_thread(lookup))
             return await super().getaddrinfo(*args, **kwargs)
         except RuntimeError:
             # Python shuts down all executors when the main thread ends, although the program may continue.

@@ -4,7 +4,6 @@ import asyncio
 import copy
 import math
 import os
-import socket
 import threading
 import time
 from collections import defaultdict, deque
@@ -14,6 +13,7 @@ from typing import Any, TypeVar
 
 from .connector import ConnectFailed, Connector
 from .http import Address, Connection, Feed, Request, Response
+from .process import has_green_sockets
 from .sockets import BlockingSocket, LoopSocket
 
 T = TypeVar("T")
@@ -42,11 +42,6 @@ def _drain(items: deque[T]) -> Iterator[T]:
 
 def is_timeout(error: BaseException) -> bool:
     return isinstance(error.__cause__ if isinstance(error, ConnectFailed) else error, TimeoutError)
-
-
-def has_green_sockets() -> bool:
-    """Returns whether gevent or eventlet has patched the process, so that I/O switches between greenlets."""
-    return socket.socket.__module__.startswith(("gevent", "eventlet"))
 
 
 class _Pool:

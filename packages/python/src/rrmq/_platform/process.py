@@ -1,6 +1,8 @@
 """Protects workers from what an application can do to its process: forking it and patching its threads."""
 
 import os
+import selectors
+import socket
 import sys
 import threading
 import traceback
@@ -9,10 +11,24 @@ from contextlib import contextmanager, suppress
 from typing import NoReturn
 
 
+def has_green_sockets() -> bool:
+    """Returns whether gevent or eventlet has patched the process, so that I/O switches between greenlets."""
+    return socket.socket.__module__.startswith(("gevent", "eventlet"))
+
+
 def has_green_threads() -> bool:
     """Returns whether gevent runs each new thread as a greenlet, which cannot have its own event loop."""
     monkey = sys.modules.get("gevent.monkey")
     return bool(monkey and monkey.is_module_patched("threading"))
+
+
+def can_start_loop() -> bool:
+    """Returns whether an event loop can run in a new thread. Green sockets alone do not prevent that."""
+    eventlet = sys.modules.get("eventlet.patcher")
+    if has_green_threads() or (eventlet and eventlet.is_monkey_patched("thread")):
+        return False
+    # This selector works only in the thread that has created it.
+    return not selectors.DefaultSelector.__module__.startswith("gevent")
 
 
 def require_real_threads() -> None:

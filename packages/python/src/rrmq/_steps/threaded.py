@@ -2,7 +2,6 @@
 
 import threading
 from collections.abc import Callable
-from queue import SimpleQueue
 from typing import Any
 
 from .._common.durations import Duration
@@ -10,6 +9,7 @@ from .._common.schema import Schema
 from .._handlers.returned import require_finished
 from .._messages.delivery import Delivery
 from .._platform.loop import block_on
+from .._platform.threads import SimpleQueue
 from .caller import Caller, Children, Suspended, Work
 from .calls import Finished, Reply, Start
 from .host import StepHost

@@ -9,13 +9,14 @@ from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from functools import partial
-from queue import Empty, SimpleQueue
+from queue import Empty
 from time import monotonic
 from typing import Any, NoReturn
 
 from .._common.log import log
 from .._consuming.job import current_consumer
 from .._messages.delivery import current_delivery
+from .._platform.threads import SimpleQueue
 
 Loop = asyncio.AbstractEventLoop
 Work = Callable[[], Awaitable[object]]

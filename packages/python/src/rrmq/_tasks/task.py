@@ -20,8 +20,8 @@ from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
 from .._platform.loop import await_on
-from .._platform.network import has_green_sockets, run_blocking
-from .._platform.process import has_green_threads
+from .._platform.network import run_blocking
+from .._platform.process import can_start_loop, has_green_sockets
 from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
 from .._transport.transport import Transport
@@ -171,11 +171,11 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         return task
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
-        """Works like `Task.enqueue`, without blocking the event loop unless gevent is in use."""
+        """Works like `Task.enqueue`, without blocking the event loop unless gevent prevents that."""
         message = self._encode(args, kwargs)
         if interceptor := interceptors[-1]:
             return await interceptor.aenqueue(self, message)
-        if has_green_threads() or has_green_sockets():
+        if not can_start_loop():
             return self._publish_blocking(message)
         return await await_on(self._publish(self._topic._transport, message))
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Iterator
-from concurrent.futures import Executor, ThreadPoolExecutor
+from concurrent.futures import Executor
 from contextlib import contextmanager
 from contextvars import Context, ContextVar
 from dataclasses import dataclass, field, replace
@@ -22,8 +22,8 @@ from .._errors import JobFailed
 from .._messages.codec import TopicCodec
 from .._messages.delivery import current_delivery
 from .._platform.loop import has_loop
-from .._platform.network import has_green_sockets
-from .._platform.process import has_green_threads
+from .._platform.process import can_start_loop
+from .._platform.threads import call_in_new_thread
 from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
@@ -101,7 +101,7 @@ def _call_hook_in(context: Context, hook: Callable[..., object], *args: object) 
 
 def _require_event_loops() -> None:
     """Raises if a call would wait forever for the SDK's event loops, which cannot start under gevent."""
-    if not has_loop() and (has_green_threads() or has_green_sockets()):
+    if not has_loop() and not can_start_loop():
         raise RuntimeError(
             "eager() cannot run a task in a process that gevent or eventlet has patched. "
             "Run this test without the patches, or use capture() and call the task directly."
@@ -139,10 +139,8 @@ class _Eager(Recorder):
         chain = _extend_chain(is_async=True)
         chain = replace(chain, awaiting=(*chain.awaiting, loop))
         # Nested calls could exhaust the loop's own executor.
-        thread = ThreadPoolExecutor(1)
-        running = thread.submit(copy_for_threads().run, lambda: self._run(task, message, call, chain))
-        thread.shutdown(wait=False)
-        return await asyncio.wrap_future(running)
+        run = partial(copy_for_threads().run, self._run, task, message, call, chain)
+        return await asyncio.wrap_future(call_in_new_thread(run))
 
     def _run(self, task: AnyTask, message: bytes, call: TaskCall, chain: _Chain) -> Receipt:
         __tracebackhide__ = True

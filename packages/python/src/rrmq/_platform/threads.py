@@ -1,0 +1,30 @@
+"""Works between native threads even if gevent has patched the `queue` module, as `import grequests` does.
+
+A thread that waits for a patched queue fails with `LoopExit`, and so does an idle `ThreadPoolExecutor`.
+"""
+
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import TypeVar
+
+try:
+    from _queue import SimpleQueue as SimpleQueue
+except ImportError:  # Only CPython is sure to have the native module.
+    from queue import SimpleQueue as SimpleQueue
+
+T = TypeVar("T")
+
+
+def call_in_new_thread(function: Callable[[], T]) -> Future[T]:
+    outcome: Future[T] = Future()
+    outcome.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            outcome.set_result(function())
+        except BaseException as error:
+            outcome.set_exception(error)
+
+    threading.Thread(target=run).start()
+    return outcome
