@@ -171,6 +171,23 @@ describe('an ended problem', () => {
     expect(await countEnded(t)).toEqual(['jobs-failing 15']);
   });
 
+  it('offers no redrive if its jobs survived, although an old death is still counted', async () => {
+    const backoff = { initialMs: 2 * MINUTE_MS, maxMs: 2 * MINUTE_MS, jitter: 0 };
+    await using t = await JobCalls.start({ backoff, alerts: { maxDeadShare: null } });
+    const topic = new TopicCalls(t.node, 'orders');
+    await t.ok('POST', 'topics/orders/messages', { body: 1, attributes: { name: 'charge' } });
+    const reject = (await topic.receive({})).messages.map(({ token }) => ({ token }));
+    await t.ok('POST', 'topics/orders/settle', { reject });
+    await run(t, 'ack', 40);
+    await pass(t, 3 * HOUR_MS, 30 * MINUTE_MS);
+    await run(t, 'nack', 20);
+    await t.advance(2 * MINUTE_MS);
+    const ack = (await topic.receive({ max: 20 })).messages.map(({ token }) => token);
+    await t.ok('POST', 'topics/orders/settle', { ack });
+    await recover(t);
+    expect((await list(t)).ended?.problems).toMatchObject([{ action: 'run-now' }]);
+  });
+
   it('still selects its first deaths after a correction of the clock', async () => {
     await using t = await JobCalls.start({ maxFailures: 1 });
     const { group } = t.node;

@@ -26,6 +26,7 @@ export function widenRedrive(
     return { ...outage, topic, attribute, topics: details.topics, hasDeaths };
   return {
     ...(outage.startedAt < known.startedAt ? outage : known),
+    deathsSince: Math.min(outage.deathsSince, known.deathsSince),
     topic,
     attribute: attribute === known.attribute ? attribute : undefined,
     topics: [...new Set([...known.topics, ...details.topics])],
@@ -37,7 +38,7 @@ export function widenRedrive(
 export function noteDeaths(redrive: Redrive | undefined, check: Check): Redrive | undefined {
   if (redrive === undefined || redrive.hasDeaths) return redrive;
   const diedAt = check.findLastDeath?.(redrive.topic) ?? -Infinity;
-  return { ...redrive, hasDeaths: diedAt >= redrive.startedAt };
+  return { ...redrive, hasDeaths: diedAt >= redrive.deathsSince };
 }
 
 /** Makes an ended problem offer `redrive` for the jobs that died in a period, if any did. */

@@ -86,9 +86,14 @@ export function findRemedy({ topic }: Examined, stored: readonly Stored[]): Reme
 
 /**
  * Records that the outage of a finding began at `startedAt`, and restricts any redrive that the
- * finding offers to the jobs that have died since.
+ * finding offers to the jobs that have died since. `failedAt` is its first counted failure.
  */
-export function limitRedrive(examined: Examined, unlimited: Finding, startedAt: number): Finding {
+export function limitRedrive(
+  examined: Examined,
+  unlimited: Finding,
+  startedAt: number,
+  failedAt: number = startedAt,
+): Finding {
   const { details } = unlimited;
   if (details?.fields.jobs === undefined) return unlimited;
   const since = timeText(startedAt, examined.node.queue);
@@ -97,7 +102,9 @@ export function limitRedrive(examined: Examined, unlimited: Finding, startedAt: 
   const hasMissedStart = startedAt - examined.leadsSince < QUIET_MS;
   const needsSince = (isOffered || hasMissedStart) && mayHaveDiedBefore(examined, startedAt);
   const mayStartEarlier = hasMissedStart && needsSince;
-  const finding = { ...unlimited, outage: { startedAt, mayStartEarlier } };
+  // In a quiet topic, the start reaches back to any death that is still counted.
+  const deathsSince = Math.max(startedAt, failedAt - QUIET_MS);
+  const finding = { ...unlimited, outage: { startedAt, deathsSince, mayStartEarlier } };
   if (!isOffered) return finding;
   let warning = needsSince ? ` To leave out earlier outages, select those since ${since}.` : '';
   if (mayStartEarlier) warning = ` ${describeMissedStart(since)}`;
