@@ -63,6 +63,20 @@ with eager() as calls:
 print([each.outcome.result for each in calls])
 """
 
+# A worker under eventlet waits in this queue, and its event loop is another green thread.
+GREEN_THREADS_PROGRAM = """
+from gevent import monkey
+
+monkey.patch_all()
+
+import threading
+from rrmq._platform.threads import SimpleQueue
+
+inbox = SimpleQueue()
+threading.Timer(0.1, inbox.put, ["reply"]).start()
+print(inbox.get(timeout=10))
+"""
+
 
 def run(program: str, topic: rrmq.Topic, *args: str) -> str:
     command = [sys.executable, "-Wignore", "-c", program, topic._transport.urls[0], *args]
@@ -79,3 +93,7 @@ def test_an_eager_call_raises_instead_of_hanging(offline: rrmq.Topic, patch: str
 
 def test_eager_calls_run_if_threads_and_selectors_are_native(offline: rrmq.Topic) -> None:
     assert run(GREQUESTS_PROGRAM, offline) == "[1, 2, 1, 2, 1]\n"
+
+
+def test_a_green_thread_lets_others_run_while_it_waits_for_a_step(offline: rrmq.Topic) -> None:
+    assert run(GREEN_THREADS_PROGRAM, offline) == "reply\n"

@@ -22,10 +22,15 @@ def has_green_threads() -> bool:
     return bool(monkey and monkey.is_module_patched("threading"))
 
 
+def has_native_threads() -> bool:
+    """Returns whether neither gevent nor eventlet has patched the threads."""
+    eventlet = sys.modules.get("eventlet.patcher")
+    return not (has_green_threads() or (eventlet and eventlet.is_monkey_patched("thread")))
+
+
 def can_start_loop() -> bool:
     """Returns whether an event loop can run in a new thread. Green sockets alone do not prevent that."""
-    eventlet = sys.modules.get("eventlet.patcher")
-    if has_green_threads() or (eventlet and eventlet.is_monkey_patched("thread")):
+    if not has_native_threads():
         return False
     # This selector works only in the thread that has created it.
     return not selectors.DefaultSelector.__module__.startswith("gevent")

@@ -6,12 +6,16 @@ A thread that waits for a patched queue fails with `LoopExit`, and so does an id
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
+from contextlib import suppress
+from queue import SimpleQueue as SimpleQueue
 from typing import TypeVar
 
-try:
-    from _queue import SimpleQueue as SimpleQueue
-except ImportError:  # Only CPython is sure to have the native module.
-    from queue import SimpleQueue as SimpleQueue
+from .process import has_native_threads
+
+# A green thread that waits for the native queue would block all other green threads.
+if has_native_threads():
+    with suppress(ImportError):  # Only CPython is sure to have the native module.
+        from _queue import SimpleQueue as SimpleQueue
 
 T = TypeVar("T")
 
