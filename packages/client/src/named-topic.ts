@@ -38,15 +38,23 @@ export interface NamedTopic<Jobs extends JobDefinitions> extends Omit<
     body: JobTypes<Jobs[Name]>['input'],
     options: PublishOptions & { readonly name: Name },
   ): Promise<JobTypes<Jobs[Name]>['result']>;
-  consume(
-    handlers: NamedHandlers<Jobs>,
-    options?: HandleOptions<AnyBody<Jobs>>,
-  ): HandlerConsumer<AnyBody<Jobs>>;
-  consume(options?: ConsumeOptions<AnyBody<Jobs>>): Consumer<AnyBody<Jobs>>;
-  // TypeScript 7 explains only why the last overload failed, so this one repeats the named handlers.
-  // They keep their own overload, because a job can have the name of a function's member, like `call`.
+  // TypeScript 7 explains only why the last overload that it tries failed, which is this one.
   consume(
     handler: Handler<AnyBody<Jobs>> | NamedHandlers<Jobs>,
     options?: HandleOptions<AnyBody<Jobs>>,
   ): HandlerConsumer<AnyBody<Jobs>>;
+}
+
+// TypeScript tries the overloads of a later declaration first, but `ReturnType` and `Parameters`
+// still read the overload that is declared last.
+export interface NamedTopic<Jobs extends JobDefinitions> {
+  consume(
+    handlers: NamedHandlers<Jobs>,
+    options?: HandleOptions<AnyBody<Jobs>>,
+  ): HandlerConsumer<AnyBody<Jobs>>;
+  consume(
+    handler: Handler<AnyBody<Jobs>>,
+    options?: HandleOptions<AnyBody<Jobs>>,
+  ): HandlerConsumer<AnyBody<Jobs>>;
+  consume(options?: ConsumeOptions<AnyBody<Jobs>>): Consumer<AnyBody<Jobs>>;
 }

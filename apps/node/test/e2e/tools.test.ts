@@ -145,6 +145,8 @@ it('the compiler names the mistake in each call of consume for named jobs', asyn
     `const calls = connect('').topic(defineTopic('calls', { jobs: { call: jobs.charge } }));`,
     `calls.consume({ call: ({ body }) => body.toFixed() });`,
     `const billing = connect('http://127.0.0.1:7001').topic(defineTopic('billing', { jobs }));`,
+    `const consumer: ReturnType<typeof billing.consume> = billing.consume();`,
+    `const options: Parameters<typeof billing.consume>[0] = { prefetch: 1 };`,
   ];
   const lines = [...program, ...calls.map(([args]) => `billing.consume(${args});`)];
   project.write({ 'named.mts': lines.join('\n') });
