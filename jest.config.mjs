@@ -80,6 +80,9 @@ const CLUSTER = [
   'packages/client/test/slow-connections',
 ];
 
+/** Power cuts of a virtual machine. */
+const POWER = ['apps/node/test/power/*'];
+
 /** A test file belongs to the first suite that matches it. `scripts/test-parts.json` assigns the suites to the parts of CI. */
 const SUITES = Object.entries({
   smoke: SMOKE,
@@ -87,6 +90,7 @@ const SUITES = Object.entries({
   ecosystem: ECOSYSTEM,
   engine: ENGINE,
   cluster: CLUSTER,
+  power: POWER,
   unit: UNIT,
   integration: ['test/**/*'],
 });
