@@ -14,8 +14,8 @@ const HOME = new URL('..', location.href).href;
 export const connection = new Store({ base: HOME, members: [] as string[], isLost: false });
 
 /**
- * The user's token and a callback for when it is rejected. The token is kept only in memory, because browsers can
- * restore the session storage of a closed tab.
+ * The user's token and a callback for when it is rejected. By default, the token is kept only in memory, because
+ * browsers can restore the session storage of a closed tab.
  */
 export const credentials = {
   token: undefined as string | undefined,

@@ -11,7 +11,7 @@ export function Login() {
     setBusy(true);
     const token = textOf(form, 'token').trim();
     const done = /^[!-~]+$/.test(token)
-      ? logIn(token)
+      ? logIn(token, form.has('keep'))
       : Promise.reject(
           new Error('That is not a valid token. Tokens are ASCII and contain no spaces.'),
         );
@@ -25,11 +25,18 @@ export function Login() {
       <Field label="Token" hint="Enter the admin token or a client token.">
         <input name="token" type="password" autocomplete="current-password" required autofocus />
       </Field>
+      <label class="check">
+        <input type="checkbox" name="keep" aria-describedby="keep-hint" /> Stay logged in for this
+        tab
+      </label>
+      <small class="muted" id="keep-hint">
+        The token then survives a reload. A browser can reopen a closed tab, so log out on a shared
+        computer.
+      </small>
       <Problem error={error} />
       <button class="primary" disabled={isBusy}>
         Log in
       </button>
-      <p class="muted">The token is not stored, so you will need to log in again after a reload.</p>
     </form>
   );
 }

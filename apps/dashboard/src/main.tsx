@@ -24,7 +24,8 @@ import { SchedulePage } from './schedules/schedule-page.tsx';
 import { SchedulesPage } from './schedules/schedules-page.tsx';
 import { SearchBox } from './search/search-box.tsx';
 import { SearchPage } from './search/search-page.tsx';
-import { logIn, logOut, may, session } from './session.ts';
+import { logOut, may, resumeSession, session } from './session.ts';
+import { withStorage } from './storage.ts';
 import { Store, useStore } from './store.ts';
 import { TopicPage } from './topics/topic-page.tsx';
 import { TopicsPage } from './topics/topics-page.tsx';
@@ -143,22 +144,13 @@ function chooseTheme(isDark: boolean): void {
   const isOverride = isDark !== prefersDark.matches;
   document.documentElement.style.colorScheme = isOverride ? theme : '';
   dark.set(isDark);
-  withStorage((storage) =>
+  withStorage('localStorage', (storage) =>
     isOverride ? storage.setItem(THEME, theme) : storage.removeItem(THEME),
   );
 }
 
-/** Runs `use` and ignores errors, because browsers that block cookies throw on any access to `localStorage`. */
-function withStorage<Value>(use: (storage: Storage) => Value): Value | undefined {
-  try {
-    return use(localStorage);
-  } catch {
-    return undefined;
-  }
-}
-
-const storedTheme = withStorage((storage) => storage.getItem(THEME));
+const storedTheme = withStorage('localStorage', (storage) => storage.getItem(THEME));
 if (storedTheme) chooseTheme(storedTheme === 'dark');
 prefersDark.addEventListener('change', ({ matches }) => chooseTheme(matches));
-logIn().catch((error: unknown) => logOut(error));
+void resumeSession();
 render(<App />, document.querySelector('#app') ?? document.body);

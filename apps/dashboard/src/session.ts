@@ -1,5 +1,6 @@
 import type { Caller, ScopeKind } from '@rrmq/contract';
 import { call, credentials, noteMembers } from './api.ts';
+import { withStorage } from './storage.ts';
 import { Store } from './store.ts';
 
 interface Session {
@@ -13,16 +14,45 @@ interface Session {
 
 export const session = new Store<Session>({ isKnown: false });
 
-/** Starts a session. The token is optional if the node allows anonymous access and has no admin token configured. */
-export async function logIn(token?: string): Promise<void> {
+/** A proxy can serve several clusters from one origin, and each must get only its own token. */
+const TOKEN_KEY = `rrmq-token ${location.pathname}`;
+
+function keepToken(token: string | undefined): void {
+  withStorage('sessionStorage', (storage) =>
+    token === undefined ? storage.removeItem(TOKEN_KEY) : storage.setItem(TOKEN_KEY, token),
+  );
+}
+
+/**
+ * Starts a session. The token is optional if the node allows anonymous access and has no admin token configured. With
+ * `isKept`, an accepted token survives a reload of this tab.
+ */
+export async function logIn(token: string | undefined, isKept: boolean): Promise<void> {
   credentials.token = token;
   const caller = await call<'getCaller'>('caller');
   if (!caller.hasToken && (caller.adminTokenSet || caller.scopes.length === 0)) return logOut();
   noteMembers((await call<'getCluster'>('cluster')).members);
+  keepToken(isKept ? token : undefined);
   return session.set({ caller, isKnown: true });
 }
 
+/** Starts the session of a page that has just loaded, with the token that this tab has kept, if any. */
+export async function resumeSession(): Promise<void> {
+  const token = withStorage('sessionStorage', (storage) => storage.getItem(TOKEN_KEY)) ?? undefined;
+  try {
+    await logIn(token, true);
+  } catch (error) {
+    // A rejection has already logged out. After any other error, the next reload tries the token again.
+    endSession(error);
+  }
+}
+
 export function logOut(error?: unknown): void {
+  keepToken(undefined);
+  endSession(error);
+}
+
+function endSession(error: unknown): void {
   credentials.token = undefined;
   session.set({ isKnown: true, error });
 }

@@ -75,6 +75,48 @@ withBrowser('The dashboard in a browser', () => {
     await tab.page.getByLabel('Token').waitFor();
   });
 
+  it('keeps a token for the tab on request, until a logout or its rejection', async () => {
+    const headers = { authorization: `Bearer ${ADMIN}`, 'content-type': 'application/json' };
+    const body = JSON.stringify({ name: 'on-call', scopes: ['admin'] });
+    const created = await fetch(`${url}/v1/tokens`, { method: 'POST', headers, body });
+    const { id, token } = (await created.json()) as { id: string; token: string };
+    await using tab = await DashboardTab.open(browser, url);
+    const { page } = tab;
+    const option = page.getByLabel('Stay logged in for this tab');
+    const readStored = () => page.evaluate('JSON.stringify([localStorage, sessionStorage])');
+    async function logInAndReload(): Promise<void> {
+      expect(await option.isChecked()).toBe(false);
+      await option.check();
+      await tab.logIn(token);
+      await tab.sees('nodes online');
+      await page.reload();
+      await tab.sees('nodes online');
+    }
+    await option.check();
+    await tab.logIn('wrong');
+    await tab.sees('The token is not recognized.');
+    expect(await readStored()).toBe('[{},{}]');
+    await page.reload();
+
+    await logInAndReload();
+    const other = await page.evaluate('JSON.stringify([localStorage, document.cookie])');
+    expect(other).toBe('[{},""]');
+    await tab.press('Log out');
+    expect(await readStored()).toBe('[{},{}]');
+
+    await logInAndReload();
+    await page.route('**/v1/caller', (route) => route.abort());
+    await page.reload();
+    await tab.sees('The node could not be reached.');
+    await page.unroute('**/v1/caller');
+    await page.reload();
+    await tab.sees('nodes online');
+
+    await fetch(`${url}/v1/tokens/${id}`, { method: 'DELETE', headers });
+    await option.waitFor();
+    expect(await readStored()).toBe('[{},{}]');
+  });
+
   it('follows an order from a new topic through the dead letters to a purge', async () => {
     await using tab = await DashboardTab.open(browser, url, ADMIN);
     const { page } = tab;
