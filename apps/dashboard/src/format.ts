@@ -32,14 +32,42 @@ export function formatDuration(ms: number): string {
 export const formatExactDuration = (ms: number): string =>
   durationText(ms).replaceAll(/[a-z]+/g, (unit) => ` ${unit === 'm' ? 'min' : unit}`);
 
+const SPAN_UNITS = [
+  { size: 86_400_000, short: 'd', long: 'day' },
+  { size: 3_600_000, short: 'h', long: 'hour' },
+  { size: 60_000, short: 'min', long: 'minute' },
+  { size: 1000, short: 's', long: 'second' },
+] as const;
+
 /**
- * Formats the time between `at` and now. The minimum shown is one second, because the browser's and the cluster's
- * clocks may differ.
+ * Rounds a duration as a person would: to seconds below a minute, to minutes below a day, and to hours above. The
+ * minimum is one second, because the browser's and the cluster's clocks may differ.
  */
-export function formatAge(at: string): string {
-  const ms = Math.abs(Date.now() - Date.parse(at));
-  return formatDuration(Math.max(1, Math.round(ms / 1000)) * 1000);
+function splitSpan(ms: number) {
+  let step = ms < 60_000 ? 1000 : 60_000;
+  if (ms >= 86_400_000) step = 3_600_000;
+  let left = Math.max(1, Math.round(ms / step)) * step;
+  return SPAN_UNITS.flatMap((unit) => {
+    const count = Math.floor(left / unit.size);
+    left -= count * unit.size;
+    return count === 0 ? [] : { ...unit, count };
+  });
 }
+
+/** Formats a duration for a sentence, such as `13 minutes` or `1 hour 5 minutes`. */
+export const formatSpan = (ms: number): string =>
+  splitSpan(ms)
+    .map(({ count, long }) => plural(count, long))
+    .join(' ');
+
+export const formatTimeAgo = (at: string): string =>
+  `${formatSpan(Date.now() - Date.parse(at))} ago`;
+
+/** Formats the time between `at` and now for a table, such as `13 min` or `1 h 5 min`. */
+export const formatAge = (at: string): string =>
+  splitSpan(Math.abs(Date.now() - Date.parse(at)))
+    .map(({ count, short }) => `${count} ${short}`)
+    .join(' ');
 
 /** Formats a time like `2026-12-19T02:30:00.000` in the browser's time zone. */
 export const formatLocalTime = (ms: number): string =>

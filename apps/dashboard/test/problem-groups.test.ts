@@ -2,11 +2,9 @@ import { expect, it } from '@jest/globals';
 import { convertTimes } from '../src/format.ts';
 import {
   type Problem,
-  groupByCause,
   groupByOutage,
-  mergeAdvice,
+  listRedrives,
   mergeFilters,
-  selectEndedRedrives,
 } from '../src/problems/problem-groups.ts';
 
 const at = (hour: number): string => new Date(Date.UTC(2027, 0, 3, hour)).toISOString();
@@ -41,36 +39,30 @@ function create(
   };
 }
 
-/** Writes the IDs of a cause together, with `+` between causes and a space between entries. */
+/** Writes the IDs of an entry together, with a space between entries. */
 const arrange = (problems: Problem[]): string =>
   groupByOutage(problems)
-    .map((outage) =>
-      groupByCause(outage)
-        .map((cause) => cause.map(({ id }) => id).join(''))
-        .join('+'),
-    )
+    .map((outage) => outage.map(({ id }) => id).join(''))
     .join(' ');
 
 const { topic: _, ...OF_CLUSTER } = create('c', [1]);
 
 it.each<[string, Problem[], string]>([
   ['one error', [create('x', [1]), create('y', [1], { topic: 'b' }), create('z', [2])], 'xz y'],
-  ['two errors', [create('x', [1]), create('y', [2], { error: 'Refused' })], 'x+y'],
-  ['two errors and one redrive', [create('x', [1]), create('y', [1], { error: 'Refused' })], 'xy'],
-  ['two job names', [create('x', [1], { name: 'p' }), create('y', [1], { name: 'q' })], 'x+y'],
-  ['no topic', [OF_CLUSTER, OF_CLUSTER], 'c c'],
+  ['two errors', [create('x', [1]), create('y', [2], { error: 'Refused' })], 'xy'],
+  ['no topic', [OF_CLUSTER, create('x', [1]), OF_CLUSTER], 'cc x'],
   ['one start', [create('x', [1, 4], { since: at(3) }), create('y', [1, 2])], 'xy'],
   ['a gap between them', [create('x', [3, 4]), create('y', [1, 2])], 'x y'],
   [
     'a gap that a longer problem spans',
     [create('w', [0, 5], { error: 'Full' }), create('x', [3, 4]), create('y', [1, 2])],
-    'w+x+y',
+    'wxy',
   ],
 ])('arranges problems with %s', (_title, problems, expected) => {
   expect(arrange(problems)).toBe(expected);
 });
 
-it('merges any three filters without adding or losing a job', () => {
+it('merges any three filters without adding, losing or repeating a job', () => {
   const periods: [number, number?][] = [[0, 1], [0, 3], [1, 2], [2, 4], [3, 4], [2], [4]];
   const all = periods.flatMap((each) => [create('x', each), create('x', each, { name: 'p' })]);
   const jobs = [0, 1, 2, 3, 4].flatMap((hour) => ['p', 'q'].map((name) => ({ hour, name })));
@@ -81,14 +73,18 @@ it('merges any three filters without adding or losing a job', () => {
           since <= at(hour) && at(hour) < until && attribute === `name=${name}`,
       ),
     );
-  for (const three of all.flatMap((a) => all.flatMap((b) => all.map((c) => [a, b, c]))))
-    expect(select(mergeFilters(three))).toEqual(select(three.map((each) => each.jobs)));
+  for (const three of all.flatMap((a) => all.flatMap((b) => all.map((c) => [a, b, c])))) {
+    const expected = select(three.map((each) => each.jobs));
+    const redrives = listRedrives(three);
+    expect(select(mergeFilters(three))).toEqual(expected);
+    expect(select(redrives)).toEqual(expected);
+    expect(redrives.flatMap((each) => select([each]))).toHaveLength(expected.length);
+  }
 });
 
-it('offers one redrive and one piece of advice for overlapping periods', () => {
+it('offers one redrive for overlapping periods', () => {
   const problems = [create('x', [2, 4]), create('y', [1, 3])];
   expect(mergeFilters(problems)).toEqual([create('z', [1, 4]).jobs]);
-  expect(mergeAdvice(problems)).toEqual([`Redrive the jobs since ${at(1)}.`]);
 });
 
 it('offers only those redrives of ended problems that have an end', () => {
@@ -96,9 +92,9 @@ it('offers only those redrives of ended problems that have an end', () => {
   const problems = [
     create('x', [1, 2]),
     ofEarlierRelease,
-    create('z', [1, 2], { action: 'run-now' }),
+    create('z', [1, 3], { action: 'run-now' }),
   ];
-  expect(selectEndedRedrives(problems).map(({ id }) => id)).toEqual(['x']);
+  expect(listRedrives(problems)).toEqual([problems[0]?.jobs]);
 });
 
 it('converts the times of a sentence, but not those in quoted names', () => {

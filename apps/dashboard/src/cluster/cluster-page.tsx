@@ -4,7 +4,8 @@ import { formatAge, formatBytes, formatCount, formatDateTime, formatDuration } f
 import { fetchProblems } from '../observations.ts';
 import { usePoll } from '../polling.ts';
 import { dropRepeats } from '../problems/problem-groups.ts';
-import { ProblemList, labelOf, toneOf } from '../problems/problem-list.tsx';
+import { ProblemList } from '../problems/problem-list.tsx';
+import { labelOf, toneOf } from '../problems/problem-text.ts';
 import { isAdmin } from '../session.ts';
 import {
   Health,
@@ -41,7 +42,13 @@ export function ClusterPage() {
         <>
           <ul class="nodes" aria-label="Nodes">
             {sample.members.map((member) => (
-              <NodeCard key={member.id} member={member} leader={leader} problems={problems} />
+              <NodeCard
+                key={member.id}
+                member={member}
+                leader={leader}
+                problems={problems}
+                isAlone={sample.members.length === 1}
+              />
             ))}
           </ul>
           <Timeline sample={sample} events={events} />
@@ -63,11 +70,16 @@ function LastBackup({ at, problems }: { at: string | null | undefined; problems:
   );
 }
 
+/** The leader reports these about a service of the cluster. They say nothing about the node's own health. */
+const SERVICE_KINDS = new Set(['backup-failing', 'backup-misplaced', 'webhook-failing']);
+
 function NodeCard({
   member,
   leader,
   problems,
+  isAlone,
 }: {
+  isAlone: boolean;
   problems: KnownProblems;
   member: WatchedMember;
   leader: WatchedMember | undefined;
@@ -77,13 +89,16 @@ function NodeCard({
   const lagMs = leader?.report?.learnerLags?.find((each) => each.id === id)?.lagMs;
   const leaderTone = findTone(problems) === 'good' ? 'good' : '';
   const tone = { leader: leaderTone, follower: '', 'no status': 'bad' }[state as string] ?? 'warn';
-  const own = dropRepeats(problems?.filter(({ node }) => node === id) ?? [], ({ kind }) => kind);
+  const ofNode = problems?.filter(({ node, kind }) => node === id && !SERVICE_KINDS.has(kind));
+  const own = dropRepeats(ofNode ?? [], ({ kind }) => kind);
   const isCritical = own.some(({ severity }) => severity === 'critical');
+  const isDown = state === 'no status';
+  const hasDownLabel = isDown && own.some(({ kind }) => kind === 'node-down');
   return (
-    <li class={`card node ${isCritical ? 'bad' : tone}`}>
+    <li class={`card node ${isCritical ? 'bad' : tone} ${isDown ? 'down' : ''}`}>
       <div class="heading">
         <h2>Node {id}</h2>
-        <span class={`pill ${tone}`}>{state}</span>
+        {!hasDownLabel && <span class={`pill ${tone}`}>{state}</span>}
         {role !== 'voter' && <span class="pill warn">{role}</span>}
         {lagMs !== undefined && (
           <span class="pill" title="Age of the oldest write that this learner lacks">
@@ -100,15 +115,16 @@ function NodeCard({
         ))}
       </div>
       <p class="muted">
+        {report && `Online for ${formatAge(report.startedAt)} · `}
         {new URL(url).host}
-        {report && ` · ${report.version} · up ${formatAge(report.startedAt)}`}
+        {report && ` · ${report.version}`}
       </p>
       {report ? (
         <NodeStats report={report} leader={leader} />
       ) : (
         problem && <p>Status unavailable: {problem}.</p>
       )}
-      {isAdmin() && leader !== undefined && (
+      {isAdmin() && leader !== undefined && !isAlone && (
         <MemberActions member={member} isLeader={id === leader.id} />
       )}
     </li>

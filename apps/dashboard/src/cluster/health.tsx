@@ -2,7 +2,7 @@ import type { ClusterSample, V1ReplyOf, WatchedMember } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import { plural } from '../format.ts';
 import type { Attempt } from '../observations.ts';
-import { toneOf } from '../problems/problem-list.tsx';
+import { toneOf } from '../problems/problem-text.ts';
 import { CLUSTER_HREF } from '../route.ts';
 import { useWatch } from './use-watch.ts';
 

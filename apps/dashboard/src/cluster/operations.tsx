@@ -11,16 +11,22 @@ import { session } from '../session.ts';
 const BACKUP_TIMEOUT_MS = 60_000;
 
 export function ClusterActions() {
-  const name = () => `rrmq-${new Date().toISOString().slice(0, 19).replaceAll(':', '')}Z.backup`;
   return (
     <div class="actions">
       <DialogButton label="Add node" dialog={(onClose) => <JoinDialog onClose={onClose} />} />
       <DialogButton
         label="Download backup"
-        dialog={(onClose) => <DownloadDialog name={name()} load={loadBackup} onClose={onClose} />}
+        dialog={(onClose) => <BackupDialog onClose={onClose} />}
       />
     </div>
   );
+}
+
+export function BackupDialog({ onClose }: DialogProps) {
+  const [name] = useState(
+    `rrmq-${new Date().toISOString().slice(0, 19).replaceAll(':', '')}Z.backup`,
+  );
+  return <DownloadDialog name={name} load={loadBackup} onClose={onClose} />;
 }
 
 async function* loadBackup(signal: AbortSignal) {
@@ -92,8 +98,12 @@ export function MemberActions({ member, isLeader }: { member: WatchedMember; isL
         />
       )}
       {report && role === 'learner' && <button onClick={() => act(promote)}>Promote</button>}
+      {member.problem !== undefined && report === undefined && (
+        <small class="muted">Remove it only if it will not come back.</small>
+      )}
       <DialogButton
         label="Remove"
+        kind="quiet"
         dialog={(onClose) => (
           <Dialog
             title={`Remove node ${id}?`}

@@ -5,7 +5,7 @@ import { HealthLink, selectClusterProblems } from '../cluster/health.tsx';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import { usePoll } from '../polling.ts';
-import { EndedProblems, useEndedLimit } from '../problems/ended-problems.tsx';
+import { EndedProblems } from '../problems/ended-problems.tsx';
 import { ProblemList } from '../problems/problem-list.tsx';
 import { topicsHref } from '../route.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
@@ -18,11 +18,7 @@ import { RootCauses } from './panels.tsx';
 
 export function OverviewPage() {
   const [cache] = useState<CauseCache>({});
-  const [endedMax, showAllEnded] = useEndedLimit();
-  const { value: overview, error } = usePoll(
-    (signal) => fetchOverview(cache, endedMax, signal),
-    [endedMax],
-  );
+  const { value: overview, error } = usePoll((signal) => fetchOverview(cache, signal), []);
   const ended = overview?.problems.value?.ended;
   // The dialog lives here, so that a failed poll cannot close it and stop its change.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
@@ -39,7 +35,7 @@ export function OverviewPage() {
       {overview && !isUnused && (
         <ProblemList list={error === undefined ? overview.problems : { error }} />
       )}
-      <EndedProblems ended={ended} limit={endedMax} onShowAll={showAllEnded} />
+      <EndedProblems ended={ended} />
       {overview &&
         (overview.busiest.total === 0 ? (
           <FirstSteps />

@@ -3,6 +3,7 @@ import type { V1ReplyOf } from '@rrmq/contract';
 import { call, freshnessOf, read } from '../api.ts';
 import { attempt, fetchHistory, fetchProblemsWithEnded } from '../observations.ts';
 import { changes } from '../polling.ts';
+import { ENDED_POLLED } from '../problems/ended-problems.tsx';
 import { may } from '../session.ts';
 
 type RootCauses = V1ReplyOf<'listRootCauses'>;
@@ -41,9 +42,9 @@ export interface CauseCache {
 export type Overview = Awaited<ReturnType<typeof fetchOverview>>;
 
 /** Loads everything on the page. A part that fails, for example because the leader runs an older release, is left out. */
-export async function fetchOverview(cache: CauseCache, endedMax: number, signal: AbortSignal) {
+export async function fetchOverview(cache: CauseCache, signal: AbortSignal) {
   const [problems, busiest, history, causes] = await Promise.all([
-    fetchProblemsWithEnded(undefined, endedMax, signal),
+    fetchProblemsWithEnded(undefined, ENDED_POLLED, signal),
     fetchTopics({ sort: 'published' }, signal),
     attempt(fetchHistory(undefined, signal)),
     attempt(groupFailures(cache, signal)),

@@ -1,45 +1,83 @@
+// Shows the outages that ended in the last day. Those whose dead letters still wait come first.
 import type { V1ReplyOf } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
-import { TextWithTimes, Time } from '../components/time.tsx';
-import { formatAge, formatDateTime, formatDuration, plural } from '../format.ts';
-import { printable } from '../messages/reason.tsx';
+import { Time } from '../components/time.tsx';
+import { formatDateTime, formatSpan, formatTimeAgo, plural } from '../format.ts';
+import { fetchProblemsWithEnded } from '../observations.ts';
+import { isVisible, pause } from '../polling.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
-import { JobActions, Links, listJobLinks, listTopicLink } from './problem-actions.tsx';
+import { useAsyncEffect, useStore } from '../store.ts';
+import { type TopicWork, isNone, sumSelected, useAffectedWork } from './affected-work.ts';
+import { Advice, EntryHeading, Figure, OtherDeadLetters, ProblemLines } from './entry.tsx';
+import {
+  ControlView,
+  Controls,
+  listRedriveButtons,
+  rankRedrives,
+  toJobsLink,
+} from './problem-actions.tsx';
 import {
   type Group,
   type Problem,
   dropRepeats,
-  groupByCause,
   groupByOutage,
-  mergeAdvice,
-  selectEndedRedrives,
+  listRedrives,
+  listRedrivesByTopic,
 } from './problem-groups.ts';
-import { Statements, labelOf } from './problem-list.tsx';
+import { isCaveat, mergeAdvice } from './problem-text.ts';
 
-/** How many outages are shown at first, how many problems are loaded to find them, and how many the leader keeps. */
+/** How many ended problems a page loads with each poll, and how many the leader keeps. */
+export const ENDED_POLLED = 50;
+const ENDED_MAX = 1000;
+
+/** The whole list can take 1 MB, and new problems arrive with the polls. */
+const RELOAD_MS = 60_000;
+
+/** Finished outages fill the list up to this length. Unfinished ones are always shown. */
 const OUTAGES_AT_FIRST = 3;
-const LOADED_AT_FIRST = 50;
-const LOADED_MAX = 1000;
+const LINES_AT_FIRST = 3;
 
-/** Returns how many ended problems a page must load, and a function that asks for all of them. */
-export function useEndedLimit(): [limit: number, showAll: () => void] {
-  const [limit, setLimit] = useState(LOADED_AT_FIRST);
-  return [limit, () => setLimit(LOADED_MAX)];
+type Ended = V1ReplyOf<'listProblems'>['ended'];
+
+const toKey = ({ id, endedAt }: Problem): string => `${id} ${endedAt}`;
+
+/** Adds the problems that do not fit in a poll, because any of them can have dead letters left. */
+function useAllEnded(topic: string | undefined, ended: Ended): Problem[] {
+  const [all, setAll] = useState<Problem[]>([]);
+  const { problems = [], total = 0 } = ended ?? {};
+  const isCut = total > problems.length;
+  const visible = useStore(isVisible);
+  useAsyncEffect(
+    async (signal) => {
+      if (!isCut || !visible) return;
+      while (!signal.aborted) {
+        const { value } = await fetchProblemsWithEnded(topic, ENDED_MAX, signal);
+        if (value?.ended) setAll(value.ended.problems);
+        await pause(RELOAD_MS, signal);
+      }
+    },
+    [isCut, visible],
+  );
+  return isCut ? dropRepeats([...problems, ...all], toKey).slice(0, total) : problems;
 }
 
-interface Props {
-  readonly ended: V1ReplyOf<'listProblems'>['ended'] | undefined;
-  readonly limit: number;
-  readonly onShowAll: () => void;
-}
-
-/** Shows the outages that ended in the last day, latest first. */
-export function EndedProblems({ ended, limit, onShowAll }: Props) {
+export function EndedProblems({ topic, ended }: { topic?: string; ended: Ended }) {
   // The dialog outlives the list, so that a failed poll cannot close it and stop its redrive.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
-  const shownMax = limit === LOADED_MAX ? Infinity : OUTAGES_AT_FIRST;
-  const outages = groupByOutage(ended?.problems ?? []).slice(0, shownMax);
-  const more = (ended?.total ?? 0) - outages.flat().length;
+  const [showsAll, setShowsAll] = useState(false);
+  const outages = groupByOutage(useAllEnded(topic, ended));
+  const withRedrives = outages.filter((outage) => listRedrives(outage).length > 0);
+  const work = useAffectedWork(listRedrivesByTopic(withRedrives));
+  const workOf = (outage: Group) => work.get(outage[0].topic ?? '');
+  const unfinished = withRedrives.filter(
+    (outage) => !isNone(sumSelected(workOf(outage), listRedrives(outage))),
+  );
+  // A finished outage can still point to other dead letters, so it comes before the trivial ones.
+  const sorted = [...new Set([...unfinished, ...withRedrives, ...outages])];
+  const shown = showsAll ? sorted : sorted.slice(0, Math.max(unfinished.length, OUTAGES_AT_FIRST));
+  const linesMax = showsAll ? Infinity : LINES_AT_FIRST;
+  const hiddenLines = shown.flatMap((outage) => dropRepeats(outage, toSubject).slice(linesMax));
+  const more = sorted.slice(shown.length).flat().length + hiddenLines.length;
   return (
     <>
       {ended && ended.total > 0 && (
@@ -47,22 +85,24 @@ export function EndedProblems({ ended, limit, onShowAll }: Props) {
           <header>
             <h2 id="ended">Resolved in the last day</h2>
             <span class="muted">
-              Recorded since <Time at={ended.completeSince} />
+              Recorded since <Time at={ended.completeSince} isInText />
             </span>
           </header>
           <ul>
-            {outages.map((outage) => (
-              <li key={toKey(outage[0])}>
-                {groupByCause(outage).map((cause) => (
-                  <EndedCause key={toKey(cause[0])} problems={cause} onChange={setChange} />
-                ))}
-              </li>
+            {shown.map((outage) => (
+              <EndedEntry
+                key={toKey(outage[0])}
+                problems={outage}
+                linesMax={linesMax}
+                work={workOf(outage)}
+                onChange={setChange}
+              />
             ))}
           </ul>
           {more > 0 && (
             <div class="pager">
-              <button class="quiet" onClick={onShowAll}>
-                Show {plural(more, 'earlier problem')}
+              <button class="quiet" onClick={() => setShowsAll(true)}>
+                Show {plural(more, 'more resolved problem')}
               </button>
             </div>
           )}
@@ -73,51 +113,89 @@ export function EndedProblems({ ended, limit, onShowAll }: Props) {
   );
 }
 
-const toKey = ({ id, endedAt }: Problem): string => `${id} ${endedAt}`;
-
 /** Is the same for a problem and its recurrences. */
-const toSubject = ({ kind, name, key, schedule, error }: Problem): string =>
-  JSON.stringify([kind, name, key, schedule, error]);
+const toSubject = ({ kind, name, key, schedule, node, error }: Problem): string =>
+  JSON.stringify([kind, name, key, schedule, node, error]);
 
-function EndedCause(props: { problems: Group; onChange: (change: FilterChange) => void }) {
-  const { problems, onChange } = props;
+interface EntryProps {
+  /** Latest first. */
+  readonly problems: Group;
+  readonly linesMax: number;
+  readonly work: TopicWork | undefined;
+  readonly onChange: (change: FilterChange) => void;
+}
+
+const STATES = {
+  trivial: { tone: '', status: 'Resolved' },
+  counting: { tone: '', status: 'Counting dead letters…' },
+  unknown: { tone: 'warn', status: 'May need a redrive' },
+  waiting: { tone: 'warn', status: 'Needs a redrive' },
+  finished: { tone: 'good', status: 'Finished' },
+};
+
+function findState({ problems, work }: EntryProps): keyof typeof STATES {
+  const redrives = listRedrives(problems);
+  if (redrives.length === 0) return 'trivial';
+  const selected = sumSelected(work, redrives);
+  if (selected === undefined) return 'counting';
+  if (selected.count > 0) return 'waiting';
+  return selected.isComplete ? 'finished' : 'unknown';
+}
+
+function EndedEntry(props: EntryProps) {
+  const { problems, linesMax, work, onChange } = props;
   const [{ topic, endedAt = '' }] = problems;
   const [since = endedAt] = problems.map((each) => each.since).toSorted();
-  const renderSummary = (problem: Problem) => {
+  const state = findState(props);
+  const isOpen = state !== 'trivial' && state !== 'finished';
+  const selected = state === 'trivial' ? undefined : sumSelected(work, listRedrives(problems));
+  const [primary, ...buttons] = isOpen ? listRedriveButtons(problems, work, onChange) : [];
+  const links = isOpen ? rankRedrives(problems, work).slice(0, 1).map(toJobsLink) : [];
+  const advice = mergeAdvice(problems.filter(({ action }) => action === 'redrive'));
+  const hasOthers = !work?.total.isComplete || work.total.count > (selected?.count ?? 0);
+  const caveat = hasOthers ? advice.filter(isCaveat) : [];
+  const steps = isOpen ? advice.filter((each) => !isCaveat(each)) : [];
+  const renderRepeats = (problem: Problem) => {
     const count = problems.filter((each) => toSubject(each) === toSubject(problem)).length;
-    return (
-      <p key={toKey(problem)}>
-        <span class="pill">{labelOf(problem)}</span>{' '}
-        <TextWithTimes text={printable(problem.summary)} />
-        {count > 1 && <span class="muted"> Listed {plural(count, 'time')}.</span>}
-      </p>
-    );
+    return count > 1 && ` This happened ${count === 2 ? 'twice' : plural(count, 'time')}.`;
   };
-  const redrives = selectEndedRedrives(problems);
   return (
-    <div class="cause">
-      <div>
-        <Statements
-          problems={dropRepeats(problems, toSubject)}
-          errorClass="muted"
-          render={renderSummary}
-        />
-        {mergeAdvice(redrives).map((advice) => (
-          <p key={advice} class="muted">
-            <TextWithTimes text={printable(advice)} />
-          </p>
-        ))}
-        <p class="muted">
+    <li class={`entry ended ${isOpen ? STATES[state].tone : 'closed'}`}>
+      <div class="what">
+        <EntryHeading topic={topic} {...STATES[state]}>
           <time dateTime={endedAt} title={`${formatDateTime(since)} to ${formatDateTime(endedAt)}`}>
-            Lasted {formatDuration(Date.parse(endedAt) - Date.parse(since))}, until{' '}
-            {formatAge(endedAt)} ago
+            <span>Ended {formatTimeAgo(endedAt)},</span>{' '}
+            <span>after {formatSpan(Date.parse(endedAt) - Date.parse(since))}</span>
           </time>
-        </p>
+        </EntryHeading>
+        <ProblemLines
+          problems={dropRepeats(problems, toSubject).slice(0, linesMax)}
+          renderMore={renderRepeats}
+        />
+        {steps.length > 0 && (
+          <p class="advice">
+            <Advice sentences={steps} />
+          </p>
+        )}
+        {caveat.length > 0 && (
+          <p class="advice caveat">
+            <Advice sentences={caveat} />
+          </p>
+        )}
       </div>
-      <div class="actions">
-        <Links links={[...listJobLinks(redrives), ...listTopicLink(topic)]} />
-        <JobActions action="redrive" problems={redrives} onChange={onChange} />
-      </div>
-    </div>
+      {topic !== undefined && state !== 'trivial' && (
+        <div class="next">
+          <div class="affected">
+            {state === 'finished' && <p class="all-clear">Its redrive has no jobs left</p>}
+            {isOpen && selected && <Figure {...selected} noun="dead letter" />}
+            <OtherDeadLetters topic={topic} work={work} selected={selected} />
+          </div>
+          {primary && <ControlView control={primary} isPrimary />}
+          <div class="links">
+            <Controls controls={[...links, ...buttons]} />
+          </div>
+        </div>
+      )}
+    </li>
   );
 }

@@ -1,4 +1,4 @@
-// The links and buttons of the problems that share a cause.
+// The links and buttons of an entry.
 import { call, topicPath } from '../api.ts';
 import { act } from '../components/forms.tsx';
 import { printable } from '../messages/reason.tsx';
@@ -15,68 +15,80 @@ import {
 import { mayOpenSchedule } from '../schedules/schedule.tsx';
 import type { FilterChange } from '../search/filter-dialog.tsx';
 import { may } from '../session.ts';
+import { type TopicWork, isNone, sumSelected } from './affected-work.ts';
 import {
-  type Group,
   type JobFilter,
   type Problem,
   dropRepeats,
+  listRedrives,
   mergeFilters,
 } from './problem-groups.ts';
+import { isCaveat, mergeAdvice } from './problem-text.ts';
 
-type Link = readonly [text: string, href: string];
+/** A link or a button. */
+export type Control = { readonly text: string } & (
+  | { readonly href: string }
+  | { readonly run: () => void }
+);
 
-export const Links = ({ links }: { links: readonly Link[] }) => (
+export function ControlView({ control, isPrimary }: { control: Control; isPrimary?: boolean }) {
+  return 'href' in control ? (
+    <a class={isPrimary ? 'primary' : undefined} href={control.href}>
+      {control.text}
+    </a>
+  ) : (
+    <button class={isPrimary ? 'primary' : 'quiet'} onClick={control.run}>
+      {control.text}
+    </button>
+  );
+}
+
+export const Controls = ({ controls }: { controls: readonly Control[] }) => (
   <>
-    {dropRepeats(links, ([, href]) => href).map(([text, href]) => (
-      <a key={href} href={href}>
-        {text}
-      </a>
+    {dropRepeats(controls, (each) => ('href' in each ? each.href : each)).map((each, index) => (
+      <ControlView key={index} control={each} />
     ))}
   </>
 );
 
 const ABOUT_WORKERS = new Set(['workers-crashing', 'no-worker', 'job-stuck', 'backlog-growing']);
 
-export function listLinks(problems: Group): Link[] {
-  const [{ topic }] = problems;
-  if (topic === undefined) return route.value.page === 'cluster' ? [] : [['Cluster', CLUSTER_HREF]];
-  const links: Link[] = [];
-  const schedule = problems.find((each) => each.schedule !== undefined)?.schedule;
+/** Returns the link to the schedule, the workers or the cluster that a problem is about. */
+export function listPageLink({ kind, topic, schedule }: Problem): Control[] {
+  if (topic === undefined)
+    return route.value.page === 'cluster' ? [] : [{ text: 'View cluster', href: CLUSTER_HREF }];
   if (schedule !== undefined) {
     const href = mayOpenSchedule(topic) ? scheduleHref(schedule) : schedulesHref({ topic });
-    links.push(['Schedule', href]);
+    return [{ text: 'View schedule', href }];
   }
-  links.push(...listJobLinks(problems));
-  // One example of each error is enough.
-  const withJobs = problems.filter(({ messageId }) => messageId !== undefined);
-  for (const { messageId = '' } of dropRepeats(withJobs, (each) => each.error ?? each))
-    links.push([`Job ${messageId}`, messageHref(topic, messageId)]);
-  if (problems.some(({ kind }) => ABOUT_WORKERS.has(kind)))
-    links.push(['Workers', workersHref({ search: topic })]);
-  const isOnlySchedule = problems.every((each) => each.schedule !== undefined);
-  return isOnlySchedule ? links : [...links, ...listTopicLink(topic)];
+  return ABOUT_WORKERS.has(kind)
+    ? [{ text: 'View workers', href: workersHref({ search: topic }) }]
+    : [];
 }
 
-export const listTopicLink = (topic: string | undefined): Link[] =>
-  topic === undefined || route.value.topic === topic ? [] : [['Topic', topicHref(topic)]];
+export const listExampleLink = ({ topic, messageId }: Problem): Control[] =>
+  topic === undefined || messageId === undefined
+    ? []
+    : [{ text: `Job ${messageId}`, href: messageHref(topic, messageId) }];
 
-export function listJobLinks(problems: readonly Problem[]): Link[] {
-  const filters = mergeFilters(problems);
-  const haveOneState = new Set(filters.map(({ state }) => state)).size === 1;
-  return filters.map((filter) => {
-    const text = describeJobs(filter, filters, haveOneState ? 'jobs' : `${filter.state} jobs`);
-    return [text.charAt(0).toUpperCase() + text.slice(1), jobsHref(filter)];
-  });
+const STATE_WORDS = {
+  all: '',
+  ready: 'ready ',
+  leased: 'running ',
+  retrying: 'retrying ',
+  'step-retrying': 'retrying ',
+  dead: 'dead ',
+};
+
+function describeJobs({ attribute }: JobFilter): string {
+  const name = attribute?.replace(/^name=/, '');
+  return name === undefined ? 'jobs' : `“${printable(name)}” jobs`;
 }
 
-/** Adds to `noun` what tells a filter from the others beside it. */
-function describeJobs(filter: JobFilter, all: readonly JobFilter[], noun: string): string {
-  const findDetail = ({ attribute, key, waitsFor }: JobFilter) =>
-    attribute?.replace(/^name=/, '') ?? key ?? waitsFor;
-  const detail = findDetail(filter);
-  if (all.every((each) => findDetail(each) === detail)) return noun;
-  return detail === undefined ? `${noun} of any name` : `“${printable(detail)}” ${noun}`;
-}
+export const toJobsLink = (filter: JobFilter): Control => ({
+  text: `View ${STATE_WORDS[filter.state]}${describeJobs(filter)}`,
+  href: jobsHref(filter),
+});
 
 /** Only the search page has filters, and finds the jobs that were moved to a dead-letter topic. */
 function jobsHref({ topic, state, ...filter }: JobFilter): string {
@@ -86,54 +98,58 @@ function jobsHref({ topic, state, ...filter }: JobFilter): string {
     : topicHref(topic, inState);
 }
 
-interface ActionProps {
-  readonly problems: Group;
-  readonly onChange: (change: FilterChange) => void;
+export function listResumes(problems: readonly Problem[]): Control[] {
+  return ['receiving', 'publishing'].flatMap((side) => {
+    const { topic } = problems.find(({ action }) => action === `resume-${side}`) ?? {};
+    if (topic === undefined || !may('manage', topic)) return [];
+    const resume = async () => {
+      const body = { [side]: true };
+      await call(`${topicPath(topic)}/resume`, { method: 'POST', body, isRepeatable: true });
+      return `Resumed ${side}.`;
+    };
+    return { text: `Resume ${side}`, run: () => act(resume) };
+  });
 }
 
-export function Actions({ problems, onChange }: ActionProps) {
-  const [{ topic }] = problems;
-  if (topic === undefined || !may('manage', topic)) return null;
-  const resume = async (side: string) => {
-    const body = { [side]: true };
-    await call(`${topicPath(topic)}/resume`, { method: 'POST', body, isRepeatable: true });
-    return `Resumed ${side}.`;
-  };
-  return (
-    <>
-      {['receiving', 'publishing']
-        .filter((side) => problems.some(({ action }) => action === `resume-${side}`))
-        .map((side) => (
-          <button key={side} onClick={() => act(() => resume(side))}>
-            Resume {side}
-          </button>
-        ))}
-      <JobActions action="run-now" problems={problems} onChange={onChange} />
-      <JobActions action="redrive" problems={problems} onChange={onChange} />
-    </>
-  );
-}
+type OnChange = (change: FilterChange) => void;
 
-export function JobActions({
-  action,
-  problems,
-  onChange,
-}: Pick<ActionProps, 'onChange'> & {
-  readonly action: 'run-now' | 'redrive';
-  readonly problems: readonly Problem[];
-}) {
-  const offers = problems.filter((each) => each.action === action);
+export function listRuns(problems: readonly Problem[], onChange: OnChange): Control[] {
+  const offers = problems.filter(({ action }) => action === 'run-now');
   const filters = mergeFilters(offers).filter(({ topic }) => may('manage', topic));
-  return (
-    <>
-      {filters.map((query, index) => {
-        const jobs = describeJobs(query, filters, 'jobs');
-        return (
-          <button key={index} onClick={() => onChange({ action, query })}>
-            {action === 'redrive' ? `Redrive ${jobs}` : `Run ${jobs} now`}
-          </button>
-        );
-      })}
-    </>
-  );
+  const describe = (filter: JobFilter): string => {
+    if (filters.length === 1) return 'jobs';
+    if (filter.key !== undefined) return `key “${printable(filter.key)}”`;
+    if (filter.waitsFor !== undefined) return `step “${printable(filter.waitsFor)}”`;
+    return describeJobs(filter);
+  };
+  return filters.map((query) => ({
+    text: `Run ${describe(query)} now`,
+    run: () => onChange({ action: 'run-now', query }),
+  }));
+}
+
+/** Returns the redrives that still select jobs, largest first, or else the first one. */
+export function rankRedrives(problems: readonly Problem[], work: TopicWork | undefined) {
+  const all = listRedrives(problems);
+  const countOf = (filter: JobFilter) => sumSelected(work, [filter]);
+  const waiting = all
+    .filter((filter) => countOf(filter) !== undefined && !isNone(countOf(filter)))
+    .toSorted((a, b) => (countOf(b)?.count ?? 0) - (countOf(a)?.count ?? 0));
+  return waiting.length > 0 ? waiting : all.slice(0, 1);
+}
+
+export function listRedriveButtons(
+  problems: readonly Problem[],
+  work: TopicWork | undefined,
+  onChange: OnChange,
+): Control[] {
+  const filters = rankRedrives(problems, work).filter(({ topic }) => may('manage', topic));
+  const outage = {
+    caveat: mergeAdvice(problems).filter(isCaveat).join(' '),
+    topicTotal: work?.total.isComplete ? work.total.count : undefined,
+  };
+  return filters.map((query) => ({
+    text: `Redrive ${filters.length === 1 ? 'jobs' : describeJobs(query)}`,
+    run: () => onChange({ action: 'redrive', query, outage }),
+  }));
 }

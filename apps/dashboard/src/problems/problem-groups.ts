@@ -1,5 +1,5 @@
 // One fault often breaks several rules, and the API lists a problem for each. This file finds the problems that a
-// person should read together, and merges their advice and their job filters.
+// person should read together, and merges their job filters.
 import type { ClusterProblem } from '@rrmq/contract/internal';
 
 /** A current problem, or one that has ended. */
@@ -10,53 +10,16 @@ export type JobFilter = NonNullable<ClusterProblem['jobs']>;
 /** Problems in the order of the API's list. The first is the worst, or the latest if they have ended. */
 export type Group = [Problem, ...Problem[]];
 
-/** Adds each problem to the first group in which it `fits`. */
-function gather(
-  problems: readonly Problem[],
-  fits: (problem: Problem, group: Group) => boolean,
-): Group[] {
+/** Groups the problems that a topic, or the cluster, had at the same time. */
+export function groupByOutage(problems: readonly Problem[]): Group[] {
   const groups: Group[] = [];
   for (const problem of problems) {
-    const group = groups.find((each) => fits(problem, each));
+    const isConcurrent = (other: Problem): boolean => overlap(toPeriod(other), toPeriod(problem));
+    const group = groups.find((each) => each[0].topic === problem.topic && each.some(isConcurrent));
     if (group === undefined) groups.push([problem]);
     else group.push(problem);
   }
   return groups;
-}
-
-/** Groups the problems that a topic had at the same time. Each problem of the cluster stands alone. */
-export const groupByOutage = (problems: readonly Problem[]): Group[] =>
-  gather(
-    problems,
-    (problem, group) =>
-      problem.topic !== undefined &&
-      problem.topic === group[0].topic &&
-      group.some((each) => overlap(toPeriod(each), toPeriod(problem))),
-  );
-
-/** Splits the problems of one outage by their cause. */
-export const groupByCause = (outage: Group): Group[] =>
-  gather(
-    outage,
-    (problem, group) =>
-      group.some((each) => shareCause(each, problem)) &&
-      !group.some((each) => contradict(each, problem)),
-  );
-
-function shareCause(a: Problem, b: Problem): boolean {
-  if (a.error === b.error) return true;
-  const haveOneAction = a.action !== undefined && a.action === b.action;
-  if (!haveOneAction || a.jobs === undefined || b.jobs === undefined) return false;
-  return (
-    haveOneScope(a.jobs, b.jobs) && a.jobs.since === b.jobs.since && a.jobs.until === b.jobs.until
-  );
-}
-
-function contradict(a: Problem, b: Problem): boolean {
-  const differs = (field: 'name' | 'key' | 'schedule'): boolean =>
-    a[field] !== undefined && b[field] !== undefined && a[field] !== b[field];
-  if (differs('name') || differs('key') || differs('schedule')) return true;
-  return a.jobs !== undefined && b.jobs !== undefined && !overlap(a.jobs, b.jobs);
 }
 
 interface Period {
@@ -87,12 +50,14 @@ function haveOneScope(a: JobFilter, b: JobFilter): boolean {
  * overlap and they agree in everything else, so the result never selects a job that neither of them did.
  */
 export function mergeFilters(problems: readonly Problem[]): JobFilter[] {
-  const merged: JobFilter[] = [];
+  let merged: JobFilter[] = [];
   for (const { jobs } of problems) {
     if (jobs === undefined) continue;
-    const known = merged.find((each) => haveOneScope(each, jobs) && overlap(each, jobs));
-    if (known === undefined) merged.push(jobs);
-    else merged[merged.indexOf(known)] = joinPeriods(known, jobs);
+    const touched = merged.filter((each) => haveOneScope(each, jobs) && overlap(each, jobs));
+    merged = [
+      ...merged.filter((each) => !touched.includes(each)),
+      touched.reduce(joinPeriods, jobs),
+    ];
   }
   return merged;
 }
@@ -104,25 +69,40 @@ function joinPeriods(a: JobFilter, b: JobFilter): JobFilter {
   return { ...scope, ...(since && { since }), ...(until && { until }) };
 }
 
-/**
- * Returns the ended problems whose filters select only their own jobs. Other actions select by the present state of
- * jobs, and a leader of an earlier release sets no end, so its redrive would also select later outages.
- */
-export const selectEndedRedrives = (problems: readonly Problem[]): Problem[] =>
-  problems.filter(({ action, jobs }) => action === 'redrive' && jobs?.until !== undefined);
+/** A leader of an earlier release sets no end, so the redrive of its ended problem would select later outages too. */
+const offersRedrive = ({ action, jobs, endedAt }: Problem): boolean =>
+  action === 'redrive' && (endedAt === undefined || jobs?.until !== undefined);
 
-/** Returns each piece of advice once. Of those that differ only in the start of a redrive, the earliest is kept. */
-export function mergeAdvice(problems: readonly Problem[]): string[] {
-  const omitStart = ({ advice, jobs }: Problem): string =>
-    jobs?.since === undefined ? advice : advice.replace(jobs.since, '');
-  const earliest = new Map<string, Problem>();
-  for (const problem of problems) {
-    const known = earliest.get(omitStart(problem));
-    if (known === undefined || findStart(problem.jobs) < findStart(known.jobs))
-      earliest.set(omitStart(problem), problem);
+/**
+ * Returns filters that select each dead letter of `problems` exactly once, so that their counts add
+ * up. A filter for one job name keeps only the periods that no filter for all names covers.
+ */
+export function listRedrives(problems: readonly Problem[]): JobFilter[] {
+  const filters = mergeFilters(problems.filter(offersRedrive));
+  const wide = filters.filter(({ attribute }) => attribute === undefined);
+  let named = filters.filter(({ attribute }) => attribute !== undefined);
+  for (const period of wide) named = named.flatMap((filter) => omitPeriod(filter, period));
+  return [...wide, ...named];
+}
+
+function omitPeriod(filter: JobFilter, period: Period): JobFilter[] {
+  if (!overlap(filter, period)) return [filter];
+  const { since, until } = period;
+  return [
+    ...(since && findStart(filter) < findStart(period) ? [{ ...filter, until: since }] : []),
+    ...(until && findEnd(filter) > findEnd(period) ? [{ ...filter, since: until }] : []),
+  ];
+}
+
+/** Returns the topics of some outages, each with the redrives of all its outages. */
+export function listRedrivesByTopic(outages: readonly Group[]): Map<string, JobFilter[]> {
+  const byTopic = new Map<string, JobFilter[]>();
+  for (const outage of outages) {
+    const [{ topic }] = outage;
+    if (topic !== undefined)
+      byTopic.set(topic, [...(byTopic.get(topic) ?? []), ...listRedrives(outage)]);
   }
-  const texts = [...earliest.values()].map(({ advice }) => advice);
-  return texts.filter((text) => !texts.some((other) => other !== text && other.startsWith(text)));
+  return byTopic;
 }
 
 /** Keeps the first of the items that have the same key. */

@@ -8,7 +8,7 @@ import { Dialog, type DialogProps, Field, numberOf, textOf } from '../components
 import { Name } from '../components/name.tsx';
 import { Problem, messageOf, notify } from '../components/notices.tsx';
 import { Pairs } from '../components/pairs.tsx';
-import { Time } from '../components/time.tsx';
+import { TextWithTimes, Time } from '../components/time.tsx';
 import { formatCount, plural } from '../format.ts';
 import { ACTIONS, ReasonField } from '../messages/bulk-dialog.tsx';
 import { noteChange, pause } from '../polling.ts';
@@ -23,6 +23,8 @@ export interface FilterChange {
   readonly action: 'redrive' | 'run-now' | 'reject';
   /** The filter. A redrive ignores its state. */
   readonly query: Query;
+  /** What is known about the dead letters that the redrive of an outage leaves out. */
+  readonly outage?: { readonly caveat: string; readonly topicTotal: number | undefined };
 }
 
 const TITLES = {
@@ -145,6 +147,15 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
       </div>
       {range && <Selection action={action} query={{ ...query, ...range }} />}
       {error === undefined ? <Plan action={action} plan={plan} /> : <Problem error={error} />}
+      {change.outage && done === undefined && plan?.step.nextCursor === null && (
+        <LeftOut
+          {...change.outage}
+          matched={plan.totals.topics.find(({ topic }) => topic === query.topic)?.matched ?? 0}
+          onWiden={
+            range?.since === query.since ? () => setTyped({ ...typed, since: '' }) : undefined
+          }
+        />
+      )}
       {done && (
         <>
           <progress aria-label="Progress" max={total} value={done.totals.changed} />
@@ -152,6 +163,36 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
         </>
       )}
     </Dialog>
+  );
+}
+
+type LeftOutProps = NonNullable<FilterChange['outage']> & {
+  readonly matched: number;
+  /** Removes the start of the range. Is `undefined` once the user has changed that start. */
+  readonly onWiden: (() => void) | undefined;
+};
+
+function LeftOut({ caveat, topicTotal = 0, matched, onWiden }: LeftOutProps) {
+  const mayMissStart = caveat !== '' && onWiden !== undefined;
+  if (topicTotal <= matched && !mayMissStart) return null;
+  return (
+    <div class={mayMissStart ? 'banner left-out warn' : 'banner left-out'}>
+      {topicTotal > matched && (
+        <b>
+          This selects {formatCount(matched)} of the topic's {plural(topicTotal, 'dead letter')}.
+        </b>
+      )}
+      {mayMissStart && (
+        <>
+          <p>
+            <TextWithTimes text={caveat} />
+          </p>
+          <button type="button" onClick={onWiden}>
+            Include all earlier dead letters
+          </button>
+        </>
+      )}
+    </div>
   );
 }
 

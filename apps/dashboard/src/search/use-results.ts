@@ -5,6 +5,7 @@ import { changes } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { may } from '../session.ts';
 import { useAsyncEffect, useStore } from '../store.ts';
+import { fetchDeadLetterTopics } from '../topics/dead-letter-topics.ts';
 
 const BATCH_RESULTS = 50;
 const PREVIEW_BYTES = 160;
@@ -28,14 +29,8 @@ interface Results {
  */
 async function fetchHolders({ topic, state, cause, only }: Query, signal: AbortSignal) {
   if (topic === undefined || state !== 'dead' || cause !== undefined || only === 'flows') return [];
-  const [{ settings }, { sources }] = await Promise.all([
-    read<'getTopic'>(topicPath(topic), { signal }),
-    read<'listSubscriptions'>(`${topicPath(topic)}/subscriptions`, { signal }),
-  ]);
-  const names = [settings.deadLetterTo?.topic, ...sources.map((each) => each.deadLetterTo)];
-  return [...new Set(names)]
-    .filter((name) => name !== undefined)
-    .filter((name) => may('read', name));
+  const found = await read<'getTopic'>(topicPath(topic), { signal });
+  return (await fetchDeadLetterTopics(found, signal)).filter((name) => may('read', name));
 }
 
 const wasMovedFrom = ({ origin }: PeekedBody, topic: string | undefined): boolean =>

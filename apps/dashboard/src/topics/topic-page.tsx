@@ -17,7 +17,7 @@ import {
   fetchWorkers,
 } from '../observations.ts';
 import { usePoll } from '../polling.ts';
-import { EndedProblems, useEndedLimit } from '../problems/ended-problems.tsx';
+import { ENDED_POLLED, EndedProblems } from '../problems/ended-problems.tsx';
 import { ProblemList } from '../problems/problem-list.tsx';
 import { type Query, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
@@ -29,13 +29,13 @@ import { LastMove, fetchLastMove } from './moves.tsx';
 import { Subscriptions, fetchSubscriptions } from './subscriptions.tsx';
 import { TopicActions } from './topic-actions.tsx';
 
-async function fetchTopic(name: string, endedMax: number, signal: AbortSignal) {
+async function fetchTopic(name: string, signal: AbortSignal) {
   const topic = await read<'getTopic'>(topicPath(name), { signal });
   const copyTopic = topic.settings.copyDeadTo?.topic;
   const [subscriptions, problems, history, workers, diagnosis, move, copyTarget] =
     await Promise.all([
       fetchSubscriptions(topic, signal),
-      topic.isStale ? undefined : fetchProblemsWithEnded(name, endedMax, signal),
+      topic.isStale ? undefined : fetchProblemsWithEnded(name, ENDED_POLLED, signal),
       topic.isStale ? undefined : attempt(fetchHistory(name, signal)),
       topic.isStale ? undefined : attempt(fetchWorkers(name, signal)),
       topic.isStale ? undefined : attempt(fetchDiagnosis(topicPath(name), signal)),
@@ -58,11 +58,7 @@ async function fetchTopic(name: string, endedMax: number, signal: AbortSignal) {
 }
 
 export function TopicPage({ name, query }: { name: string; query: Query }) {
-  const [endedMax, showAllEnded] = useEndedLimit();
-  const { value: topic, error } = usePoll(
-    (signal) => fetchTopic(name, endedMax, signal),
-    [endedMax],
-  );
+  const { value: topic, error } = usePoll((signal) => fetchTopic(name, signal), []);
   const isGone = hasCode(error, 'unknown-topic');
   return (
     <>
@@ -86,11 +82,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
           )}
           <Ongoing {...topic} />
           {topic.move && <LastMove topic={topic.name} task={topic.move} />}
-          <EndedProblems
-            ended={topic.problems?.value?.ended}
-            limit={endedMax}
-            onShowAll={showAllEnded}
-          />
+          <EndedProblems topic={name} ended={topic.problems?.value?.ended} />
           <section class="card flush" aria-label="Statistics">
             <Stats {...topic.stats} />
             {topic.workers && <TopicWorkers {...topic.workers} />}

@@ -2,7 +2,7 @@ import type { TopicPage } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { convertTimes, formatAge, formatCount, formatDateTime, formatRate } from '../format.ts';
-import { labelOf, toneOf } from '../problems/problem-list.tsx';
+import { labelOf, toneOf } from '../problems/problem-text.ts';
 import { type Query, topicHref, topicsHref } from '../route.ts';
 import { countIn } from './counts.ts';
 

@@ -53,10 +53,11 @@ withBrowser('Alerts in a browser', () => {
     const chart = tab.page.getByRole('figure', { name: 'Failures' });
     expect(await chart.innerText()).toMatch(/Failed steps\s+1\s/);
     expect(await listActions()).toEqual([]);
-    await tab.follow('Topic');
-    await tab.page.getByRole('heading', { name: 'orders' }).waitFor();
+    await tab.follow('orders');
+    await tab.page.getByRole('heading', { name: 'orders', level: 1 }).waitFor();
     await tab.sees('jobs dying');
     expect(await listActions()).toEqual([]);
+    await tab.press('Show details');
     await tab.follow(/^Job 1-/);
     await tab.sees('invoice');
     expect([await listActions(), tab.errors]).toEqual([[], []]);
@@ -78,7 +79,7 @@ withBrowser('Alerts in a browser', () => {
 
   it('turns rules off and restores their defaults in the settings', async () => {
     await using tab = await open('');
-    await tab.follow('Topic');
+    await tab.follow('orders');
     const save = async (values: Record<string, string>) => {
       await tab.press('Settings');
       await tab.enter(values, 'Alerts');

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
 import { startConnected } from '@rrmq/test-support/embedded';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
-import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import type { Browser } from 'playwright-core';
 import { DashboardTab } from '../support/dashboard-tab.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
@@ -68,11 +68,11 @@ withBrowser('An outage in a browser', () => {
     await tab.page.reload();
     const alarm = listEntries(tab, 'Problems');
     await alarm.waitFor();
-    expect(await alarm.locator('.pill').allInnerTexts()).toEqual(['jobs failing', 'jobs dying']);
+    expect(await alarm.locator('.kind').allInnerTexts()).toEqual(['Jobs failing', 'Jobs dying']);
     expect(await alarm.getByText(ERROR).count()).toBe(1);
     expect(await alarm.getByText('Fix the cause').count()).toBe(1);
     const buttons = await alarm.getByRole('button').allInnerTexts();
-    expect(buttons).toEqual(['Change threshold', 'Redrive jobs']);
+    expect(buttons).toEqual(['Show details', 'Redrive jobs', 'Change threshold']);
     await checkView(tab, 'alarm');
     await tab.press('Change threshold');
     expect(await tab.page.getByRole('dialog').getByRole('textbox').count()).toBe(2);
@@ -92,12 +92,13 @@ withBrowser('An outage in a browser', () => {
     await tab.page.reload();
     await tab.sees('No problems.');
     const ended = listEntries(tab, 'Resolved in the last day');
+    await ended.nth(1).getByText('120 dead letters').waitFor();
     expect(await ended.nth(0).getByRole('button').allInnerTexts()).toEqual(['Redrive jobs']);
     await checkView(tab, 'recovery');
     await ended.nth(0).getByRole('button').click();
     await tab.page.getByRole('button', { name: 'Redrive 60 jobs' }).waitFor();
     await tab.confirm('Cancel');
-    await ended.nth(1).getByRole('link', { name: 'Jobs' }).click();
+    await ended.nth(1).getByRole('link', { name: 'View dead jobs' }).click();
     await tab.press('Redrive matching');
     await tab.page.getByRole('button', { name: 'Redrive 120 jobs' }).waitFor();
     await tab.confirm('Cancel');
@@ -176,11 +177,11 @@ withBrowser('An outage in a browser', () => {
     expect(await download()).toEqual(bodies);
   });
 
-  it('shows failing backups on the Cluster page, where nothing is green', async () => {
+  it('shows failing backups on the Cluster page, where nothing is green and no node looks dead', async () => {
     using folder = new TempFolder();
     writeFileSync(folder.file('saved'), 'not a directory');
     const flags = ['--backup-to', folder.file('saved'), '--backup-interval-ms', '300'];
-    await using cluster = await TestCluster.start(1, flags);
+    await using cluster = await TestCluster.start(3, [...STEADY_LEADER, ...flags]);
     const url = cluster.url((await cluster.leader()).index);
     await v1(url, 'PUT', 'topics/reports', {});
     await v1(url, 'POST', 'topics/reports/pause', { publishing: true });
@@ -189,13 +190,27 @@ withBrowser('An outage in a browser', () => {
     await using tab = await DashboardTab.open(browser, `${url}/ui/`);
     await tab.sees('schedule failing');
     await tab.page.locator('a.pill.bad', { hasText: '1 cluster problem' }).click();
-    await tab.page.locator('.node.bad', { hasText: 'backup failing' }).waitFor();
+    await tab.sees('3 of 3 nodes online, 1 cluster problem.');
+    const leader = tab.page.locator('.node', {
+      has: tab.page.getByText('leader', { exact: true }),
+    });
+    expect(await leader.innerText()).toContain('Online for');
+    expect(await tab.page.locator('.node.bad, .node.down, .node .pill.bad').count()).toBe(0);
+    expect(await leader.getByRole('button', { name: 'Remove' }).getAttribute('class')).toBe(
+      'quiet',
+    );
+    expect(await tab.page.locator('main .primary').allInnerTexts()).toEqual(['Download a backup']);
     expect(await listEntries(tab, 'Problems').allInnerTexts()).toEqual([
       expect.stringContaining('Automatic backups are failing.'),
     ]);
     expect(await tab.page.locator('main .good').count()).toBe(0);
     await tab.page.locator('.pill.bad', { hasText: 'No backup yet' }).waitFor();
     await checkView(tab, 'cluster');
+    const [file] = await Promise.all([
+      tab.page.waitForEvent('download'),
+      tab.press('Download a backup'),
+    ]);
+    expect(readFileSync(await file.path(), 'latin1')).toMatch(/^RRMQ/);
     // A poll can time out on a busy machine.
     expect(tab.errors.filter((text) => !text.includes('504'))).toEqual([]);
   });

@@ -107,7 +107,9 @@ withBrowser('The overview, workers and charts in a browser', () => {
     await entry.getByRole('link', { name: 'Schedule' }).waitFor();
     // On a slow machine, the rejected jobs are listed by now too.
     const failing = entry.filter({ hasText: 'schedule failing' });
-    expect(await failing.textContent()).toMatch(/^schedule failing .*Publishing is paused/);
+    expect(await failing.textContent()).toMatch(
+      /^reports.*Schedule failing .*Publishing is paused/,
+    );
     expect(await items('Dead letters')).toEqual([
       expect.stringMatching(/^<img .*> & 100%orders · latest .* ago3$/),
       expect.stringMatching(/^card declinedorders · latest .* ago1$/),

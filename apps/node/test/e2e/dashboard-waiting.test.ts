@@ -58,12 +58,15 @@ withBrowser('A payment outage in a browser', () => {
       expect(await tab.accessibilityIssues()).toEqual([]);
       await page.setViewportSize({ width, height: 720 });
     }
-    const problem = page.getByRole('listitem').filter({ hasText: `"charge" in topic "${topic}"` });
+    const problem = page
+      .getByRole('listitem')
+      .filter({ has: page.getByRole('heading', { name: topic }) })
+      .filter({ hasText: 'at step "charge"' });
     await problem.waitFor();
     await page.getByRole('region', { name: 'Retrying steps' }).getByText(ERROR).first().waitFor();
     await checkPage();
 
-    await problem.getByRole('link', { name: 'Jobs', exact: true }).click();
+    await problem.getByRole('link', { name: 'View retrying jobs' }).click();
     await tab.sees('Showing 3 jobs.');
     await checkPage();
     broken.delete(topic);
