@@ -17,6 +17,9 @@ const CHECK_MS_PER_TOPIC = 1000;
 const RECOUNT_MS_MIN = 15_000;
 const RECOUNT_FACTOR = 20;
 
+/** A node examines at most this many jobs for one count. */
+const SCANNED_MAX = 200_000;
+
 export interface Count {
   readonly count: number;
   /** False if `count` is only a lower bound. */
@@ -35,8 +38,8 @@ export interface TopicWork {
 }
 
 interface Counted extends TopicWork {
-  /** The state of the dead letters at the count, or `undefined` if the count failed. */
-  readonly version?: string;
+  /** The state of the dead letters at the count, or `undefined` if it is worth another try. */
+  readonly version?: string | undefined;
   readonly change: number;
   readonly reuseUntilMs: number;
 }
@@ -104,7 +107,11 @@ async function refresh(
     const selected = new Map<string, Count>();
     for (const filter of filters)
       selected.set(JSON.stringify(filter), await countDead(source, filter, signal));
-    return { stats, total, selected, version, change, reuseUntilMs: findReuseEnd() };
+    // A busy node can cut even a small count short.
+    const isFinal =
+      total.count >= SCANNED_MAX || [total, ...selected.values()].every((each) => each.isComplete);
+    const counted = { stats, total, selected, change, reuseUntilMs: findReuseEnd() };
+    return isFinal ? { ...counted, version } : counted;
   } catch (error) {
     if (reusable && isRecent) return reusable;
     const total = hasCode(error, 'unknown-topic') ? NONE : UNKNOWN;
@@ -153,8 +160,8 @@ async function countDead(
 ): Promise<Count> {
   const { since, until, attribute, key } = filter ?? {};
   const query = { topic, since, until, attribute, key, ...freshness };
-  if (mayHaveMoved) {
-    // Only the root causes count moved jobs under the topic in which they failed.
+  // Only the root causes include moved jobs, and start with the newest ones.
+  if (mayHaveMoved || (filter !== undefined && stats.dead > SCANNED_MAX)) {
     const found = await call<'listRootCauses'>('dead/causes', { query, signal });
     const own = found.causes.filter((cause) => cause.topic === topic);
     const count = own.reduce((sum, cause) => sum + cause.count, found.consequences);

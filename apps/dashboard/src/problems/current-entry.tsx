@@ -168,7 +168,7 @@ function Affected({ problems, lead, work }: Pick<Props, 'problems' | 'work'> & {
     { state: 'ready', noun: 'ready job', ...exactly(stats.ready) },
     { state: 'leased', noun: 'running job', ...exactly(stats.leased) },
   ].filter((each) => (each.state === 'dead' && selected ? !isNone(each) : each.count > 0));
-  const main = all.find(({ state }) => state === lead.jobs?.state);
+  const main = all.find(({ state }) => [state, 'all'].includes(lead.jobs?.state ?? ''));
   const rest = all.filter((each) => each !== main && each.state !== 'leased' && each.count > 0);
   return (
     <div class="affected">

@@ -103,11 +103,12 @@ export function OtherDeadLetters({ topic, work, selected }: OthersProps) {
   // The rest is unknown while the selected ones are, so the whole topic is shown instead.
   const shown = selected.isComplete ? count - selected.count : count;
   if (shown <= 0) return null;
-  const noun = selected.isComplete ? 'other dead letter' : 'dead letter';
   return (
     <a href={searchHref({ topic, state: 'dead', only: 'jobs' })}>
       {!isComplete && 'At least '}
-      {plural(shown, noun)} in this topic
+      {selected.isComplete
+        ? plural(shown, 'other dead letter')
+        : `${plural(shown, 'dead letter')} in all`}
     </a>
   );
 }

@@ -196,7 +196,7 @@ withBrowser('The entries of problems in a browser', () => {
     await first.getByText('Finished').waitFor();
     expect(await first.getByRole('button').count()).toBe(0);
     expect(await tab.accessibilityIssues()).toEqual([]);
-    await first.getByRole('link', { name: '7 other dead letters in this topic' }).click();
+    await first.getByRole('link', { name: '7 other dead letters' }).click();
     await tab.sees('Showing 7 jobs.');
     expect(tab.errors).toEqual([]);
   });
@@ -260,5 +260,11 @@ withBrowser('The entries of problems in a browser', () => {
     expect(await entry.innerText()).toContain('Not all dead letters could be counted');
     await entry.getByRole('button', { name: 'Redrive jobs' }).click();
     await tab.page.getByRole('button', { name: 'Redrive 30 jobs' }).waitFor();
+    await tab.confirm('Cancel');
+    await tab.page.unroute('**/v1/count?*');
+    await until('a complete count', async () => {
+      await tab.page.clock.fastForward(20_000);
+      return entry.getByText('Needs a redrive').isVisible();
+    });
   });
 });
