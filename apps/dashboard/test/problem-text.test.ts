@@ -44,7 +44,8 @@ it.each([
     'Key "k in topic \\"a\\"; the limit is 1." of topic "a" is blocked.',
     'Key "k in topic \\"a\\"; the limit is 1." is blocked.',
   ],
-])('shortens: %s', (summary, expected, limit: string | undefined = undefined) => {
+])('shortens: %s', (...row) => {
+  const [summary, expected, limit] = row;
   expect(shortenSummary(create({ summary }))).toBe(expected);
   expect(findLimit(create({ summary }))).toBe(limit);
 });
