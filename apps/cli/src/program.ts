@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { CommanderError, Option } from 'commander';
 import { RrmqCommand, invocationOf, pathOf } from './command.ts';
-import { addBackupCommands } from './commands/backup.ts';
+import { addBackupCommands } from './commands/backup/backup.ts';
 import { addBenchCommands } from './commands/bench/bench.ts';
 import { addCancelCommand } from './commands/cancel.ts';
 import { addChangeCommand } from './commands/change.ts';

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { reasonOf, write } from '../io.ts';
-import { nodeProgram } from './dev.ts';
+import { reasonOf, write } from '../../io.ts';
+import { nodeProgram } from '../dev.ts';
 
 /** The exit code of `rrmq-node` for corrupt data. */
 const CORRUPT = 5;

@@ -11,9 +11,9 @@ import {
   openS3Folder,
   parseBackupName,
 } from '@rrmq/backups';
-import { AtomicFile, alreadyExists } from '../atomic-file.ts';
-import { Failure, exitCodes } from '../failure.ts';
-import { type Io, codeOf, reasonOf } from '../io.ts';
+import { AtomicFile, alreadyExists } from '../../atomic-file.ts';
+import { Failure, exitCodes } from '../../failure.ts';
+import { type Io, codeOf, reasonOf } from '../../io.ts';
 
 const SUFFIX = '.backup';
 

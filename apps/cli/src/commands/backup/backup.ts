@@ -1,15 +1,15 @@
 import { type BackupSummary, BackupVerifier, type Restored, RrmqError } from '@rrmq/client';
-import type { RrmqCommand } from '../command.ts';
-import { Failure, exitCodes, usageFailure } from '../failure.ts';
-import { describeError } from '../hints.ts';
-import { type Io, reasonOf, toBytes, write } from '../io.ts';
-import type { Context } from '../session.ts';
-import { type Column, field } from '../terminal/drawing.ts';
-import { Progress, countingBytes } from '../terminal/progress.ts';
-import { onOneLine, warn } from '../terminal/text.ts';
-import { formatBytes, formatQuantity } from '../units.ts';
-import { type ListedBackup, listBackups, openBackup, storeBackup } from './backup-locations.ts';
-import { inputName } from './publish/input.ts';
+import type { RrmqCommand } from '../../command.ts';
+import { Failure, exitCodes, usageFailure } from '../../failure.ts';
+import { describeError } from '../../hints.ts';
+import { type Io, reasonOf, toBytes, write } from '../../io.ts';
+import type { Context } from '../../session.ts';
+import { type Column, field } from '../../terminal/drawing.ts';
+import { Progress, countingBytes } from '../../terminal/progress.ts';
+import { onOneLine, warn } from '../../terminal/text.ts';
+import { formatBytes, formatQuantity } from '../../units.ts';
+import { type ListedBackup, listBackups, openBackup, storeBackup } from './locations.ts';
+import { inputName } from '../publish/input.ts';
 import { TrialRestore } from './trial-restore.ts';
 
 /** The file argument that selects standard input or standard output. */
