@@ -30,8 +30,13 @@ function escaped(char: string): string {
 
 /** Writes a warning to standard error. On a terminal, the warning replaces any progress line. */
 export function warn(io: Io, sentence: string): void {
+  inform(io, `warning: ${sentence}`);
+}
+
+/** Writes a line to standard error, where it does not mix with the command's output. */
+export function inform(io: Io, sentence: string): void {
   const clear = io.isTerminal.stderr ? '\r\u001b[K' : '';
-  io.stderr.write(`${clear}warning: ${onOneLine(sentence)}\n`);
+  io.stderr.write(`${clear}${onOneLine(sentence)}\n`);
 }
 
 const ELLIPSIS = '…';

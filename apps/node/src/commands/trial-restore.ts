@@ -3,6 +3,7 @@ import { findRestoreProblem } from '@rrmq/queue/internal';
 import { applyHeapSettings } from '../process/heap-settings.ts';
 import { ExitCode } from '../process/node-failure.ts';
 import { divideMemory, MEMORY_BYTES } from '../settings/memory-budget.ts';
+import { claimScratchDirectory } from './scratch-directory.ts';
 
 /** A server on the same machine may already use most of the memory, however large the machine is. */
 const BUDGET_BYTES = MEMORY_BYTES.min;
@@ -14,6 +15,7 @@ const BUDGET_BYTES = MEMORY_BYTES.min;
 export async function trialRestoreCommand(directory: string): Promise<ExitCode> {
   applyHeapSettings(BUDGET_BYTES, []);
   try {
+    claimScratchDirectory(directory);
     const memory = divideMemory(BUDGET_BYTES);
     const problem = await findRestoreProblem(readChunks(process.stdin), directory, memory);
     if (problem === undefined) return ExitCode.done;

@@ -1,25 +1,17 @@
-import { type BackupSummary, BackupVerifier, type Restored, RrmqError } from '@rrmq/client';
+import { BackupVerifier, type Restored } from '@rrmq/client';
 import type { RrmqCommand } from '../../command.ts';
-import { Failure, exitCodes, usageFailure } from '../../failure.ts';
-import { describeError } from '../../hints.ts';
-import { type Io, reasonOf, toBytes, write } from '../../io.ts';
+import { Failure, usageFailure } from '../../failure.ts';
+import { type Io, reasonOf, write } from '../../io.ts';
 import type { Context } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { Progress, countingBytes } from '../../terminal/progress.ts';
 import { onOneLine, warn } from '../../terminal/text.ts';
 import { formatBytes, formatQuantity } from '../../units.ts';
-import { type ListedBackup, listBackups, openBackup, storeBackup } from './locations.ts';
-import { inputName } from '../publish/input.ts';
-import { TrialRestore } from './trial-restore.ts';
-
-/** The file argument that selects standard input or standard output. */
-const STREAM = '-';
-
-const NOT_CHECKED = 'The checksums are valid, but the records were not checked';
-
-const KILLED_WARNING =
-  `${NOT_CHECKED}, because the trial restore was killed (SIGKILL), probably for lack of memory. ` +
-  'This does not mean that the backup is damaged. Verify it on a machine with more free memory.';
+import { type ChoiceOptions, addSettingsFile, requireLocation } from './choice.ts';
+import { type ListedBackup, listBackups, storeBackup } from './locations.ts';
+import { STREAM, readBackup, toSource, verifyChecksums } from './reading.ts';
+import { withSettingsFile } from './settings-file.ts';
+import { addVerify, summaryColumns } from './verify.ts';
 
 export function addBackupCommands(program: RrmqCommand): void {
   const backup = program
@@ -46,47 +38,18 @@ Examples:
     .run(save);
 
   addList(backup);
-
-  backup
-    .command('verify')
-    .description('Verify a backup without connecting to a cluster')
-    .argument('<file>', 'Backup file, s3://bucket/key, or - for standard input')
-    .details(`
-Verifies every checksum and the SHA-256 digest, and checks the records by
-restoring them into a temporary directory. Exits with code 1 if the backup is
-corrupt or incomplete, or if a restore would reject it. Prints a warning if the
-records cannot be checked, for example because that directory's disk is full.
-If TMPDIR is not writable, the command uses the working directory.
-
-The trial restore has a small memory budget. If Linux still runs out of memory,
-it kills the trial restore before a server, and the command prints a warning.
-
-Examples:
-  $ rrmq backup verify orders.backup
-  $ zstd -dc orders.backup.zst | rrmq backup verify -`)
-    .run(async ({ io, output }, file: string) => {
-      await using trial = new TrialRestore();
-      const summary = await verify(io, file, trial);
-      const outcome = await trial.end();
-      if (io.stop.aborted) throw interrupted();
-      if (outcome.kind === 'rejected')
-        throw invalidBackup(file, `A restore would reject the backup, because ${outcome.reason}.`);
-      await output.record({ file, ...summary }, columns);
-      if (outcome.kind === 'restored') await output.note('The backup is valid.');
-      else if (outcome.kind === 'killed') warn(io, KILLED_WARNING);
-      else warn(io, `${NOT_CHECKED}, because the trial restore could not run: ${outcome.reason}`);
-    });
-
+  addVerify(backup);
   addRestore(backup);
   addResume(backup);
 }
 
 function addList(backup: RrmqCommand): void {
-  backup
+  const command = backup
     .command('list')
     .alias('ls')
     .description('List the backups in a location without connecting to a cluster')
-    .argument('<location>', 'Directory or s3://bucket/prefix')
+    .argument('[location]', 'Directory or s3://bucket/prefix (default: RRMQ_BACKUP_TO)');
+  addSettingsFile(command)
     .details(`
 Lists the files that end in .backup, oldest first. An automatic backup has a
 history, which changes when a server starts empty or is recovered. After a lost
@@ -97,8 +60,12 @@ stores than Amazon's, AWS_ENDPOINT_URL.
 
 Examples:
   $ rrmq backup list /mnt/backups
-  $ rrmq backup list s3://acme-backups/rrmq`)
-    .run(async ({ io, output }, location: string) => {
+  $ rrmq backup list s3://acme-backups/rrmq
+  $ rrmq backup list --settings-file /etc/rrmq.env`)
+    .run(async (context, argument: string | undefined, { settingsFile }: ChoiceOptions) => {
+      const { output } = context;
+      const io = withSettingsFile(context.io, settingsFile);
+      const location = argument ?? requireLocation(io, settingsFile);
       const backups = await listBackups(io, location);
       if (output.isInteractive) await output.text(backups.map(formatForTerminal).join(''));
       else await output.records(backups, listColumns);
@@ -128,9 +95,10 @@ Examples:
   $ rrmq backup restore orders.backup --paused
   $ zstd -dc orders.backup.zst | rrmq backup restore -`)
     .run(async ({ io, output, connect }, file: string, { paused = false }) => {
-      if (file !== STREAM) await verify(io, file);
+      const source = toSource(io, file);
+      if (file !== STREAM) await verifyChecksums(io, source);
       const { client, call } = connect();
-      const read = (): AsyncGenerator<Uint8Array> => readBackup(io, file, 'restored');
+      const read = (): AsyncGenerator<Uint8Array> => readBackup(io, source, 'restored');
       const restored = await client.backup.restore(file === STREAM ? read() : read, {
         ...call,
         paused,
@@ -210,7 +178,7 @@ async function save(context: Context, path: string, { force = false }): Promise<
     return;
   }
   await storeBackup(io, path, read(), force);
-  await output.record({ file: path, ...verifier.end() }, columns);
+  await output.record({ file: path, ...verifier.end() }, summaryColumns);
 }
 
 /**
@@ -226,62 +194,6 @@ async function writeChunk(io: Io, bytes: Uint8Array): Promise<void> {
     throw new Failure(`Cannot write the complete backup to standard output: ${why}.`, hint);
   }
 }
-
-async function verify(io: Io, file: string, trial?: TrialRestore): Promise<BackupSummary> {
-  const verifier = new BackupVerifier();
-  try {
-    for await (const bytes of readBackup(io, file, 'checked')) {
-      verifier.push(bytes);
-      await trial?.push(bytes);
-    }
-    return verifier.end();
-  } catch (error) {
-    if (!(error instanceof RrmqError)) throw error;
-    throw invalidBackup(file, describeError(error));
-  }
-}
-
-function invalidBackup(file: string, why: string): Failure {
-  const what = `Verification of ${inputName(file === STREAM ? undefined : file)} failed. ${why}`;
-  return new Failure(what, 'Use another backup, or create a new one with `rrmq backup save`.');
-}
-
-/** Reads a backup from a file, S3 or standard input while showing progress. Throws if the program is asked to stop. */
-async function* readBackup(io: Io, file: string, what: string): AsyncGenerator<Uint8Array> {
-  const isStream = file === STREAM;
-  try {
-    const opened = isStream ? undefined : await openBackup(io, file);
-    using progress = new Progress(io, countingBytes(what, opened?.bytes));
-    for await (const chunk of opened?.chunks ?? io.stdin) {
-      const bytes = toBytes(chunk);
-      yield bytes;
-      progress.step(bytes.length);
-      io.stop.throwIfAborted();
-    }
-  } catch (error) {
-    if (io.stop.aborted) throw interrupted();
-    if (error instanceof Failure) throw error;
-    const hint = 'Check that the path points to a readable file created by `rrmq backup save`.';
-    throw new Failure(
-      `Cannot read ${inputName(isStream ? undefined : file)}: ${reasonOf(error)}.`,
-      hint,
-    );
-  }
-}
-
-const interrupted = (): Failure =>
-  new Failure(
-    'The command was interrupted before the whole backup was read.',
-    'Run the command again.',
-    exitCodes.interrupted,
-  );
-
-const columns: readonly Column<BackupSummary>[] = [
-  field('clusterId', 'cluster'),
-  field('index'),
-  field('createdAt', 'created'),
-  { title: 'state', text: ({ bytes }) => formatBytes(bytes) },
-];
 
 const listColumns: readonly Column<ListedBackup>[] = [
   field('createdAt', 'created'),

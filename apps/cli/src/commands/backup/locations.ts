@@ -71,22 +71,61 @@ async function listDirectory(directory: string): Promise<StoredFile[]> {
   }
 }
 
-/** Opens a backup for reading. `bytes` is its size, if that is known. */
-export async function openBackup(
-  io: Io,
-  file: string,
-): Promise<{ chunks: AsyncIterable<unknown>; bytes?: number }> {
-  if (isS3Url(file)) return { chunks: download(io, file) };
+export interface OpenedBackup {
+  readonly chunks: AsyncIterable<unknown>;
+  /** The size of the backup, if it is known. */
+  readonly bytes?: number;
+}
+
+export async function openBackup(io: Io, file: string): Promise<OpenedBackup> {
+  if (isS3Url(file)) return { chunks: explainErrors(io, download(io, file)) };
   return { bytes: (await stat(file)).size, chunks: createReadStream(file) };
 }
 
 async function* download(io: Io, url: string): AsyncGenerator<Buffer, void, undefined> {
+  const { folder, name } = await openS3File(url, toS3Options(io));
+  yield* folder.read(name);
+}
+
+async function* explainErrors(io: Io, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   try {
-    const { folder, name } = await openS3File(url, toS3Options(io));
-    yield* folder.read(name);
+    yield* chunks;
   } catch (error) {
     throw explainS3Error(io, error);
   }
+}
+
+interface S3Probe {
+  /** False if the store has refused the download, or has sent the empty object of a folder. */
+  readonly isObject: boolean;
+  /** The first call continues the download of the probe, or repeats its error. */
+  readonly open: () => Promise<OpenedBackup>;
+  readonly close: () => Promise<void>;
+}
+
+/** Starts to download a URL. A listing would not do, because a key may be allowed only to read. */
+export async function probeS3Object(io: Io, url: string): Promise<S3Probe> {
+  const rest = download(io, url);
+  const first = rest.next();
+  const isObject = await first.then(
+    ({ done }) => done !== true,
+    (error: unknown) => {
+      if (error instanceof LocationError && !error.isTransient) return false;
+      throw explainS3Error(io, error);
+    },
+  );
+  async function* resume(): AsyncGenerator<Buffer> {
+    const { done, value } = await first;
+    if (done !== true) yield value;
+    yield* rest;
+  }
+  let isResumed = false;
+  const open = async (): Promise<OpenedBackup> => {
+    if (isResumed) return openBackup(io, url);
+    isResumed = true;
+    return { chunks: explainErrors(io, resume()) };
+  };
+  return { isObject, open, close: async () => void (await rest.return()) };
 }
 
 /** Stores a backup, which appears only if `content` ends without an error. */
