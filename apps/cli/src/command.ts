@@ -24,6 +24,7 @@ type Action<On, Args extends unknown[]> = (on: On, ...args: Args) => Promise<voi
  */
 export class RrmqCommand extends Command {
   readonly #io: Io;
+  #argsAfterDashes: readonly string[] = [];
 
   constructor(io: Io, name?: string) {
     super(name);
@@ -40,7 +41,13 @@ export class RrmqCommand extends Command {
     return super.addOption(option);
   }
 
+  /** The arguments that follow `--` on the command line. Commander does not tell them from the others. */
+  get argsAfterDashes(): readonly string[] {
+    return this.parent instanceof RrmqCommand ? this.parent.argsAfterDashes : this.#argsAfterDashes;
+  }
+
   override parseOptions(args: string[]): ParseOptionsResult {
+    if (args.includes('--')) this.#argsAfterDashes = args.slice(args.indexOf('--') + 1);
     const { operands, unknown } = super.parseOptions(args);
     refuseSwallowedDryRun(this, args);
     // Commander would read only the first name in `help topic create`.

@@ -54,6 +54,17 @@ export class Failure extends Error {
   }
 }
 
+/** Thrown when a command of the user has failed and has reported that itself. The program exits with the same code. */
+export class CommandFailed extends Error {
+  override readonly name = 'CommandFailed';
+  readonly exitCode: number;
+
+  constructor(exitCode: number) {
+    super(`the command exited with code ${exitCode}`);
+    this.exitCode = exitCode;
+  }
+}
+
 /** Creates the error for an invalid command line. */
 export function usageFailure(message: string, hint: string): Failure {
   return new Failure(message, hint, exitCodes.usage);

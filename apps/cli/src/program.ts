@@ -32,7 +32,14 @@ import { addTopicCommands } from './commands/topic.ts';
 import { addWaitCommand } from './commands/wait.ts';
 import { addWorkCommand } from './commands/work/work.ts';
 import { addWorkersCommand } from './commands/workers.ts';
-import { type ExitCode, Failure, exitCodes, exitCodesHelp, toFailure } from './failure.ts';
+import {
+  CommandFailed,
+  type ExitCode,
+  Failure,
+  exitCodes,
+  exitCodesHelp,
+  toFailure,
+} from './failure.ts';
 import type { Invocation } from './hints.ts';
 import { type Io, OutputClosed, tryWrite } from './io.ts';
 import { outputFormats } from './output.ts';
@@ -45,7 +52,7 @@ import { parseDuration } from './units.ts';
  * @param args Command-line arguments, without the program name.
  * @param version Text that `--version` prints.
  */
-export async function run(args: readonly string[], io: Io, version: string): Promise<ExitCode> {
+export async function run(args: readonly string[], io: Io, version: string): Promise<number> {
   const help = noHelp();
   try {
     const program = buildProgram(io, version, help);
@@ -218,7 +225,8 @@ function rememberCommand(command: Command, help: HelpText): void {
   for (const each of command.commands) rememberCommand(each, help);
 }
 
-async function fail(io: Io, error: unknown, help: HelpText): Promise<ExitCode> {
+async function fail(io: Io, error: unknown, help: HelpText): Promise<number> {
+  if (error instanceof CommandFailed) return error.exitCode;
   if (error instanceof OutputClosed) return exitCodes.ok;
   if (error instanceof CommanderError) return endParsing(io, error, help);
   const failure = toFailure(error, help.invocation);

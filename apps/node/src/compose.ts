@@ -34,7 +34,7 @@ import {
 import type { Logger } from 'pino';
 import { createAlertWebhook } from './background/alert-webhook.ts';
 import { logEvent } from './background/event-log.ts';
-import { startLeaderTasks } from './background/leader-tasks.ts';
+import { type SkippableTask, startLeaderTasks } from './background/leader-tasks.ts';
 import { startReclaiming } from './background/reclaiming.ts';
 import { NodeBackups } from './backups/node-backups.ts';
 import type { RestorePlan } from './backups/pending-restore.ts';
@@ -80,7 +80,7 @@ export interface NodePlan
   readonly overrides?: NodeOverrides;
 }
 
-/** The parts of a node that the embedded queue and the dev cluster replace. */
+/** The parts of a node that the embedded queue, the dev cluster and a temporary server replace. */
 export interface NodeOverrides {
   readonly ports?: Partial<Ports>;
   readonly storeHost?: StoreHost;
@@ -88,6 +88,7 @@ export interface NodeOverrides {
   /** Timers for the leader tasks that wait for a log time. Those tasks check the time again when a timer fires. */
   readonly dueTimers?: Pick<Ports['timers'], 'after'>;
   readonly httpLimits?: Partial<HttpLimits>;
+  readonly skippedTasks?: readonly SkippableTask[];
 }
 
 export interface RunningNode {

@@ -1,5 +1,4 @@
 import { Readable, Writable } from 'node:stream';
-import type { ExitCode } from '../../src/failure.ts';
 import { run } from '../../src/program.ts';
 
 /** The environment to run the CLI in. */
@@ -19,7 +18,7 @@ export interface RunOptions {
 
 /** The exit code and captured output of a run. */
 export interface RunResult {
-  readonly code: ExitCode;
+  readonly code: number;
   readonly out: string;
   readonly err: string;
 }

@@ -15,12 +15,18 @@ import type { Settings } from '../settings/settings.ts';
 /** Expired dedup IDs and idempotency keys stay stored this long, so that a lone job's ID needs no log entry of its own. */
 export const CLEANUP_SLACK_MS = 1000;
 
+/** The tasks that a server for a backup can do without. Due work includes ending leases and TTLs. */
+export type SkippableTask = 'schedules' | 'due-work';
+
 /** The parts of a node's plan that the leader tasks need. */
 interface TaskPlan {
   readonly settings: Pick<Settings, 'reserveBytes'>;
   readonly logger: Logger;
   readonly onFailure: (error: Error) => void;
-  readonly overrides?: { readonly dueTimers?: Pick<Ports['timers'], 'after'> };
+  readonly overrides?: {
+    readonly dueTimers?: Pick<Ports['timers'], 'after'>;
+    readonly skippedTasks?: readonly SkippableTask[];
+  };
 }
 
 /** Starts the tasks that act while this node is the leader. */
@@ -33,11 +39,12 @@ export function startLeaderTasks(
   const timers = new NodeTimers();
   const due = { group: node, queue: machine, timers: plan.overrides?.dueTimers ?? timers };
   const logPurge = purgeLogger(plan.logger);
+  const runs = (task: SkippableTask): boolean => !plan.overrides?.skippedTasks?.includes(task);
   const leaderTasks = [
     new VersionRaiser({ group: node, admin: node.admin, queue: machine, timers }),
-    new DueWorkRunner({ ...due, cleanupSlackMs: CLEANUP_SLACK_MS }),
+    ...(runs('due-work') ? [new DueWorkRunner({ ...due, cleanupSlackMs: CLEANUP_SLACK_MS })] : []),
     new PrefetchReleaser(due),
-    new ScheduleRunner(due),
+    ...(runs('schedules') ? [new ScheduleRunner(due)] : []),
     newComparer(plan, node, machine),
     new HistoryPurger({
       group: node,

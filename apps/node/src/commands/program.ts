@@ -10,6 +10,7 @@ import {
   optionDescription,
 } from './help.ts';
 import { refuseIgnoredOptions } from './ignored-options.ts';
+import type { TemporaryFlags } from './temporary-server.ts';
 
 interface ProgramOptions {
   readonly version: string;
@@ -45,13 +46,25 @@ export function buildProgram({ version, saveCodeCache }: ProgramOptions): Comman
   program.addOption(new Option('--disposable').hideHelp());
   addDev(program);
   addOffline(program);
-  // `rrmq backup verify` runs this command.
+  addBackupHelpers(program);
+  refuseIgnoredOptions(program);
+  return program;
+}
+
+/** Adds the hidden commands that `rrmq backup` runs. */
+function addBackupHelpers(program: Command): void {
   program.command('trial-restore <dir>', { hidden: true }).action(async (directory: string) => {
     const { trialRestoreCommand } = await import('./trial-restore.ts');
     process.exitCode = await trialRestoreCommand(directory);
   });
-  refuseIgnoredOptions(program);
-  return program;
+  program
+    .command('temporary-server <dir>', { hidden: true })
+    .option('--reserve-bytes <bytes>')
+    .option('--frozen')
+    .action(async (directory: string, flags: TemporaryFlags) => {
+      const { temporaryServerCommand } = await import('./temporary-server.ts');
+      await temporaryServerCommand(directory, flags);
+    });
 }
 
 /** Adds the commands that operate on a stopped node's data directory. */

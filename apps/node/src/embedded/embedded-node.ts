@@ -85,7 +85,7 @@ export async function startEmbeddedNode(
 }
 
 /** Waits for the first log writes, so that the caller's first request can use every feature. */
-async function untilServing({ node, queue }: RunningNode): Promise<void> {
+export async function untilServing({ node, queue }: RunningNode): Promise<void> {
   const giveUpAtMs = performance.now() + SERVING_MS_MAX;
   const isServing = () => node.status().ready && queue.version >= queue.supportedVersion;
   while (!isServing() && performance.now() < giveUpAtMs) await setTimeout(1);

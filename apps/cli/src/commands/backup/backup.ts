@@ -9,6 +9,8 @@ import { onOneLine, warn } from '../../terminal/text.ts';
 import { formatBytes, formatQuantity } from '../../units.ts';
 import { type ChoiceOptions, addSettingsFile, requireLocation } from './choice.ts';
 import { type ListedBackup, listBackups, storeBackup } from './locations.ts';
+import { addMissing } from './missing.ts';
+import { addOpen } from './open.ts';
 import { STREAM, readBackup, toSource, verifyChecksums } from './reading.ts';
 import { withSettingsFile } from './settings-file.ts';
 import { addVerify, summaryColumns } from './verify.ts';
@@ -16,7 +18,7 @@ import { addVerify, summaryColumns } from './verify.ts';
 export function addBackupCommands(program: RrmqCommand): void {
   const backup = program
     .command('backup')
-    .description('Save, list, verify and restore cluster backups');
+    .description('Save, verify, open and restore cluster backups');
 
   backup
     .command('save')
@@ -39,6 +41,8 @@ Examples:
 
   addList(backup);
   addVerify(backup);
+  addOpen(backup);
+  addMissing(backup);
   addRestore(backup);
   addResume(backup);
 }

@@ -10,7 +10,13 @@ import type { Io } from '../../io.ts';
 import { inform, warn } from '../../terminal/text.ts';
 import { formatInstant, parseTimeBound } from '../../time-bounds.ts';
 import { formatQuantity } from '../../units.ts';
-import { type ListedBackup, type OpenedBackup, listBackups, openBackup, probeS3Object } from './locations.ts';
+import {
+  type ListedBackup,
+  type OpenedBackup,
+  listBackups,
+  openBackup,
+  probeS3Object,
+} from './locations.ts';
 import { type BackupSource, STREAM, toSource } from './reading.ts';
 import { LOCATION_VARIABLE, withSettingsFile } from './settings-file.ts';
 

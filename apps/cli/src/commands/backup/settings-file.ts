@@ -35,8 +35,7 @@ export function parseSettings(text: string): Map<string, string> {
   return variables;
 }
 
-const decodeDoubleQuoted = (text: string): string =>
-  text.replaceAll(/\\(?:(["\\`$])|\n|$)/g, '$1');
+const decodeDoubleQuoted = (text: string): string => text.replaceAll(/\\(?:(["\\`$])|\n|$)/g, '$1');
 
 /** Removes the escapes, and any trailing whitespace that is not escaped. */
 const decodeUnquoted = (text: string): string =>

@@ -75,7 +75,8 @@ async function verify(
       ? KILLED_TEXT
       : `${NOT_CHECKED}, because the trial restore could not run: ${outcome.reason}`;
   // A location is the sign of a drill, which must not pass without having proved anything.
-  if (backup.isFromLocation) throw new Failure(problem, 'Fix the cause, and run the command again.');
+  if (backup.isFromLocation)
+    throw new Failure(problem, 'Fix the cause, and run the command again.');
   await output.record({ file, ...summary }, summaryColumns);
   return warn(io, problem);
 }
