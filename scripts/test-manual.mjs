@@ -250,7 +250,7 @@ async function testBackupAndRecovery(startCommand, lostNodes) {
   await execute(page.next('backup restore'));
   await execute(page.next('backup resume'));
   // apps/node/test/e2e/rescue-recipes.test.ts runs these blocks.
-  for (const words of ['--restore-from', '--export', '--messages']) page.next(words);
+  for (const words of ['backup open', 'backup missing', '--messages']) page.next(words);
 
   await stop();
   await execute(lostNodes.next('rrmq-node verify'));

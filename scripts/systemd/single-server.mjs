@@ -40,20 +40,19 @@ export async function followSingleServerPage(machine) {
     .replace(/^AWS_REGION=/m, 'AWS_ENDPOINT_URL=http://127.0.0.1:8333\n$&');
   assert.match(page, /AWS_ENDPOINT_URL/);
   // On a busy machine, the first backup can take longer than the page waits.
-  const [setup = '', drill = ''] = page.split(/^(?=export \$\(grep \^AWS_)/m);
+  const [setup = '', drill = ''] = page.split(/^(?=rrmq backup verify)/m);
   await machine.sh(setup);
   await until('the first backup is saved', () =>
     machine.sh("journalctl -u rrmq | grep 'Saved a backup'"),
   );
-  assert.match(await machine.sh(`${AS_ADMIN}\n${drill}`), /"event":"restored"[^]*hello/);
+  assert.match(await machine.sh(drill), /^hello$/m);
   assert.match(await machine.sh('cat /srv/notices'), /This is a test/);
   await assert.rejects(machine.sh('rrmq topic ls'), /unauthorized/);
 }
 
 /** @param {Machine} machine */
 export async function restoreLostDisk(machine) {
-  const backup = await machine.sh(`export $(grep ^AWS_ /etc/rrmq.env)
-    rrmq backup list s3://acme-backups/rrmq | cut -f 4`);
+  const backup = await machine.sh('rrmq backup list --settings-file /etc/rrmq.env | cut -f 4');
   await machine.sh('systemctl stop rrmq; rm -r /var/lib/private/rrmq; systemctl start rrmq');
   await until('the empty start is reported', () =>
     machine.sh(`${AS_ADMIN}; rrmq problems | grep started-empty`),
@@ -66,13 +65,12 @@ export async function restoreLostDisk(machine) {
     echo RRMQ_BACKUP_TO=/var/lib/rrmq-backups >> /etc/rrmq.env
     systemctl start rrmq
     curl -fs http://127.0.0.1:7001/readyz
-    ${AS_ADMIN}
-    rrmq backup resume
+    rrmq backup resume --token-file /etc/credstore/rrmq.admin-token
     sed -i /RRMQ_RESTORE_FROM/d /etc/rrmq.env
     systemctl restart rrmq`);
   assert.doesNotMatch(await machine.sh(`${AS_ADMIN}; rrmq problems`), /started-empty|restore-/);
   assert.match(await machine.sh('rrmq consume orders -n 1 --token-file app.token'), /hello/);
   await until('a backup is in the directory', () =>
-    machine.sh('rrmq backup verify /var/lib/rrmq-backups/*.backup'),
+    machine.sh('rrmq backup verify /var/lib/rrmq-backups'),
   );
 }
