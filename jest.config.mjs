@@ -12,7 +12,7 @@ const UNIT = [
   'packages/raft/test/{core,driver,founding,log}/*',
   'packages/sqs/test/{protocols,queues}',
   'apps/bench/test/{ledger,measurement}',
-  'apps/cli/test/{drawing,hint-names,suggestions,time-bounds}',
+  'apps/cli/test/{drawing,hint-names,settings-file,suggestions,time-bounds}',
   'apps/dashboard/test/*',
   'apps/node/test/{config-file,event-log,join-flags,log-format,node-failure,settings}',
   'apps/simulator/test/{job-audit,timeline}',
@@ -38,6 +38,7 @@ const CORE = [
 /** Tests with browsers, proxies, other languages and runtimes, and of the guides, the CLI and the packaging. */
 const ECOSYSTEM = [
   'apps/bench/test/{programs,e2e/*}',
+  'apps/cli/test/{backup-choice,backup-missing,backup-open,scratch-directories}',
   'apps/cli/test/{cascades,completion,config,control-characters,exact-bodies,hints,incidents,job-output}',
   'apps/cli/test/{many-subscribers,notices,reference,steps,top,topic-losses,work}',
   'apps/node/test/e2e/{*-example,api-examples,conversations-guide,guides,rescue-recipes,standby-runbook}',

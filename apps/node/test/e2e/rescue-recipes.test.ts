@@ -1,71 +1,91 @@
-// Runs the manual's recipes that open a backup beside a production server. Only paths and ports are replaced.
-import { randomBytes } from 'node:crypto';
-import { readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { describe, expect, it } from '@jest/globals';
+// Follows the manual's recovery steps beside a production server, with backups in a directory and in
+// a real S3 store. Only paths and times are replaced.
+import { randomBytes, randomUUID } from 'node:crypto';
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type StoredMessage, connect } from '@rrmq/client';
-import { freePorts } from '@rrmq/test-support/free-ports';
+import { describeStores } from '@rrmq/test-support/describe-stores';
+import { Program } from '@rrmq/test-support/program';
+import { S3Server } from '@rrmq/test-support/s3-server';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
-import { listBackups } from '../support/backup-site.ts';
-import { OperatorShell, readSection } from '../support/operator-shell.ts';
+import { OperatorShell, readBlocks, readInline, readSection } from '../support/operator-shell.ts';
 
+const PAGE = 'backup-and-recovery.md';
 const ADMIN_TOKEN = randomBytes(32).toString('hex');
 const DAY_MS = 86_400_000;
 
 /** Exceeds the largest page of a listing. */
 const BULK_JOBS = 1_200;
 
-/** A server that requires tokens, with a schedule, and an operator's shell that has all of its variables. */
+/** A server that requires tokens, and an operator's shell that has only its URL and its files. */
 class Production {
   readonly shell = new OperatorShell();
   readonly client: RrmqClient;
-  readonly location: string;
-  readonly #cluster: TestCluster;
+  readonly cluster: TestCluster;
+  readonly #backupSettings: Readonly<Record<string, string>>;
 
-  constructor(cluster: TestCluster) {
-    this.#cluster = cluster;
+  private constructor(cluster: TestCluster, s3: S3Server | undefined) {
+    this.cluster = cluster;
     this.client = connect(cluster.urls, { token: ADMIN_TOKEN });
-    this.location = cluster.folder.file('backups');
+    const location = s3 ? `s3://backups/${randomUUID()}` : cluster.folder.file('the backups');
+    this.#backupSettings = { RRMQ_BACKUP_TO: location, ...s3?.env() };
+    mkdirSync(this.shell.folder.file('etc/credstore'), { recursive: true });
+    writeFileSync(this.shell.folder.file('etc/credstore/rrmq.admin-token'), ADMIN_TOKEN);
+  }
+
+  static async plan(s3: S3Server | undefined): Promise<Production> {
+    return new Production(await TestCluster.plan(1), s3);
   }
 
   async start(): Promise<void> {
-    this.#cluster.env = { RRMQ_ADMIN_TOKEN: ADMIN_TOKEN };
-    await this.#cluster.startAll();
-    await this.run(`rrmq token require on
-      rrmq topic create orders reports --retention 1d
-      rrmq schedule put --every 1h -- '-hourly report' reports go`);
+    await this.#startWith({});
+    await this.run('rrmq token require on; rrmq topic create orders --retention 1d');
   }
 
-  run = (script: string): Promise<string> =>
-    this.shell.run(script, {
-      RRMQ_URL: this.#cluster.url(0),
-      RRMQ_TOKEN: ADMIN_TOKEN,
-      RRMQ_BACKUP_TO: this.location,
-      // The server stands in for a webhook, because no notice is expected.
-      RRMQ_ALERT_URL: `${this.#cluster.url(0)}/webhook`,
-    });
+  /** Runs commands of the manual, which must bring their own credentials. */
+  follow = (script: string): Promise<string> =>
+    this.shell.run(script.replaceAll('/etc/', 'etc/'), { RRMQ_URL: this.cluster.url(0) });
 
-  /** Restarts the server with automatic backups, and resolves to the file of the first one. */
-  async turnOnBackups(): Promise<string> {
-    await this.#cluster.node(0).kill();
-    await this.#cluster.spawn(0, ['--backup-to', this.location]).logged('backup-saved');
-    return (await listBackups(this.location))[0]?.file ?? '';
+  run = (script: string): Promise<string> =>
+    this.follow(`export RRMQ_TOKEN=${ADMIN_TOKEN}\n${script}`);
+
+  /** Restarts the server with automatic backups, and waits for one that is newer than the call. */
+  async turnOnBackups(): Promise<void> {
+    await this.cluster.node(0).kill();
+    const node = await this.#startWith({
+      ...this.#backupSettings,
+      RRMQ_BACKUP_INTERVAL_MS: '1000',
+    });
+    await node.logged('backup-saved');
+    await node.kill();
+    await this.#startWith(this.#backupSettings);
+  }
+
+  async restoreFrom(backup: string): Promise<void> {
+    await this.#startWith({ ...this.#backupSettings, RRMQ_RESTORE_FROM: backup });
+  }
+
+  async loseDisk(): Promise<void> {
+    await this.cluster.node(0).kill();
+    rmSync(this.cluster.dataDirectory(0), { recursive: true });
+    await this.#startWith(this.#backupSettings);
+  }
+
+  /** The settings file has quotes, which systemd would remove. */
+  async #startWith(settings: Readonly<Record<string, string>>): Promise<Program> {
+    const lines = Object.entries(settings).map(([name, value]) => `${name}="${value}"\n`);
+    writeFileSync(this.shell.folder.file('etc/rrmq.env'), lines.join(''));
+    this.cluster.env = { RRMQ_ADMIN_TOKEN: ADMIN_TOKEN, RRMQ_REQUIRE_TOKENS: 'true', ...settings };
+    await this.cluster.startAll();
+    return this.cluster.node(0);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.shell[Symbol.dispose]();
     await this.client.close();
-    await this.#cluster[Symbol.asyncDispose]();
+    await this.cluster[Symbol.asyncDispose]();
   }
-}
-
-/** Moves the temporary server of a recipe from `port` to free ports. */
-async function onFreePorts(script: string, port: number): Promise<string> {
-  const [client, peer] = await freePorts(2);
-  return script
-    .replace(`--peers 127.0.0.1:${port}`, `--peers 127.0.0.1:${client}:${peer}`)
-    .replaceAll(`//127.0.0.1:${port}`, `//127.0.0.1:${client}`);
 }
 
 async function listJobs(client: RrmqClient): Promise<StoredMessage[]> {
@@ -80,19 +100,19 @@ async function receiveOne(client: RrmqClient) {
   return job;
 }
 
-describe("bringing back one topic's jobs", () => {
-  const PAGE = 'backup-and-recovery.md';
+const listBodies = async (client: RrmqClient): Promise<unknown[]> =>
+  (await listJobs(client)).map(({ body }) => body);
 
-  /** `check` runs while the temporary server is up. */
-  async function readRecipe(backup: string, check = ''): Promise<string> {
-    const open = readSection(PAGE, 'Open a backup on another port');
-    const bringBack = readSection(PAGE, "Bring back one topic's jobs");
-    const script = [open.replace(/(?<=^backup=).*/, backup), check, bringBack].join('\n');
-    return onFreePorts(script, 7050);
-  }
+const BRING_BACK = "Bring back one topic's jobs";
 
-  it('publishes each lost job once, and none that has run or cannot run by itself', async () => {
-    await using production = new Production(await TestCluster.plan(1));
+const readBringBack = (mistakeAt: Date): string[] =>
+  readBlocks(PAGE, BRING_BACK).map((block) =>
+    block.replace('friday 14:30', mistakeAt.toISOString()),
+  );
+
+function defineTests(getStore: () => S3Server | undefined): void {
+  it('publishes each purged job once, and none that has run or cannot run by itself', async () => {
+    await using production = await Production.plan(getStore());
     await production.start();
     const { client, run } = production;
     const orders = client.topic('orders');
@@ -131,7 +151,7 @@ describe("bringing back one topic's jobs", () => {
     const expected = (await listJobs(client)).filter(({ attributes }) => attributes['fate']);
     expect(expected).toHaveLength(BULK_JOBS + 5);
 
-    const backup = await production.turnOnBackups();
+    await production.turnOnBackups();
     await (await receiveOne(client)).ack();
     await (await receiveOne(client)).reject();
     await run(`rrmq dead redrive orders --search redriven
@@ -147,7 +167,9 @@ describe("bringing back one topic's jobs", () => {
       'published again',
     ]);
 
-    expect(await run(await readRecipe(backup))).toContain('Skipped 1 job with a dedup');
+    const output = await production.follow(readBringBack(new Date()).join(''));
+    expect(output).toMatch(/Deduplication would drop 1 job[^]*Skipped 1 job with a dedup/);
+    expect(output).not.toContain('history');
 
     const jobs = await listJobs(client);
     expect(jobs.slice(0, remaining.length)).toEqual(remaining);
@@ -159,65 +181,85 @@ describe("bringing back one topic's jobs", () => {
     expect(await run('rrmq peek orders --search 1234567890')).toContain('12345678901234567890');
   });
 
-  it('warns about a purged job whose deduplication window has not ended', async () => {
-    await using production = new Production(await TestCluster.plan(1));
+  it('refills a deleted topic from the last backup before the mistake', async () => {
+    await using production = await Production.plan(getStore());
     await production.start();
-    const { client, run } = production;
-    await run('rrmq topic set orders --dedup 1d; rrmq publish orders hello --dedup-id recent');
-    const backup = await production.turnOnBackups();
-    await run('rrmq topic purge orders --yes');
+    const { client, follow, run } = production;
+    await client.topic('orders').publish('hello');
+    await production.turnOnBackups();
+    const [find = '', publish = ''] = readBringBack(new Date());
+    await run('rrmq topic delete orders --yes');
+    await production.turnOnBackups();
 
-    expect(await run(await readRecipe(backup))).toContain('Skipped 1 job with a dedup');
-    expect(await listJobs(client)).toEqual([]);
+    const [tooLate = ''] = readBringBack(new Date());
+    await expect(follow(tooLate)).rejects.toThrow('may be newer than the mistake');
+    const [, backup] = /^Using (.*), saved at/m.exec(await follow(find)) ?? [];
+    const printSettings = readInline(PAGE, BRING_BACK, 'rrmq backup open');
+    await follow(`${printSettings.replace('BACKUP', `'${backup}'`)} > saved.yaml`);
+    await run('rrmq apply -f saved.yaml');
+    await follow(publish);
+
+    expect(await listBodies(client)).toEqual(['hello']);
+    expect((await client.topics.get('orders')).settings.retention).toBeDefined();
   });
 
-  it('refills a deleted topic, and keeps the temporary server apart from production', async () => {
-    await using production = new Production(await TestCluster.plan(1));
+  it("passes the single server's drill only with a recent automatic backup", async () => {
+    await using production = await Production.plan(getStore());
     await production.start();
-    const { client, run, shell } = production;
+    const { client, follow } = production;
+    const drill = readSection('single-server.md', 'Practice a restore');
     await client.topic('orders').publish('hello');
-    const backup = await production.turnOnBackups();
-    await run('rrmq topic delete orders --yes; rrmq topic create orders');
+    await expect(follow(drill)).rejects.toThrow('does not set RRMQ_BACKUP_TO');
 
-    const check = `rescue backup resume
-      rescue schedule ls -o json > schedules.json
-      rescue cluster test-notice || true
-      curl -s -o /dev/null -w 'status %{http_code}' http://127.0.0.1:7050/v1/topics`;
-    const output = await run(await readRecipe(backup, check));
+    await production.turnOnBackups();
+    expect(await follow(drill)).toMatch(/^hello$/m);
+    expect(await follow(readSection(PAGE, 'Open a backup on another port'))).toMatch(/^hello$/m);
+    await expect(follow(drill.replace('2h ago', 'now'))).rejects.toThrow('no automatic backup');
+  });
 
-    expect((await listJobs(client)).map(({ body }) => body)).toEqual(['hello']);
-    expect(output).toMatch(/started without --alert-url[^]*status 401/);
-    expect(readdirSync(production.location)).toHaveLength(1);
-    const schedules: unknown = JSON.parse(
-      readFileSync(shell.folder.file('schedules.json'), 'utf8'),
+  it('restores a lost disk, and rescues the jobs of the empty replacement', async () => {
+    await using production = await Production.plan(getStore());
+    await production.start();
+    const { client, cluster, follow, run, shell } = production;
+    const step = (start: string): string => readInline(PAGE, 'Restore a backup', start);
+    await client.topic('orders').publish('original');
+    await production.turnOnBackups();
+    await production.loseDisk();
+    await cluster.node(0).logged('backup-saved');
+    await run('rrmq topic create orders; rrmq publish orders stranded');
+
+    await run(step('rrmq backup save'));
+    await cluster.node(0).kill();
+    renameSync(cluster.dataDirectory(0), cluster.folder.file('replacement'));
+    const listed = (await follow(step('rrmq backup list'))).trim().split('\n');
+    const rows = listed.map((line) => line.split('\t'));
+    const lastBeforeLoss = rows.findLast(([, , history]) => history === rows[0]?.[2]);
+    await production.restoreFrom(lastBeforeLoss?.[3] ?? '');
+    await follow(step('rrmq backup resume'));
+
+    const args = step('rrmq backup open').split(' ').slice(1);
+    await using opened = new Program(args, { program: 'rrmq', cwd: shell.folder.path });
+    const line = await until('the backup is open', () => /^export .*\n/m.exec(opened.stdout)?.[0]);
+    const work = 'rrmq backup resume; rrmq consume orders -n 1';
+    expect(await run(`export RRMQ_ADMIN_TOKEN=${ADMIN_TOKEN}\n${line}${work}`)).toMatch(
+      /^stranded$/m,
     );
-    expect(schedules).toMatchObject([{ name: '-hourly report', paused: true }]);
-    expect(await client.schedules.get('-hourly report')).toMatchObject({ paused: false });
+    opened.signal('SIGINT');
+    expect((await opened.exited).code).toBe(0);
+    expect((await receiveOne(client)).body).toBe('original');
   });
-});
+}
 
-describe("the single server's restore drill", () => {
-  async function runDrill({ shell, run }: Production, settings: string): Promise<string> {
-    writeFileSync(shell.folder.file('rrmq.env'), `AWS_REGION=us-east-1\n${settings}\n`);
-    writeFileSync(shell.folder.file('rrmq.admin-token'), ADMIN_TOKEN, { mode: 0o600 });
-    const script = readSection('single-server.md', 'Practice a restore');
-    return run(await onFreePorts(script.replaceAll(/\/etc\/(?:credstore\/)?/g, ''), 7002));
-  }
+describe('with backups in a directory', () => defineTests(() => undefined));
 
-  it('passes only with a recent automatic backup', async () => {
-    await using production = new Production(await TestCluster.plan(1));
-    await production.start();
-    const { client, location, run } = production;
-    const settings = `RRMQ_BACKUP_TO=${location}`;
-    await client.topic('orders').publish('hello');
+describeStores('with backups in S3', ['SeaweedFS'], (store) => {
+  let s3: S3Server;
 
-    const backup = await production.turnOnBackups();
-    expect(await runDrill(production, settings)).toMatch(/"event":"restored"[^]*^hello$/m);
-    expect(readdirSync(location)).toHaveLength(1);
-    await expect(runDrill(production, '')).rejects.toThrow('Backups are off.');
-
-    await run(`rrmq backup save ${join(location, 'by-hand.backup')}`);
-    renameSync(backup, backup.replace(/(?<=\/rrmq-)\d{4}(?=[^/]+$)/, '2025'));
-    await expect(runDrill(production, settings)).rejects.toThrow('no recent automatic backup');
+  beforeAll(async () => {
+    s3 = await S3Server.start(store);
   });
+
+  afterAll(() => s3[Symbol.asyncDispose]());
+
+  defineTests(() => s3);
 });

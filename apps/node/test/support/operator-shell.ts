@@ -8,12 +8,27 @@ import { PATIENCE_MS } from '@rrmq/test-support/until';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
-/** Returns the shell blocks of one section of a page in docs/operate. */
-export function readSection(page: string, heading: string): string {
+/** Returns one section of a page in docs/operate, with its subsections. */
+function readText(page: string, heading: string): string {
   const sections = readFileSync(join(ROOT, 'docs/operate', page), 'utf8').split(/^## /m);
   const section = sections.find((each) => each.startsWith(`${heading}\n`));
   if (section === undefined) throw new Error(`${page} has no section "${heading}"`);
-  return Array.from(section.matchAll(/^```sh\n([^]*?)^```/gm), ([, code]) => code).join('');
+  return section;
+}
+
+export const readBlocks = (page: string, heading: string): string[] =>
+  Array.from(readText(page, heading).matchAll(/^```sh\n([^]*?)^```/gm), ([, code = '']) => code);
+
+/** Returns the shell blocks of a section as one script. */
+export const readSection = (page: string, heading: string): string =>
+  readBlocks(page, heading).join('');
+
+/** Returns the first command in a section's prose that starts with `start`. */
+export function readInline(page: string, heading: string, start: string): string {
+  const spans = readText(page, heading).match(/(?<=`)rrmq [^`\n]+(?=`)/g);
+  const command = spans?.find((each) => each.startsWith(start));
+  if (command === undefined) throw new Error(`"${heading}" has no command "${start}"`);
+  return command;
 }
 
 /** Runs the manual's commands in Bash, in an empty directory. Disposing of it kills their background processes. */
