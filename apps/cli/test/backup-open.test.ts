@@ -254,7 +254,7 @@ describe('a command', () => {
   describe.each([['verify'], ['open'], ['missing', 'orders']])('if %s', (...command) => {
     /** Starts the command on a pipe that delivers only a part of the backup. */
     async function startStalled(): Promise<{ cli: Program; writer: FileHandle }> {
-      expect(spawnSync('mkfifo', [folder.file('pipe')]).status).toBe(0);
+      expect(spawnSync('sh', ['-c', 'mkfifo pipe'], { cwd: folder.path }).status).toBe(0);
       const cli = start([...command, 'pipe']);
       const writer = await open(folder.file('pipe'), 'w');
       await writer.write(readFileSync(backup).subarray(0, -10));
