@@ -27,8 +27,10 @@ beforeAll(async () => {
     'schedule put tick ticks go --every 1s',
     'schedule put once ticks go --at 2099-01-01T00:00Z',
     `backup save ${backup}`,
-  ])
-    expect(await production.run(command.split(' '))).toMatchObject({ code: 0 });
+  ]) {
+    const { code, err } = await production.run(command.split(' '));
+    if (code !== 0) throw new Error(err);
+  }
 });
 
 afterAll(() => production[Symbol.asyncDispose]());
@@ -290,8 +292,9 @@ describe('a command', () => {
     await untilReady(cli);
     const [server = NaN] = findProcesses(scratch);
     expect(readProcessFile(server, 'oom_score_adj')).toBe('1000\n');
-    if ('execve' in process)
-      expect(readProcessFile(server, 'cmdline')).toContain('--max-semi-space-size=');
+    // A process can restart itself with the flags of a small budget from Node.js 22.15 on.
+    const hasSmallHeap = readProcessFile(server, 'cmdline').includes('--max-semi-space-size=');
+    expect(hasSmallHeap).toBe('execve' in process);
     process.kill(server, 'SIGKILL');
     expect((await cli.exited).code).toBe(1);
     expect(cli.stderr).toContain('The temporary server was killed');

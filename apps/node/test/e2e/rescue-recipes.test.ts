@@ -250,7 +250,9 @@ function defineTests(getStore: () => S3Server | undefined): void {
   });
 }
 
-describe('with backups in a directory', () => defineTests(() => undefined));
+describe('with backups in a directory', () => {
+  defineTests(() => undefined);
+});
 
 describeStores('with backups in S3', ['SeaweedFS'], (store) => {
   let s3: S3Server;

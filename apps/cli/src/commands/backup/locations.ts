@@ -125,7 +125,7 @@ export async function probeS3Object(io: Io, url: string): Promise<S3Probe> {
     isResumed = true;
     return { chunks: explainErrors(io, resume()) };
   };
-  return { isObject, open, close: async () => void (await rest.return()) };
+  return { isObject, open, close: () => rest.return().then(() => undefined) };
 }
 
 /** Stores a backup, which appears only if `content` ends without an error. */

@@ -60,7 +60,7 @@ export class TemporaryServer implements AsyncDisposable {
     setMaxListeners(0, this.signal); // Every request in flight adds a listener.
     void scratch.ended.then((exit) => {
       this.#exit = exit;
-      ended.abort();
+      return ended.abort();
     });
   }
 

@@ -68,7 +68,7 @@ async function verify(
     throw invalidBackup(file, `A restore would reject the backup, because ${outcome.reason}.`);
   if (outcome.kind === 'restored') {
     await output.record({ file, ...summary }, summaryColumns);
-    return output.note('The backup is valid.');
+    return await output.note('The backup is valid.');
   }
   const problem =
     outcome.kind === 'killed'
