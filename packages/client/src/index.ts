@@ -13,7 +13,11 @@ export {
   type WorkerInfo,
 } from './client.ts';
 export { type Consumer } from './consuming/receiving/consumer.ts';
-export { type ConsumeOptions, type HandleOptions } from './consuming/consuming.ts';
+export {
+  type BatchOptions,
+  type ConsumeOptions,
+  type HandleOptions,
+} from './consuming/consuming.ts';
 export { type DeadLetters, type Redriven, type RedriveOptions } from './admin/dead-letters.ts';
 export { type Delivery } from './consuming/jobs/delivery.ts';
 export {
@@ -79,6 +83,7 @@ export {
 } from './common/topic-definition.ts';
 export { defineJob, type JobDefinition, type JobDefinitions } from './common/named-jobs.ts';
 export { type NamedTopic } from './named-topic.ts';
+export { type BatchHandler } from './consuming/running/batch-handler.ts';
 export { type DeadJob } from './consuming/running/dead-hook.ts';
 export { type Middleware } from './consuming/running/middleware.ts';
 export { type Handlers } from './consuming/named-handlers.ts';

@@ -1,6 +1,7 @@
 import type { JobDefinitions, JobTypes } from './common/named-jobs.ts';
 import type { CallOptions } from './common/options.ts';
-import type { ConsumeOptions, HandleOptions } from './consuming/consuming.ts';
+import type { BatchOptions, ConsumeOptions, HandleOptions } from './consuming/consuming.ts';
+import type { Delivery } from './consuming/jobs/delivery.ts';
 import type { Consumer } from './consuming/receiving/consumer.ts';
 import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
 import type { NewMessage, PublishReceipt } from './messages/message-codec.ts';
@@ -14,6 +15,13 @@ type NamedMessage<Jobs> = {
   [Name in NameOf<Jobs>]: NewMessage<JobTypes<Jobs[Name]>['input']> & { readonly name: Name };
 }[NameOf<Jobs>];
 
+/** A job whose `name` narrows the types of its body and its result. */
+type NamedJob<Jobs> = {
+  [Name in NameOf<Jobs>]: Delivery<JobTypes<Jobs[Name]>['body'], JobTypes<Jobs[Name]>['result']> & {
+    readonly name: Name;
+  };
+}[NameOf<Jobs>];
+
 type NamedHandlers<Jobs> = {
   readonly [Name in keyof Jobs]: Handler<
     JobTypes<Jobs[Name]>['body'],
@@ -24,7 +32,7 @@ type NamedHandlers<Jobs> = {
 /** The `Topic` of a definition with `jobs`, where the name of a job selects the types of its body and its result. */
 export interface NamedTopic<Jobs extends JobDefinitions> extends Omit<
   Topic<AnyBody<Jobs>, unknown, JobTypes<Jobs[keyof Jobs]>['input']>,
-  'publish' | 'publishMany' | 'publishAndWait' | 'consume'
+  'publish' | 'publishMany' | 'publishAndWait' | 'consume' | 'consumeBatch'
 > {
   publish<Name extends NameOf<Jobs>>(
     body: JobTypes<Jobs[Name]>['input'],
@@ -42,6 +50,10 @@ export interface NamedTopic<Jobs extends JobDefinitions> extends Omit<
   consume(
     handler: Handler<AnyBody<Jobs>> | NamedHandlers<Jobs>,
     options?: HandleOptions<AnyBody<Jobs>>,
+  ): HandlerConsumer<AnyBody<Jobs>>;
+  consumeBatch(
+    handler: (jobs: NamedJob<Jobs>[]) => unknown,
+    options?: BatchOptions<AnyBody<Jobs>>,
   ): HandlerConsumer<AnyBody<Jobs>>;
 }
 

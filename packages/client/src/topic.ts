@@ -28,12 +28,18 @@ import {
   topicName,
 } from './common/topic-definition.ts';
 import type { ConsumeArguments, ConsumerSide } from './consuming/consumer-side.ts';
-import type { ConsumeOptions, ConsumerParts, HandleOptions } from './consuming/consuming.ts';
+import type {
+  BatchOptions,
+  ConsumeOptions,
+  ConsumerParts,
+  HandleOptions,
+} from './consuming/consuming.ts';
 import type { Delivery } from './consuming/jobs/delivery.ts';
 import { noteWait } from './consuming/jobs/handler-context.ts';
 import type { ManualReceiver, ReceiveOptions } from './consuming/manual-receiver.ts';
 import type { HandlerMethods, Handlers } from './consuming/named-handlers.ts';
 import type { Consumer } from './consuming/receiving/consumer.ts';
+import type { BatchHandler } from './consuming/running/batch-handler.ts';
 import type { Handler, HandlerConsumer } from './consuming/running/handler-consumer.ts';
 import type { SettleRequest } from './consuming/settling/manual-settling.ts';
 import { encodePayload } from './messages/json-value.ts';
@@ -408,6 +414,19 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     const parts = { ...this.#parts, topic: this.name };
     const schemas = { schema: this.#schema, result: this.#resultSchema };
     return this.#consumerSide('consume').consume(parts, schemas, args);
+  }
+
+  /**
+   * Starts a consumer that calls `handler` with up to `maxSize` jobs at a time. The handler may settle
+   * single jobs. The others are acked when it resolves, and retried later if it throws. A job that has
+   * failed before runs alone on its last attempt. Durable steps and middleware are not available.
+   */
+  consumeBatch(
+    handler: BatchHandler<Body, Result>,
+    options: BatchOptions<Body> = {},
+  ): HandlerConsumer<Body> {
+    const parts = { ...this.#parts, topic: this.name };
+    return this.#consumerSide('consumeBatch').consumeBatch(parts, this.#schema, handler, options);
   }
 
   /** Iterates over messages without leasing them. Completed messages are ordered by completion, and others by publish. */

@@ -226,6 +226,7 @@ interface OptionTypes {
   receive: sdk.ReceiveOptions;
   loop: sdk.ConsumeOptions;
   handle: sdk.HandleOptions;
+  batch: sdk.BatchOptions;
   nack: sdk.NackOptions;
   stop: sdk.StopOptions;
   peek: sdk.PeekOptions;

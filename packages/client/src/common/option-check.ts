@@ -62,7 +62,9 @@ export const ALIASES: Readonly<Record<string, string>> = {
   copyDeadTo: 'deadLetter',
   concurrency: 'localConcurrency teamConcurrency teamSize',
   max: 'batchSize count limit maxMessages maxNumberOfMessages',
+  maxSize: 'batchSize max maxBatchSize maxMessages size',
   waitMs: 'waitTime',
+  maxWaitMs: 'linger maxBatchTimeout wait',
   prefetch: 'prefetchCount',
   signal: 'abortSignal',
   state: 'status',
@@ -116,7 +118,8 @@ const ADVICE: readonly (readonly [names: string, option: string, advice: string]
     "To keep completed jobs, set the topic's retention. To give up on a job that waits too long, use ttlMs.",
   ],
   ['prio', 'priority', 'Use priority, from 0 to 9. Higher numbers run first.'],
-  ['batchSize', 'prefetch', 'A handler gets one job. For a batch, call receive({ max }).'],
+  ['batchSize', 'maxSize', 'Use maxSize.'],
+  ['batchSize', 'prefetch', 'A handler gets one job. For batches, call consumeBatch().'],
 ];
 
 /** Maximum number of different warnings. More can only come from data that is passed as options by mistake. */

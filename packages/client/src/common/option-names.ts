@@ -236,6 +236,25 @@ export const OPTIONS = {
     },
     unsupported: CONSUMER_OPTIONS,
   },
+  batch: {
+    known: {
+      ...CONSUME,
+      maxSize: true,
+      maxWaitMs: true,
+      concurrency: true,
+      jobTimeoutMs: true,
+      id: true,
+      onCompleted: true,
+      onFailed: true,
+      onDead: true,
+    },
+    unsupported: [
+      ...CONSUMER_OPTIONS,
+      ['middleware', 'Middleware runs around single jobs. Wrap the batch handler instead.'],
+      ['stepPolicy strictSteps idleMs drainMs', 'Durable steps do not work in a batch.'],
+    ],
+    policy: 'strict',
+  },
   nack: {
     known: { delayMs: true, reason: true },
     unsupported: [['requeue', 'nack() retries the message. To dead-letter it, call reject().']],

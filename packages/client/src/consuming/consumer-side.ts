@@ -1,11 +1,15 @@
+import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { bindMethods } from '../common/bound-methods.ts';
+import { wrongCall } from '../common/call-shapes.ts';
 import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
+import { wholeNumber } from '../common/options.ts';
 import type { Validator } from '../common/schema.ts';
-import { adaptHandler } from '../handlers/callback-handlers.ts';
+import { type Adaptation, adaptHandler } from '../handlers/callback-handlers.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import {
+  type BatchOptions,
   type ConsumeOptions,
   type ConsumerParts,
   type HandleOptions,
@@ -16,6 +20,7 @@ import { createReporter } from './jobs/error-reporting.ts';
 import { ManualReceiver } from './manual-receiver.ts';
 import { type Handlers, dispatchByName, findHandlers, isCallable } from './named-handlers.ts';
 import type { Consumer } from './receiving/consumer.ts';
+import { type BatchHandler, createBatchRunner } from './running/batch-handler.ts';
 import type { Handler, HandlerConsumer } from './running/handler-consumer.ts';
 import { applyMiddleware } from './running/middleware.ts';
 import { validatingResults } from './running/result-validation.ts';
@@ -28,12 +33,19 @@ import {
   wrapLoops,
 } from './topic-consumer.ts';
 
+/** Default for `maxSize`. */
+const BATCH_SIZE = 100;
+
+/** Upper limit for `maxWaitMs`. A waiting job holds its lease and its key. */
+const BATCH_WAIT_MS_MAX = 3_600_000;
+
 /**
  * Everything that a `Topic` needs to receive and settle jobs. Only `connect` refers to this object, so that bundlers can
  * omit the consumer and the step engine from a program that uses `connectProducer`.
  */
 export const consumerSide = {
   consume,
+  consumeBatch,
   createReceiver: <Body>(parts: JobParts, schema: Validator<Body> | undefined) =>
     new ManualReceiver(parts, schema),
   settleTokens,
@@ -63,9 +75,7 @@ function consume<Body>(
   const found = isCallable<Body>(first) ? first : findHandlers<Body>(args);
   if (found !== undefined) {
     checkOptions('consume()', options, OPTIONS.handle);
-    const warn = (text: string): void =>
-      emitWarning(`A handler of topic ${JSON.stringify(topic)} ${text}`, 'RRMQ_CALLBACK_HANDLER');
-    const adaptation = { warn, jobTimeoutMs: options.jobTimeoutMs };
+    const adaptation = describeAdaptation(topic, options.jobTimeoutMs);
     const wrap = (declared: Handler<Body>, bound = declared): Handler<Body> =>
       validating(topic, adaptHandler(declared, bound, adaptation), schemas, options);
     const inner = Array.isArray(found)
@@ -79,7 +89,7 @@ function consume<Body>(
       topic,
       parts.api.server,
     );
-    return bindMethods(startHandlerConsumer<Body>(parts, handler, options));
+    return bindMethods(startHandlerConsumer<Body>(parts, { handler }, options));
   }
   const loop = (isObject(first) ? first : {}) as ConsumeOptions<Body>;
   checkOptions('consume() without a handler', loop, OPTIONS.loop);
@@ -90,6 +100,33 @@ function consume<Body>(
     admit: schema && ((delivery) => admit(delivery, schema, report)),
   });
 }
+
+function consumeBatch<Body>(
+  shared: ConsumerParts,
+  schema: Validator<Body> | undefined,
+  handler: BatchHandler<Body>,
+  options: BatchOptions<Body>,
+): HandlerConsumer<Body> {
+  const { topic, api } = shared;
+  if (typeof handler !== 'function')
+    throw wrongCall('consumeBatch', 'a function', 'async (jobs) => {}, { maxSize: 100 }');
+  checkOptions('consumeBatch()', options, OPTIONS.batch);
+  const { maxSize = BATCH_SIZE, maxWaitMs = 0, jobTimeoutMs } = options;
+  const adapted = adaptHandler(handler, handler, describeAdaptation(topic, jobTimeoutMs));
+  const reportInvalid = invalidMessageReporter(topic, options);
+  const work = {
+    maxSize: wholeNumber('maxSize', maxSize, MESSAGES_PER_CALL_MAX),
+    maxWaitMs: wholeNumber('maxWaitMs', maxWaitMs, BATCH_WAIT_MS_MAX, 0),
+    run: createBatchRunner<Body>(adapted, { topic, server: api.server, schema, reportInvalid }),
+  };
+  return bindMethods(startHandlerConsumer<Body>({ ...shared, schema }, work, options));
+}
+
+const describeAdaptation = (topic: string, jobTimeoutMs: number | undefined): Adaptation => ({
+  jobTimeoutMs,
+  warn: (text) =>
+    emitWarning(`A handler of topic ${JSON.stringify(topic)} ${text}`, 'RRMQ_CALLBACK_HANDLER'),
+});
 
 /** Wraps a handler so that its bodies and results are validated. */
 function validating<Body>(

@@ -6,13 +6,23 @@ import { captureContext } from '../platform/runtime.ts';
 import { parsePolicy } from '../steps/step-policy.ts';
 import type { StepPolicy } from '../steps/step-types.ts';
 import type { Delivery } from './jobs/delivery.ts';
-import { type ErrorReporter, createLimitWarning, createReporter } from './jobs/error-reporting.ts';
+import {
+  type ErrorReporter,
+  createLimitWarning,
+  createReporter,
+  warnOncePerError,
+} from './jobs/error-reporting.ts';
 import type { LeaseThreadPort } from './leases/lease-thread.ts';
 import { Consumer, type MakePrefetcher } from './receiving/consumer.ts';
 import { Prefetcher } from './receiving/prefetcher.ts';
 import { DeadHook, type DeadJob, type TopicSetup } from './running/dead-hook.ts';
 import { isEmbeddedQueue } from './running/embedded-link.ts';
-import { CONCURRENCY_MAX, type Handler, HandlerConsumer } from './running/handler-consumer.ts';
+import {
+  type Handler,
+  HandlerConsumer,
+  type Work,
+  parseConcurrency,
+} from './running/handler-consumer.ts';
 import type { Isolation } from './running/isolation.ts';
 import type { Middleware } from './running/middleware.ts';
 
@@ -122,6 +132,21 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
   readonly onError?: ((error: unknown, delivery: Delivery<Body>) => void) | undefined;
 }
 
+export interface BatchOptions<Body = unknown> extends Omit<
+  HandleOptions<Body>,
+  'middleware' | 'stepPolicy' | 'strictSteps' | 'idleMs' | 'drainMs'
+> {
+  /** Maximum number of jobs in a batch (1 to 1,000). A batch is also full at about 16 MiB. Default: 100. */
+  readonly maxSize?: number | undefined;
+  /**
+   * How long the first job of a batch may wait in this worker for more jobs, in milliseconds (at most
+   * one hour). Default: 0, so a batch has the jobs that have already arrived.
+   */
+  readonly maxWaitMs?: number | undefined;
+  /** Maximum number of batches handled concurrently. Together, they may have 10,000 jobs. Default: 1. */
+  readonly concurrency?: number | undefined;
+}
+
 /** The client internals that a consumer needs. */
 export interface ConsumerParts extends JobParts {
   /** The client's running consumers. */
@@ -147,7 +172,7 @@ export function startLoopConsumer<Body>(
 
 export function startHandlerConsumer<Body>(
   parts: ConsumerParts,
-  handler: Handler<Body>,
+  work: Work<Body>,
   options: HandleOptions<Body>,
 ): HandlerConsumer<Body> {
   const { urls } = parts.thread;
@@ -168,16 +193,20 @@ export function startHandlerConsumer<Body>(
     throw invalidCall('invalid-parameter', 'strictSteps must be true or false.');
   const isEmbedded = isEmbeddedQueue(urls);
   const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
-  const concurrency = wholeNumber('concurrency', options.concurrency ?? 1, CONCURRENCY_MAX);
+  const maxSize = 'run' in work ? work.maxSize : 1;
+  const concurrency = parseConcurrency(options.concurrency ?? 1, maxSize);
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
   const extendForMs = options.extendForMs ?? Math.max(jobTimeoutMs ?? 0, EXTEND_FOR_MS);
   const reporter = createReporter(parts.topic, options);
   const runInContext = captureContext();
   const handling = {
-    handler,
+    work,
     concurrency,
     jobTimeoutMs,
-    onError: reporter.handlerFailed,
+    onError:
+      maxSize > 1 && options.onError === undefined
+        ? warnOncePerError(reporter.handlerFailed)
+        : reporter.handlerFailed,
     // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
     onCompleted: onCompleted as HandleOptions['onCompleted'],
     onFailed: onFailed as HandleOptions['onFailed'],
@@ -217,12 +246,16 @@ function startCopyConsumer<Body>(
   handler: Handler<Body>,
   { concurrency, jobTimeoutMs, onError, onReceiveError }: HandleOptions<Body>,
 ): HandlerConsumer<Body> {
-  return startHandlerConsumer(parts, handler, {
-    concurrency,
-    jobTimeoutMs,
-    onError,
-    onReceiveError,
-  });
+  return startHandlerConsumer(
+    parts,
+    { handler },
+    {
+      concurrency,
+      jobTimeoutMs,
+      onError,
+      onReceiveError,
+    },
+  );
 }
 
 function replaceConsumer(id: string, consumer: AsyncDisposable): void {

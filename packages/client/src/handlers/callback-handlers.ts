@@ -9,7 +9,7 @@ type Done = (error?: unknown, value?: unknown) => void;
 /** Calls the application's handler. */
 type Invoke<Job> = (job: Job, done?: Done) => unknown;
 
-interface Adaptation {
+export interface Adaptation {
   readonly jobTimeoutMs: number | undefined;
   /** Reports a problem. The text is a sentence that lacks the handler as its subject. */
   readonly warn: (text: string) => void;

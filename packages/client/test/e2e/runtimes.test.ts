@@ -69,6 +69,7 @@ afterAll(async () => {
 const expected = (bytesClass: 'Buffer' | 'Uint8Array') => ({
   bytes: [bytesClass, 0, 128, 255],
   isTextWhole: true,
+  batches: [[1, 2], [3]],
   output: ['handler hello', 'a é', 'b é'],
   durable: [9, 'approved by Zoë'],
   peeked: 'peeked',
@@ -130,7 +131,7 @@ describe('the web build', () => {
     ['edge-light', { platform: 'neutral', conditions: ['edge-light'] }],
   ] satisfies [string, BuildOptions][])('under the condition %s', (_, options) => {
     it.each([
-      ['* as sdk', 99],
+      ['* as sdk', 102],
       ['{ connectProducer as sdk }', 53],
     ])('adds %s in at most %d KiB compressed, and imports nothing', async (names, kibMax) => {
       const page = `import ${names} from '@rrmq/client'; globalThis.sdk = sdk;`;

@@ -56,6 +56,17 @@ export function createReporter<Body>(
   };
 }
 
+/** Wraps a default warning, so that the jobs of a batch that fail together cause only one. */
+export function warnOncePerError<Body>(warn: OnError<Body>): OnError<Body> {
+  const current = new Set<unknown>();
+  return (error, delivery) => {
+    if (current.has(error)) return;
+    current.add(error);
+    queueMicrotask(() => current.delete(error));
+    warn(error, delivery);
+  };
+}
+
 /** Returns a function that warns once of a job that is about to outlast `extendForMs`, unless its timeout comes first. */
 export function createLimitWarning(
   topic: string,

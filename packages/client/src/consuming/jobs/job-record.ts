@@ -29,6 +29,8 @@ export interface DeliverySettler {
   onValueError(error: unknown, record: JobRecord): void;
   /** Set only for a consumer with a handler, because a loop cannot be suspended. */
   readonly createExecution?: ((record: JobRecord) => Execution) | undefined;
+  /** Whether the consumer passes its jobs to a batch handler. */
+  readonly isBatched?: boolean;
   /** Called when the cluster has confirmed an ack. */
   readonly onAcked?: ((job: Delivery, result: unknown) => void) | undefined;
   /** Called before a method of the job throws because of an invalid argument. */
@@ -38,7 +40,12 @@ export interface DeliverySettler {
 /** What the deliveries of one receive response share. */
 export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'maxCrashes' | 'retains'> {
   readonly settler: DeliverySettler;
+  /** The response's size divided by its number of messages. Only a consumer sets it. */
+  readonly bytesEach?: number;
 }
+
+/** Returns whether a job is neither settled nor known to have lost its lease. */
+export const isLeased = (record: JobRecord): boolean => record.lease !== undefined;
 
 /** Aborts `job.signal`. */
 export class JobController extends AbortController {
@@ -78,6 +85,8 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
   staged: FollowUps | undefined;
   execution: Execution | undefined;
   onRunEnd: DeliveryRecord['onRunEnd'];
+  /** Called before an ack, a nack, a rejection or a release is sent. */
+  onSettle: ((item: SettleItem) => void) | undefined;
 
   constructor(message: ReceivedMessage, origin: Origin) {
     this.#origin = origin;
@@ -96,6 +105,15 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
 
   get expiresAt(): string | undefined {
     return (this.#message ?? this.job).expiresAt;
+  }
+
+  get failures(): number {
+    return (this.#message ?? this.job).failures;
+  }
+
+  /** The approximate size of the message as it was received. */
+  get bytes(): number {
+    return this.#origin.bytesEach ?? 0;
   }
 
   get parts(): JobParts {
@@ -131,8 +149,8 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
   }
 
   /** Works like `job.isLastAttempt`, but for the SDK's own use, so it promises the handler nothing. */
-  isLastAttempt(failures = this.job.failures): boolean | undefined {
-    const { maxFailures: limit = this.#origin.maxFailures } = this.job;
+  isLastAttempt(failures = this.failures): boolean | undefined {
+    const { maxFailures: limit = this.#origin.maxFailures } = this.#message ?? this.job;
     return limit === undefined ? undefined : limit !== null && failures + 1 >= limit;
   }
 
@@ -194,7 +212,9 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
     if (this.execution !== undefined) return this.execution;
     throw invalidCall(
       'invalid-parameter',
-      'Durable steps need a handler, because a loop cannot be suspended. Use topic.consume(handler).',
+      this.#origin.settler.isBatched === true
+        ? 'Durable steps do not work in consumeBatch(), because a batch cannot be suspended. Use topic.consume(handler).'
+        : 'Durable steps need a handler, because a loop cannot be suspended. Use topic.consume(handler).',
     );
   }
 
@@ -278,6 +298,7 @@ export class JobRecord<Body = unknown> implements DeliveryRecord {
   prepare(item: SettleItem): Promise<unknown> | undefined {
     if (item.kind === 'extend') return undefined;
     this.isSettled = true;
+    this.onSettle?.(item);
     if (this.execution === undefined) this.output?.endEarly();
     const reported = this.reporter?.flush();
     // A failure is recorded even if its output cannot be stored.

@@ -56,6 +56,7 @@ export class ConsumerLeases implements DeliverySettler {
   readonly extender: LeaseExtender;
   readonly blockedAcks: BlockedAcks;
   createExecution: DeliverySettler['createExecution'];
+  isBatched = false;
   onAcked: DeliverySettler['onAcked'];
   readonly #leaseTable: SharedLeaseTable;
   readonly #checker: LeaseChecker;

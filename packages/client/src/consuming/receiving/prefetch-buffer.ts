@@ -39,6 +39,8 @@ export class PrefetchBuffer<Body> {
   #shifted = 0;
   /** The leader's wall clock minus `performance.now()`. TTLs are checked with it, because the local clock may be wrong. */
   clockOffsetMs = Number.NaN;
+  /** The approximate size of the messages. */
+  bytes = 0;
 
   constructor(options: PrefetchBufferOptions) {
     this.#options = options;
@@ -46,6 +48,14 @@ export class PrefetchBuffer<Body> {
 
   get size(): number {
     return this.#waiting.size;
+  }
+
+  get records(): Iterable<JobRecord<Body>> {
+    return this.#waiting;
+  }
+
+  get isConfirming(): boolean {
+    return this.#isConfirming;
   }
 
   /** The time at which the oldest message arrived, or `undefined` if the buffer is empty. */
@@ -56,6 +66,7 @@ export class PrefetchBuffer<Body> {
   push(record: JobRecord<Body>, nowMs: number): void {
     this.#waiting.push(record);
     this.#arrivals.push(nowMs);
+    this.bytes += record.bytes;
   }
 
   /** Returns the next message that may start. Returns `undefined` if the buffer is empty or awaits a confirmation. */
@@ -63,37 +74,83 @@ export class PrefetchBuffer<Body> {
     while (!this.#isConfirming) {
       const record = this.#waiting.first();
       if (record === undefined) return undefined;
-      const { lease } = record;
-      if (lease !== undefined && nowMs - lease.confirmedMs > this.#freshMs) {
+      if (this.#isStale(record, nowMs)) {
         void this.#confirm();
         return undefined;
       }
-      this.#waiting.shift();
-      this.#arrivals.shift();
-      this.#shifted++;
-      if (lease === undefined) continue;
-      const { expiresAt } = record;
-      const hasExpired =
-        expiresAt !== undefined && Date.parse(expiresAt) <= nowMs + this.clockOffsetMs;
-      if (!hasExpired) return record;
-      // The cluster applies the topic's `onExpiry` setting to the released message.
-      this.#options.releaseExpired(record);
+      this.#shift(record);
+      if (!this.hasEnded(record, nowMs)) return record;
+      this.#discard(record);
     }
     return undefined;
+  }
+
+  /**
+   * Returns the first `count` messages, none of which may have ended. Returns `undefined` if their
+   * leases must be confirmed first.
+   */
+  takeMany(count: number, nowMs: number, mustConfirm: boolean): JobRecord<Body>[] | undefined {
+    const records = this.#listFirst(count);
+    if (mustConfirm || records.some((record) => this.#isStale(record, nowMs))) {
+      void this.#confirm();
+      return undefined;
+    }
+    for (const record of records) this.#shift(record);
+    return records;
+  }
+
+  /** Returns whether a message has lost its lease or has expired. */
+  hasEnded({ lease, expiresAt }: JobRecord, nowMs: number): boolean {
+    if (lease === undefined) return true;
+    return expiresAt !== undefined && Date.parse(expiresAt) <= nowMs + this.clockOffsetMs;
+  }
+
+  /** Removes the messages that have ended, wherever they are. */
+  removeEnded(nowMs: number): void {
+    const arrivals = this.#arrivals.cut(this.size);
+    const records = this.#waiting.cut(this.size);
+    this.bytes = 0;
+    for (const [index, record] of records.entries()) {
+      if (this.hasEnded(record, nowMs)) this.#discard(record);
+      else this.push(record, arrivals[index] ?? nowMs);
+    }
   }
 
   /** Releases the last `count` messages. */
   releaseLast(count: number): void {
     this.#arrivals.cut(count);
-    this.#options.release(this.#waiting.cut(count));
+    const records = this.#waiting.cut(count);
+    for (const record of records) this.bytes -= record.bytes;
+    this.#options.release(records);
+  }
+
+  #isStale({ lease }: JobRecord, nowMs: number): boolean {
+    return lease !== undefined && nowMs - lease.confirmedMs > this.#freshMs;
+  }
+
+  #listFirst(count: number): JobRecord<Body>[] {
+    const first: JobRecord<Body>[] = [];
+    for (const record of this.#waiting) if (first.push(record) === count) break;
+    return first;
+  }
+
+  #shift(first: JobRecord): void {
+    this.#waiting.shift();
+    this.#arrivals.shift();
+    this.#shifted++;
+    this.bytes -= first.bytes;
+  }
+
+  #discard(ended: JobRecord): void {
+    // The cluster applies the topic's `onExpiry` setting to the released message.
+    if (ended.lease !== undefined) this.#options.releaseExpired(ended);
   }
 
   /** Asks the cluster whether the messages that are likely to start soon are still leased to this consumer. */
   async #confirm(): Promise<void> {
     const { extender, freeSlots, onConfirmed } = this.#options;
     const count = Math.min(Math.max(1, freeSlots(), 2 * this.#shifted), MESSAGES_PER_CALL_MAX);
-    const next: JobRecord<Body>[] = [];
-    for (const record of this.#waiting) if (next.push(record) === count) break;
+    const next = this.#listFirst(count);
     this.#shifted = 0;
     this.#isConfirming = true;
     const sentMs = performance.now();

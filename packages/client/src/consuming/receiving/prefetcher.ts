@@ -12,6 +12,7 @@ import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { SettlerHooks } from '../settling/settler.ts';
+import { BatchCollector, type BatchRules, type Supply } from './batch-collector.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow, countSlotReceives } from './receive-window.ts';
@@ -50,6 +51,8 @@ export interface PrefetcherHooks extends Pick<SettlerHooks, 'onFailed'> {
   readonly freeSlots: () => number;
   /** Must succeed before the first message is received. It is retried after a transient error. */
   readonly prepare?: (() => Promise<void>) | undefined;
+  /** Set if the consumer calls `takeBatch`. Each of its handler calls then has `maxSize` slots. */
+  readonly batch?: BatchRules | undefined;
 }
 
 export interface PrefetcherOptions extends PrefetcherHooks, ReceiverOptions, ConsumerLeasesOptions {
@@ -68,6 +71,8 @@ export class Prefetcher<Body> {
   readonly leases: ConsumerLeases;
   readonly #receiver: Receiver;
   readonly #buffer: PrefetchBuffer<Body>;
+  readonly collector: BatchCollector<Body> | undefined;
+  readonly #slotsPerCall: number;
   readonly #lifecycle: Lifecycle;
   /** Resolves when a stopping consumer has no receive request and no buffered message left. */
   readonly closed: Promise<void>;
@@ -97,12 +102,17 @@ export class Prefetcher<Body> {
     this.#options = options;
     this.#lifecycle = options.lifecycle;
     this.closed = options.lifecycle.stopping.then(() => this.#close());
-    this.leases = new ConsumerLeases(options, {
-      isTaken: () => this.#takesSettlements(),
-      reportSlots: () => this.#reportSlots(),
-      onDrained: options.onChange,
-      onFailed: options.onFailed,
-    });
+    this.#slotsPerCall = options.batch?.maxSize ?? 1;
+    const slots = options.concurrency * this.#slotsPerCall;
+    this.leases = new ConsumerLeases(
+      { ...options, concurrency: slots },
+      {
+        isTaken: () => this.#takesSettlements(),
+        reportSlots: () => this.#reportSlots(),
+        onDrained: options.onChange,
+        onFailed: options.onFailed,
+      },
+    );
     this.#receiver = new Receiver(options, {
       onWaiting: () => this.#resumeSettling(),
       isWanted: (receive) => this.#isCurrent(receive),
@@ -114,8 +124,10 @@ export class Prefetcher<Body> {
       releaseExpired: (record) => void this.leases.release(record),
       onConfirmed: options.onChange,
     });
-    this.#window = new ReceiveWindow(options.concurrency);
-    this.#prefetch = new PrefetchSize(options.concurrency);
+    this.collector =
+      options.batch && new BatchCollector(options.batch, this.#buffer, options.onChange);
+    this.#window = new ReceiveWindow(options.concurrency === 1 ? 1 : slots);
+    this.#prefetch = new PrefetchSize(slots);
   }
 
   /** Whether a message may start. */
@@ -161,6 +173,26 @@ export class Prefetcher<Body> {
     return record.leaveBuffer();
   }
 
+  /** Returns the next batch, if one is due. `onChange` is called when a batch may be available. */
+  takeBatch(): JobRecord<Body>[] | undefined {
+    if (!this.isOpen) return undefined;
+    this.nowMs = performance.now();
+    const running = Math.max(0, this.#prefetch.concurrency - this.#options.freeSlots());
+    this.#prefetch.noteRunning(running, this.nowMs);
+    if (this.leases.isBacklogged) return undefined;
+    const records = this.collector?.take(this.nowMs, this.#supply);
+    this.#scheduleRefill();
+    if (records === undefined) return undefined;
+    this.#prefetch.noteRunning(running + this.#slotsPerCall, this.nowMs);
+    return records.map((record) => record.leaveBuffer());
+  }
+
+  get #supply(): Supply {
+    if (this.#lifecycle.isStopping) return 'ending';
+    const isWaiting = [...this.#receives.keys()].some((receive) => receive.isWaiting);
+    return this.#window.wasFull && !isWaiting ? 'backlog' : 'empty';
+  }
+
   /**
    * Marks a delivery as started. Normally returns `undefined`, and the handler can run immediately. If a crash must be
    * counted, or if starting frees the job's `dedupId`, the method first notifies the cluster.
@@ -182,14 +214,16 @@ export class Prefetcher<Body> {
 
   /** Releases the buffered messages of a consumer that has paused. Resolves when the requests in flight have ended. */
   async flush(): Promise<void> {
+    this.collector?.endWait();
     this.#buffer.releaseLast(this.#buffer.size);
     await Promise.all(this.#receives.values());
   }
 
   setConcurrency(concurrency: number): void {
-    this.#prefetch.concurrency = concurrency;
-    this.#window.setConcurrency(concurrency);
-    this.leases.setConcurrency(concurrency);
+    const slots = concurrency * this.#slotsPerCall;
+    this.#prefetch.concurrency = slots;
+    this.#window.setConcurrency(concurrency === 1 ? 1 : slots);
+    this.leases.setConcurrency(slots);
   }
 
   /** Waits until the prefetcher has closed, stops extending leases, and waits for pending settlements. */
@@ -214,7 +248,7 @@ export class Prefetcher<Body> {
   }
 
   get #keepsOrder(): boolean {
-    return this.#prefetch.concurrency === 1;
+    return this.#prefetch.concurrency === this.#slotsPerCall;
   }
 
   /** Releases messages that have not started, and keeps later ones from overtaking them. */
@@ -236,6 +270,11 @@ export class Prefetcher<Body> {
   async #close(): Promise<void> {
     // A handler may be awaiting a blocked ack, which would keep the consumer from stopping.
     this.leases.blockedAcks.close();
+    if (this.collector !== undefined) {
+      // On a topic with limits, a partial batch starts now.
+      this.collector.endWait();
+      this.#options.onChange();
+    }
     await Promise.all(this.#receives.values());
     // The consumer may be yielding to the event loop or waiting for the cluster before it starts these messages.
     const hasStartable = (): boolean => this.#buffer.size > 0 && this.#options.freeSlots() > 0;
@@ -252,7 +291,8 @@ export class Prefetcher<Body> {
     const { size, oldestMs = Infinity } = this.#buffer;
     const nowMs = performance.now();
     const free = Math.max(0, this.#options.freeSlots());
-    const surplus = size - free - this.#prefetch.estimateWhileBuffered(nowMs);
+    const useful = free + this.#prefetch.estimateWhileBuffered(nowMs);
+    const surplus = size - (this.collector?.roundDown(useful) ?? useful);
     if (!this.#isLimited && surplus > 0 && nowMs - oldestMs >= WAITING_MS_MAX) {
       this.#buffer.releaseLast(surplus);
       this.#prefetch.noteSurplus(nowMs);
@@ -300,7 +340,8 @@ export class Prefetcher<Body> {
   /** Returns whether free slots may get their own request, instead of waiting for a distant node. */
   #mayOverlap(): boolean {
     const { roundTripMs, concurrency } = this.#prefetch;
-    if (this.#receives.size >= countSlotReceives(roundTripMs, concurrency)) return false;
+    const calls = concurrency / this.#slotsPerCall;
+    if (this.#receives.size >= countSlotReceives(roundTripMs, calls)) return false;
     // A waiting request shows that no message is available, but an ack makes room under a limit.
     const makesRoom = this.#isLimited && this.leases.settler.hasBatch;
     // More requests would not help during an outage.
@@ -338,7 +379,10 @@ export class Prefetcher<Body> {
     // On a quiet topic, a busy consumer lets its next ack carry the request.
     const isEarly = this.#isQuiet && slots === 0 && this.#options.prefetch === undefined;
     const wanted = isOnDemand || isEarly ? slots : this.#space(reserved, slots);
-    const max = Math.min(wanted, this.#window.batchMax);
+    const { batchMax } = this.#window;
+    const allowed = Math.min(wanted, batchMax);
+    const max =
+      this.collector?.countWanted(reserved, Math.min(slots, batchMax), allowed) ?? allowed;
     return { max, slots: Math.min(slots, max) };
   }
 
@@ -435,11 +479,10 @@ export class Prefetcher<Body> {
     this.#isLimited = limited;
     this.#options.thread.updateNodes();
     receive.settlements?.settle(settled);
-    const { body, bodies } = received.reply;
     this.#window.responded({
       requested: receive.max,
       received: messages.length,
-      bytes: body.length + (bodies?.length ?? 0),
+      bytes: countBytes(received.reply),
       downloadMs: performance.now() - respondedMs,
       wasAwaited: this.#buffer.size === 0,
     });
@@ -474,7 +517,8 @@ export class Prefetcher<Body> {
     if (first === undefined) return;
     const { extender } = this.leases;
     this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
-    const origin = { settler: this.leases, maxFailures, maxCrashes, retains };
+    const bytesEach = Math.ceil(countBytes(reply) / messages.length);
+    const origin = { settler: this.leases, maxFailures, maxCrashes, retains, bytesEach };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();
@@ -488,6 +532,8 @@ export class Prefetcher<Body> {
     }
   }
 }
+
+const countBytes = ({ body, bodies }: ReplyBody): number => body.length + (bodies?.length ?? 0);
 
 /**
  * Returns a function that recreates deliveries by decoding `reply` again. `settled` is the number of settlement results

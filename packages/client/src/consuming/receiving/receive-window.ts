@@ -64,6 +64,11 @@ export class ReceiveWindow {
     this.#receives = this.#receivesNeeded;
   }
 
+  /** Whether the last response had as many messages as its request asked for. */
+  get wasFull(): boolean {
+    return this.#wasFull;
+  }
+
   /** Number of requests that may be in flight. */
   get receives(): number {
     return this.#wasFull ? this.#receives : 1;

@@ -25,11 +25,12 @@ import type { DurableOptions, Ending } from '../../steps/execution-host.ts';
 import type { Execution } from '../../steps/execution.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import { type HandlerCall, HandlerContext } from '../jobs/handler-context.ts';
-import type { JobRecord } from '../jobs/job-record.ts';
+import { type JobRecord, isLeased } from '../jobs/job-record.ts';
 import { Lifecycle } from '../lifecycle.ts';
 import type { MakePrefetcher } from '../receiving/consumer.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
 import type { Failure } from '../settling/settler.ts';
+import type { RunBatch } from './batch-handler.ts';
 import { CompletionHooks, type Hook } from './completion-hooks.ts';
 import { DurableRuns, type Place } from './durable-runs.ts';
 import { type Activity, joinEmbeddedQueue } from './embedded-link.ts';
@@ -60,8 +61,28 @@ export interface Companion {
   stop(options?: StopOptions): Promise<void>;
 }
 
-interface HandlingOptions<Body> {
+/** Returns a valid `concurrency`. With batches, its upper limit applies to their jobs. */
+export function parseConcurrency(concurrency: number, maxSize = 1): number {
+  const name = maxSize === 1 ? 'concurrency' : `With a maxSize of ${maxSize}, concurrency`;
+  return wholeNumber(name, concurrency, Math.floor(CONCURRENCY_MAX / maxSize));
+}
+
+/** A handler for single jobs. */
+interface JobWork<Body> {
   handler(delivery: Delivery<Body>): unknown;
+}
+
+/** A handler for batches, and their limits. */
+interface BatchWork<Body> {
+  readonly maxSize: number;
+  readonly maxWaitMs: number;
+  run(...args: Parameters<RunBatch<Body>>): Promise<void>;
+}
+
+export type Work<Body> = JobWork<Body> | BatchWork<Body>;
+
+interface HandlingOptions<Body> {
+  readonly work: Work<Body>;
   /** Maximum number of concurrent handler calls. */
   readonly concurrency: number;
   readonly jobTimeoutMs: number | undefined;
@@ -90,7 +111,9 @@ export interface StopOptions {
 
 /** An async handler invocation that has not finished. */
 interface RunningJob<Body> {
+  /** The job, or the first one of the batch. */
   readonly record: JobRecord<Body>;
+  readonly batch: readonly JobRecord<Body>[] | undefined;
   readonly call: HandlerCall | undefined;
   /** The timer for `jobTimeoutMs`. */
   timer: Timer | undefined;
@@ -109,6 +132,7 @@ interface RunningJob<Body> {
 /**
  * Calls a handler for each message. The message is acked when the handler resolves. If the handler throws, the message
  * is retried and eventually becomes a dead letter. The handler can also settle the delivery itself.
+ * A consumer from `consumeBatch` calls its handler once for each batch.
  */
 export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   /**
@@ -117,6 +141,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
    */
   readonly done: Promise<void>;
   readonly #options: HandlingOptions<Body>;
+  readonly #batching: BatchWork<Body> | undefined;
   readonly #prefetcher: Prefetcher<Body>;
   readonly #lifecycle = new Lifecycle();
   readonly #context = new HandlerContext();
@@ -153,6 +178,9 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this[Symbol.asyncDispose] = () => this.stop();
     this.#options = options;
     this.#concurrency = options.concurrency;
+    const batching = 'run' in options.work ? options.work : undefined;
+    this.#batching = batching;
+    const slotsPerCall = batching?.maxSize ?? 1;
     const lifecycle = this.#lifecycle;
     const companion = options.createCompanion?.((error) => lifecycle.fail(error));
     this.#companion = companion;
@@ -161,7 +189,12 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#prefetcher = makePrefetcher({
       lifecycle,
       onChange: () => this.#work(),
-      freeSlots: () => this.#concurrency - this.#running,
+      freeSlots: () => (this.#concurrency - this.#running) * slotsPerCall,
+      batch: batching && {
+        maxSize: batching.maxSize,
+        maxWaitMs: batching.maxWaitMs,
+        runsAlone: (record) => isLastRetry(record) || options.isolation.applies(record),
+      },
       prepare: companion && (() => companion.prepare()),
       onFailed: (failure) => this.#reportFailure(failure),
     });
@@ -173,7 +206,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
       onError: (error, job) => options.onError(error, job as Delivery<Body>),
     });
-    this.#prefetcher.leases.createExecution = (record) => this.#createExecution(record);
+    if (batching !== undefined) this.#prefetcher.leases.isBatched = true;
+    else this.#prefetcher.leases.createExecution = (record) => this.#createExecution(record);
     const { onCompleted, onFailed } = options;
     if (onCompleted !== undefined || onFailed !== undefined)
       this.#completions = new CompletionHooks((error, job) =>
@@ -183,14 +217,19 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       onCompleted && ((job, result) => void this.#completions?.run(onCompleted, job, result));
     this.#member = {
       topic: this.#prefetcher.leases.parts.topic,
-      listJobs: () => [...this.#jobs, ...Array.from(this.#announcing, (record) => ({ record }))],
+      listJobs: () => [
+        ...this.#jobs.flatMap((job) =>
+          listRecords(job).map((record) => ({ record, call: job.call })),
+        ),
+        ...Array.from(this.#announcing, (record) => ({ record })),
+      ],
       isSettling: () => this.#prefetcher.isSettling,
       isStopping: () => lifecycle.state !== 'running',
       spare: (record) => this.#prefetcher.leases.extender.spare(record),
     };
     options.isolation.members.add(this.#member);
-    const { jobTimeoutMs } = options;
-    if (jobTimeoutMs !== undefined) {
+    const { jobTimeoutMs = Infinity } = options;
+    if (jobTimeoutMs < Infinity || batching !== undefined) {
       this.#leaveEmbeddedQueue = joinEmbeddedQueue(options.urls, {
         inspect: (hangMs) => this.#inspect(jobTimeoutMs, hangMs),
         prepareJump: (keepsLeases) => this.#prepareJump(jobTimeoutMs, keepsLeases),
@@ -236,10 +275,11 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   /**
    * Changes the maximum number of concurrent handler calls. Lowering it does not interrupt running handlers.
-   * @throws {RangeError} unless `concurrency` is an integer from 1 to 10,000.
+   * @throws {RangeError} unless `concurrency` is an integer from 1 to 10,000, or to 10,000 divided by
+   * the `maxSize` of a batch.
    */
   setConcurrency(concurrency: number): void {
-    this.#concurrency = wholeNumber('concurrency', concurrency, CONCURRENCY_MAX);
+    this.#concurrency = parseConcurrency(concurrency, this.#batching?.maxSize);
     if (this.#lifecycle.isStopping) return;
     this.#prefetcher.setConcurrency(concurrency);
     this.#work();
@@ -311,8 +351,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     for (const job of this.#jobs.slice()) {
       if (isFromHandler && job.call?.isStopping === true) continue;
       const error = new RrmqError(text, { code: 'aborted', outcome: 'none', retryable: false });
-      job.record.abort(error);
-      this.#prefetcher.leases.release(job.record);
+      for (const record of listRecords(job)) {
+        record.abort(error);
+        this.#prefetcher.leases.release(record);
+      }
       this.#free(job);
     }
   }
@@ -336,6 +378,54 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #work(): void {
+    if (this.#batching === undefined) this.#startJobs();
+    else this.#startBatches();
+  }
+
+  #startBatches(): void {
+    while (this.#running < this.#concurrency) {
+      const records = this.#prefetcher.takeBatch() ?? [];
+      const [first] = records;
+      if (first === undefined) return;
+      // A job that the isolation applies to is alone in its batch.
+      if (this.#options.isolation.applies(first)) {
+        this.#handleInTurn(first);
+        continue;
+      }
+      const announced = records.flatMap((record) => this.#prefetcher.begin(record) ?? []);
+      if (announced.length === 0) this.#handleBatch(records);
+      else void this.#handleBatchWhenAnnounced(announced, records);
+    }
+  }
+
+  async #handleBatchWhenAnnounced(
+    announced: readonly Promise<boolean>[],
+    records: readonly JobRecord<Body>[],
+  ): Promise<void> {
+    this.#running++;
+    for (const record of records) this.#announcing.add(record);
+    await Promise.all(announced);
+    for (const record of records) this.#announcing.delete(record);
+    this.#running--;
+    // The prefetcher has dropped or released the jobs that may not run.
+    if (this.#prefetcher.isOpen) this.#handleBatch(records.filter(isLeased));
+    else for (const record of records) this.#prefetcher.leases.release(record);
+    this.#notifyIdle();
+    this.#work();
+  }
+
+  #handleBatch(records: readonly JobRecord<Body>[]): void {
+    const [first] = records;
+    if (first === undefined) return;
+    const startedMs = performance.now();
+    const handler = (): unknown =>
+      this.#batching?.run(records, (error, record) => this.#failed(error, record));
+    const handled = this.#context.run({ handler }, undefined);
+    const call = this.#context.returned(true);
+    this.#await(handled, createRunningJob(first, call, startedMs, records));
+  }
+
+  #startJobs(): void {
     let untilMs = Infinity;
     this.#runs.assignSlots();
     while (this.#running < this.#concurrency) {
@@ -375,28 +465,20 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #handle(record: JobRecord<Body>): void {
-    const startedMs = this.#options.jobTimeoutMs === undefined ? 0 : performance.now();
+    const { work, jobTimeoutMs } = this.#options;
+    if ('run' in work) return this.#handleBatch([record]);
+    const startedMs = jobTimeoutMs === undefined ? 0 : performance.now();
     let call: HandlerCall | undefined;
     this.#runs.suspended.end(record.job.id);
     try {
-      const handled = this.#context.run(this.#options, record.job);
+      const handled = this.#context.run(work, record.job);
       // Avoid creating a promise for synchronous handlers, because that would double the cost per message.
       const isPromise =
         isThenable(handled) ||
         record.execution !== undefined ||
         record.output?.isBacklogged === true;
       call = this.#context.returned(isPromise);
-      if (isPromise)
-        return this.#await(handled, {
-          record,
-          call,
-          timer: undefined,
-          startedMs,
-          advancedMs: 0,
-          isOverdue: false,
-          index: -1,
-          place: 'slot',
-        });
+      if (isPromise) return this.#await(handled, createRunningJob(record, call, startedMs));
       this.#returned(handled, record);
     } catch (error) {
       call = this.#context.returned(false);
@@ -467,8 +549,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     value: unknown,
     failure?: { readonly error: unknown },
   ): void {
-    const output = job.record.output;
-    const stored = output?.isBacklogged === true ? output.flush() : undefined;
+    const stored = job.batch === undefined ? flushBacklog(job.record) : flushBacklogs(job.batch);
     if (stored === undefined) return this.#settle(job, value, failure);
     clearTimeout(job.timer);
     // The settlement flushes again, and handles a failure.
@@ -478,14 +559,18 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #settle(job: RunningJob<Body>, value: unknown, failure?: { readonly error: unknown }): void {
     // The outcome of a handler that timed out or was stopped is ignored, because its message is already settled.
     if (job.index < 0) return;
-    const { record } = job;
+    if (job.batch === undefined) this.#conclude(job.record, value, failure);
+    else for (const record of listAffected(job, failure)) this.#conclude(record, value, failure);
+    this.#free(job);
+  }
+
+  #conclude(record: JobRecord<Body>, value: unknown, failure?: { readonly error: unknown }): void {
     // An interrupted handler may return without having done its work, so its message must not be acked.
     if (record.wasInterrupted && this.#prefetcher.leases.release(record)) {
       const hasOwnError = failure !== undefined && !isSnooze(failure.error);
       this.#options.onError(hasOwnError ? failure.error : record.job.signal.reason, record.job);
     } else if (failure === undefined) this.#returned(value, record);
     else this.#failed(failure.error, record);
-    this.#free(job);
   }
 
   #timeOut(job: RunningJob<Body>): void {
@@ -494,8 +579,9 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     if (job.isOverdue) return;
     const text = `The handler did not finish within the job timeout of ${this.#options.jobTimeoutMs} ms.`;
     const error = new DOMException(text, 'TimeoutError');
-    job.record.abort(error);
-    this.#failed(error, job.record);
+    const affected = listAffected(job, { error });
+    for (const record of listRecords(job)) record.abort(error);
+    for (const record of affected) this.#failed(error, record);
     job.record.execution?.close(error);
     this.#free(job);
   }
@@ -511,15 +597,16 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #inspect(jobTimeoutMs: number, hangMs: number): Activity {
-    const { leases, buffered, isSettling } = this.#prefetcher;
+    const { leases, buffered, isSettling, collector } = this.#prefetcher;
     const nowMs = performance.now();
-    const timed = this.#jobs.filter(({ place }) => place === 'slot');
+    const timed = this.#jobs.filter(({ place }) => place === 'slot' && jobTimeoutMs < Infinity);
     const hung = timed.filter(({ startedMs }) => nowMs - startedMs >= hangMs);
-    const held = hung.filter(({ record }) => record.lease !== undefined).length;
-    const stuck = hung.length >= this.#concurrency ? buffered : 0;
+    const held = hung.flatMap(listRecords).filter(isLeased).length;
+    const batchInMs = collector?.dueInMs ?? Infinity;
+    const stuck = hung.length >= this.#concurrency || batchInMs < Infinity ? buffered : 0;
     return {
       isSending: isSettling,
-      timeoutInMs: Math.min(...timed.map(({ advancedMs }) => jobTimeoutMs - advancedMs)),
+      timeoutInMs: Math.min(batchInMs, ...timed.map(({ advancedMs }) => jobTimeoutMs - advancedMs)),
       hung: { topic: leases.parts.topic, leases: held + stuck, leaseMs: leases.extender.leaseMs },
     };
   }
@@ -528,11 +615,13 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     if (keepsLeases) await this.#prefetcher.leases.extender.renew();
     // The jump does not count for the jobs that it causes to start.
     const jobs = this.#jobs.filter(({ place }) => place === 'slot');
+    const advanceBatch = this.#prefetcher.collector?.prepareJump();
     return (ms) => {
       for (const job of jobs) {
         job.advancedMs += ms;
         if (job.place === 'slot' && job.advancedMs >= jobTimeoutMs) this.#timeOut(job);
       }
+      advanceBatch?.(ms);
     };
   }
 
@@ -608,6 +697,44 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       : new (kind === 'reject' ? Reject : Error)(reason);
     void this.#completions?.run(onFailed, record.job, error);
   }
+}
+
+const createRunningJob = <Body>(
+  record: JobRecord<Body>,
+  call: HandlerCall | undefined,
+  startedMs: number,
+  batch?: readonly JobRecord<Body>[],
+): RunningJob<Body> => ({
+  record,
+  batch,
+  call,
+  timer: undefined,
+  startedMs,
+  advancedMs: 0,
+  isOverdue: false,
+  index: -1,
+  place: 'slot',
+});
+
+const listRecords = <Body>({ record, batch }: RunningJob<Body>): readonly JobRecord<Body>[] =>
+  batch ?? [record];
+
+/** Returns the jobs that a handler's outcome applies to. An error needs a job to be reported with. */
+function listAffected<Body>(job: RunningJob<Body>, failure?: object): JobRecord<Body>[] {
+  const unsettled = listRecords(job).filter(isLeased);
+  return unsettled.length === 0 && failure !== undefined ? [job.record] : unsettled;
+}
+
+/** Returns whether a job has failed before and cannot afford to fail for another job. */
+const isLastRetry = (record: JobRecord): boolean =>
+  record.failures > 0 && record.isLastAttempt() === true;
+
+const flushBacklog = ({ output }: JobRecord): Promise<unknown> | undefined =>
+  output?.isBacklogged === true ? output.flush() : undefined;
+
+function flushBacklogs(records: readonly JobRecord[]): Promise<unknown> | undefined {
+  const flushed = records.flatMap((record) => flushBacklog(record) ?? []);
+  return flushed.length === 0 ? undefined : Promise.allSettled(flushed);
 }
 
 /** Returns whether `await` would wait for the value. `instanceof` would miss promises from other realms. */

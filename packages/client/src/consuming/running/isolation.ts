@@ -1,6 +1,6 @@
 import { type Timer, clearInterval, performance, setInterval } from '../../platform/timers.ts';
 import type { HandlerCall } from '../jobs/handler-context.ts';
-import type { JobRecord } from '../jobs/job-record.ts';
+import { type JobRecord, isLeased } from '../jobs/job-record.ts';
 
 /** How long suspects get the process to themselves. After that, jobs that can afford a failure run beside them. */
 const EXCLUSIVE_MS = 30_000;
@@ -191,8 +191,6 @@ function isSuspect(record: JobRecord): boolean {
 
 const isAtRisk = (record: JobRecord): boolean =>
   record.expiredLeases === 1 && diesOfCrash(record) && hasFailed(record);
-
-const isLeased = (record: JobRecord): boolean => record.lease !== undefined;
 
 const isWorking = ({ call }: RunningJob): boolean => call?.awaited === undefined;
 

@@ -26,6 +26,20 @@ async function handleAll(topic: Topic): Promise<unknown[]> {
   return handled;
 }
 
+/** Returns the batches of three jobs. The second batch has to wait for its timer. */
+async function handleBatches(topic: Topic): Promise<unknown[]> {
+  await topic.publishMany([1, 2, 3].map((body) => ({ body })));
+  const batches: unknown[][] = [];
+  const consumer = topic.consumeBatch(
+    (jobs) => {
+      if (batches.push(jobs.map(({ body }) => body)) === 2) void consumer.stop();
+    },
+    { maxSize: 2, maxWaitMs: 50 },
+  );
+  await consumer.done;
+  return batches;
+}
+
 /** Runs a job with every kind of durable step, and returns the result that a watch and several waits report. */
 async function runDurableJob(topic: Topic): Promise<unknown[]> {
   topic.consume(async (job) => {
@@ -79,7 +93,9 @@ export async function tour(urls: string[], name: string): Promise<object> {
   await topic.publish('peeked');
   await client.topics.create(`${name} steps`, { retention: { maxMessages: 10 } });
   await client.topics.create(`${name} chats`);
+  await client.topics.create(`${name} batches`);
   const seen = {
+    batches: await handleBatches(client.topic(`${name} batches`)),
     output: await converse(client.topic(`${name} chats`)),
     durable: await runDurableJob(client.topic(`${name} steps`)),
     bytes: bytes instanceof Uint8Array && [bytes.constructor.name, ...bytes],

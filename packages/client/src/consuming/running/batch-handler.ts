@@ -1,0 +1,111 @@
+/** Calls the application's handler with the valid jobs of a batch, and traces each job. */
+import { asSentence, reasonOf } from '../../common/error.ts';
+import type { Validated, Validator } from '../../common/schema.ts';
+import { MessagingSpan, type ServerAttributes, isTracing } from '../../common/tracing.ts';
+import { Reject, UnfinishedWork, classNameOf, isSnooze } from '../../handlers/handler-errors.ts';
+import { findReturnedError } from '../../handlers/returned-values.ts';
+import type { Delivery } from '../jobs/delivery.ts';
+import { type JobRecord, isLeased } from '../jobs/job-record.ts';
+
+/**
+ * Processes one or more jobs, and may be async. It may settle single jobs. The others complete if it
+ * returns, and fail if it throws or returns an error. Any other returned value is not a result.
+ */
+export type BatchHandler<Body, Result = unknown> = (jobs: Delivery<Body, Result>[]) => unknown;
+
+/** Runs a batch, and rejects if its unsettled jobs have failed. `fail` ends the attempt of one job. */
+export type RunBatch<Body> = (
+  records: readonly JobRecord<Body>[],
+  fail: (error: unknown, record: JobRecord<Body>) => void,
+) => Promise<void>;
+
+interface BatchParts<Body> {
+  readonly topic: string;
+  readonly server: ServerAttributes;
+  readonly schema: Validator<Body> | undefined;
+  readonly reportInvalid: (error: unknown, job: Delivery<Body>) => unknown;
+}
+
+export function createBatchRunner<Body>(
+  handler: BatchHandler<Body>,
+  parts: BatchParts<Body>,
+): RunBatch<Body> {
+  return async (records, fail) => {
+    const spans = isTracing()
+      ? new Map(records.map((record) => [record, startSpan(record, parts)]))
+      : undefined;
+    const validating = validateAll(records, parts, fail);
+    if (validating.length > 0) await Promise.all(validating);
+    // An invalid job has lost its lease by now, as has one that was canceled or has timed out.
+    const held = records.filter(isLeased);
+    const [first] = held;
+    if (first === undefined) return;
+    const call = (): unknown => handler(held.map(({ job }) => job));
+    // Several jobs belong to several traces, so none of their spans can be the active one.
+    const span = held.length === 1 ? spans?.get(first) : undefined;
+    try {
+      const returned = findReturnedError(await (span === undefined ? call() : span.run(call)));
+      if (returned !== undefined) throw returned;
+    } catch (thrown) {
+      const error = held.length === 1 ? thrown : toSharedFailure(thrown);
+      if (!isSnooze(error)) for (const each of spans?.values() ?? []) each.fail(error);
+      throw error;
+    }
+  };
+}
+
+/**
+ * Turns a `Reject` into an ordinary failure, because it does not say which job is at fault. Unfinished
+ * work stays final, because it is the handler's mistake and a retry would repeat the work that ran.
+ */
+function toSharedFailure(thrown: unknown): unknown {
+  if (classNameOf(thrown) !== 'Reject' || thrown instanceof UnfinishedWork) return thrown;
+  const text = `${asSentence(reasonOf(thrown))} The handler threw Reject for a batch of several jobs, which counts as an ordinary failure. To reject one job, call job.reject().`;
+  return new Error(text, { cause: thrown });
+}
+
+/** Validates each body, and fails the jobs that must not reach the handler. Returns the pending checks. */
+function validateAll<Body>(
+  records: readonly JobRecord<Body>[],
+  { schema, reportInvalid }: BatchParts<Body>,
+  fail: Parameters<RunBatch<Body>>[1],
+): Promise<void>[] {
+  if (schema === undefined) return [];
+  const apply = (validated: Validated<Body>, record: JobRecord<Body>): void => {
+    if (validated.ok) return void Object.assign(record.job, { body: validated.body });
+    reportInvalid(validated.error, record.job);
+    return fail(new Reject(validated.error.reason), record);
+  };
+  const pending: Promise<void>[] = [];
+  for (const record of records) {
+    try {
+      const validated = schema.validate(record.job.body, 'body', record.job.name);
+      if (validated instanceof Promise)
+        pending.push(
+          validated.then(
+            (awaited) => apply(awaited, record),
+            (error: unknown) => fail(error, record),
+          ),
+        );
+      else apply(validated, record);
+    } catch (error) {
+      fail(error, record);
+    }
+  }
+  return pending;
+}
+
+/** Starts a job's `process` span, which ends with that job's own outcome. */
+function startSpan<Body>(
+  record: JobRecord<Body>,
+  { topic, server }: BatchParts<Body>,
+): MessagingSpan {
+  const span = MessagingSpan.process(topic, record.job, server);
+  const { signal } = record.controller;
+  signal.addEventListener('abort', () => span.fail(signal.reason), { once: true });
+  record.onSettle = ({ kind, item }) =>
+    kind === 'nack' || kind === 'reject'
+      ? span.fail(item.reason ?? `The handler called ${kind}().`)
+      : span.end();
+  return span;
+}

@@ -1,0 +1,114 @@
+// Mixes batches with cancels, timeouts, stops and a killed leader. Set RRMQ_SEED to try another seed.
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, it } from '@jest/globals';
+import { type Delivery, type HandlerConsumer, RrmqError, connect } from '@rrmq/client';
+import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
+import { Random } from '../support/generated-handlers/random.ts';
+
+const SEED = Number(process.env['RRMQ_SEED'] ?? 1);
+const WAVES = 40;
+const MAX_SIZE = 12;
+const WORKERS = 3;
+
+it(`batches lose no job, and ack only finished ones (seed ${SEED})`, async () => {
+  const random = new Random('faults', SEED);
+  await using cluster = await TestCluster.start(3);
+  await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
+  await client.topics.create('jobs', {
+    leaseMs: 3000,
+    maxFailures: 4,
+    backoff: { initialMs: 1, maxMs: 20 },
+    retention: { maxMessages: 10_000 },
+  });
+  const topic = client.topic<number>('jobs');
+  /** The jobs that may be acked, may be dead letters, and may be gone. */
+  const [finished, blamed, canceled] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const sizes: number[] = [];
+  const endings = new Set<string>();
+
+  const handle = async (jobs: Delivery<number>[]): Promise<void> => {
+    sizes.push(jobs.length);
+    const [first] = jobs as [Delivery<number>];
+    // A job may only use up its attempts in a batch of its own.
+    if (jobs.length === 1) blamed.add(first.id);
+    const choice = new Random(SEED, first.body, first.deliveries);
+    const unsettled = jobs.filter((job) => {
+      if (!choice.chance(0.15)) return true;
+      const method = choice.pick(['ack', 'nack', 'release', 'reject'] as const);
+      if (method === 'ack') finished.add(job.id);
+      if (method === 'reject') blamed.add(job.id);
+      void job[method]();
+      return false;
+    });
+    await sleep(choice.integer(0, 30));
+    const ending = choice.pick(['returns', 'returns', 'returns', 'throws', 'hangs']);
+    endings.add(ending);
+    if (ending === 'throws') throw new Error('The batch failed.');
+    // This handler returns after its timeout or a stop, without having done its work.
+    if (ending === 'hangs')
+      await Promise.all(unsettled.map(({ signal }) => signal.aborted || once(signal, 'abort')));
+    else for (const { id } of unsettled) finished.add(id);
+  };
+  const start = (): HandlerConsumer<number> =>
+    topic.consumeBatch(handle, {
+      maxSize: random.integer(2, MAX_SIZE),
+      maxWaitMs: random.pick([0, 20, 200]),
+      concurrency: random.integer(1, 3),
+      jobTimeoutMs: 250,
+      onError: () => undefined,
+      onReceiveError: () => undefined,
+    });
+  const workers = Array.from({ length: WORKERS }, start);
+
+  const ids: string[] = [];
+  const cancel = async (id: string): Promise<void> => {
+    try {
+      await topic.cancel(id);
+      canceled.add(id);
+    } catch (error) {
+      // The job may have ended already.
+      if (!(error instanceof RrmqError) || error.outcome !== 'none') throw error;
+    }
+  };
+  const killedAt = random.integer(10, WAVES - 10);
+  for (let wave = 0; wave < WAVES; wave++) {
+    const jobs = Array.from({ length: random.integer(1, 30) }, (_, index) => ({
+      body: ids.length + index,
+      ...(random.chance(0.2) && { key: `key ${random.integer(1, 5)}` }),
+    }));
+    const published = (await topic.publishMany(jobs)).map(({ id }) => id);
+    ids.push(...published);
+    if (wave === killedAt) await cluster.node((await cluster.leader()).index).kill();
+    if (random.chance(0.5)) await cancel(random.pick(published));
+    const index = random.integer(0, WORKERS - 1);
+    const action = random.pick(['none', 'pause', 'stop', 'interrupt']);
+    if (action === 'pause') await workers[index]?.pause().then(workers[index].resume);
+    else if (action !== 'none') {
+      await workers[index]?.stop(action === 'stop' ? {} : { timeoutMs: 0 });
+      workers[index] = start();
+    }
+  }
+  await until('all jobs have ended', async () => {
+    const { ready, leased, delayed } = (await client.topics.get('jobs')).stats;
+    return ready + leased + delayed === 0;
+  });
+  await Promise.all(workers.map((worker) => worker.stop()));
+
+  const states = new Map<string, string>();
+  for (const state of ['completed', 'dead'] as const)
+    for await (const { id } of topic.peek({ state })) states.set(id, state);
+  const list = (state?: string): string[] => ids.filter((id) => states.get(id) === state);
+  expect({
+    lost: list().filter((id) => !canceled.has(id)),
+    ackedEarly: list('completed').filter((id) => !finished.has(id)),
+    killedByOthers: list('dead').filter((id) => !blamed.has(id)),
+  }).toEqual({ lost: [], ackedEarly: [], killedByOthers: [] });
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_SIZE);
+  // The run must have met each situation.
+  expect(Math.min(Math.max(...sizes) - 1, canceled.size, list('completed').length)).toBeGreaterThan(
+    0,
+  );
+  expect(endings.size).toBe(3);
+});
