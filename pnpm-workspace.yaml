@@ -56,6 +56,7 @@ catalog:
   pg-boss: 10.4.2
   picocolors: 1.1.1
   pino: ^10.4.0
+  piscina: 5.4.0
   playwright-core: 1.66.1
   preact: 11.3.0
   prom-client: ^15.1.3

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { BACKUP_FLAGS, runBackup } from './backup.ts';
+import { BATCHES_FLAGS, runBatches } from './compare/batches.ts';
 import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
@@ -38,6 +39,7 @@ export function createProgram(): Command {
   add('compare', 'Compare RRMQ with BullMQ and NATS', COMPARE_FLAGS, runCompare);
   add('fleet', 'Compare how RRMQ and BullMQ spread jobs across workers', FLEET_FLAGS, runFleet);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);
+  add('batches', 'Compare batch handlers with single jobs and BullMQ', BATCHES_FLAGS, runBatches);
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);
   add('keys', 'Measure the CPU cost of keys in a backlog', KEYS_FLAGS, runKeys);

@@ -144,6 +144,18 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('batches drains a backlog in full batches', async () => {
+    const sizes = ['--size=50', '--batches=10', '--rounds=1', '--warm-up-rounds=0', '--nodes=1'];
+    const { code, output } = await run([
+      'batches',
+      '--work=empty',
+      ...sizes,
+      `--directory=${data}`,
+    ]);
+    expect(output).toMatch(/^consumeBatch, maxSize 50 +\S+ +50\b.*\nconsume, concurrency 50 /m);
+    expect(code).toBe(0);
+  });
+
   it('import times the SDK and BullMQ', async () => {
     const { code, output } = await run(['import', '--rounds=1', `--directory=${data}`]);
     expect(output).toMatch(/^RRMQ +[\d,.]+ +1 .*\nBullMQ +\d/m);
