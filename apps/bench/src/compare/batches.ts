@@ -78,7 +78,7 @@ async function compareRows(run: Run, topic: Topic<Reading>, options: Options): P
   run.defer(() => db.end());
   await db.query(TABLE);
   const redis = await startRedis(run);
-  const connection = connectRedis((await redis.members())[0]?.port ?? 0);
+  const connection = connectRedis((await redis.members(TOPIC))[0]?.port ?? 0);
   const queue = new Queue<Reading>(TOPIC, {
     connection,
     defaultJobOptions: { removeOnComplete: true },
@@ -121,7 +121,7 @@ async function compareRows(run: Run, topic: Topic<Reading>, options: Options): P
     await db.query('TRUNCATE readings');
   };
   run.print(`One row per job, in PostgreSQL ${postgres.version}, which syncs every commit.`);
-  run.table(await compare(run, [rrmq, bullmq], bodies, options, checkRows));
+  run.table(await compare(run, [rrmq, bullmq], bodies, { ...options, check: checkRows }));
 }
 
 function batched<Body>(
@@ -150,8 +150,7 @@ async function compare<Body>(
   run: Run,
   contenders: readonly [Contender<Body>, Contender<Body>],
   bodies: readonly Body[],
-  { rounds, warmUpRounds }: Options,
-  check?: () => Promise<void>,
+  { rounds, warmUpRounds, check }: Options & { readonly check?: () => Promise<void> },
 ): Promise<Row[]> {
   const results: Map<Contender<Body>, Drained>[] = [];
   for (let round = 0; round < warmUpRounds + rounds; round++) {

@@ -12,10 +12,12 @@ import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { repository } from '../support/user-project.ts';
 
+const require = createRequire(import.meta.url);
+
 const PACKAGES = {
   '@rrmq/client': join(repository, 'packages/client'),
   pg: join(repository, 'packages/test-support/node_modules/pg'),
-  piscina: dirname(dirname(createRequire(import.meta.url).resolve('piscina'))),
+  piscina: dirname(dirname(require.resolve('piscina'))),
 };
 
 let cluster: TestCluster;

@@ -48,7 +48,9 @@ it(`batches lose no job, and ack only finished ones (seed ${SEED})`, async () =>
     if (ending === 'throws') throw new Error('The batch failed.');
     // This handler returns after its timeout or a stop, without having done its work.
     if (ending === 'hangs')
-      await Promise.all(unsettled.map(({ signal }) => signal.aborted || once(signal, 'abort')));
+      await Promise.all(
+        unsettled.map(async ({ signal }) => signal.aborted || once(signal, 'abort')),
+      );
     else for (const { id } of unsettled) finished.add(id);
   };
   const start = (): HandlerConsumer<number> =>
@@ -84,7 +86,7 @@ it(`batches lose no job, and ack only finished ones (seed ${SEED})`, async () =>
     if (random.chance(0.5)) await cancel(random.pick(published));
     const index = random.integer(0, WORKERS - 1);
     const action = random.pick(['none', 'pause', 'stop', 'interrupt']);
-    if (action === 'pause') await workers[index]?.pause().then(workers[index].resume);
+    if (action === 'pause') await workers[index]?.pause().then(() => workers[index]?.resume());
     else if (action !== 'none') {
       await workers[index]?.stop(action === 'stop' ? {} : { timeoutMs: 0 });
       workers[index] = start();

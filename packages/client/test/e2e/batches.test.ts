@@ -216,7 +216,8 @@ describe('each job of a batch', () => {
     ['throws Snooze', () => Promise.reject(new Snooze(HOUR_MS)), 'delayed', 0, undefined],
     ['returns promises', () => [Promise.resolve()], 'dead', 0, 'Use Promise.all()'],
     ['returns a function', () => () => undefined, 'dead', 0, 'Call the function'],
-  ])('keeps its own outcome if the handler %s', async (_, end, state, failures, reason) => {
+  ])('keeps its own outcome if the handler %s', async (...row) => {
+    const [, end, state, failures, reason] = row;
     const topic = await createTopic<number>([], { ...NO_RETRIES, retention: { maxMessages: 10 } });
     const receipts = await topic.publishMany(numbers(6).map((body) => ({ body })));
     const hooks: Record<number, unknown> = {};
@@ -244,8 +245,9 @@ describe('each job of a batch', () => {
     ]);
     expect(stored[5]?.result).toBeUndefined();
     const told = state === 'completed' ? 'no result' : reason;
-    const rest = told && expect.stringContaining(told);
-    expect(hooks).toEqual({ 0: 'own', 1: 'nacked', 2: 'rejected', 4: rest, 5: rest });
+    const { 4: rest = 'no hook', 5: last = 'no hook', ...own } = hooks;
+    expect(own).toEqual({ 0: 'own', 1: 'nacked', 2: 'rejected' });
+    expect([rest, last]).toEqual([expect.stringContaining(told ?? 'no hook'), rest]);
   });
 
   it('reaches onError, but a failed batch causes only one warning', async () => {
@@ -601,8 +603,8 @@ describe('consumeBatch', () => {
     [{ onFailed: true }, 'onFailed must be a function'],
     [500, 'expects an object with options'],
   ])('refuses the options %j', (options, text) => {
-    const { consumeBatch } = client.topic('jobs');
-    expect(() => consumeBatch(() => undefined, options as BatchOptions)).toThrow(text);
+    const topic = client.topic('jobs');
+    expect(() => topic.consumeBatch(() => undefined, options as BatchOptions)).toThrow(text);
   });
 
   it('refuses a handler that is not a function', () => {

@@ -62,7 +62,7 @@ export function warnOncePerError<Body>(warn: OnError<Body>): OnError<Body> {
   return (error, delivery) => {
     if (current.has(error)) return;
     current.add(error);
-    queueMicrotask(() => current.delete(error));
+    void Promise.resolve().then(() => current.delete(error));
     warn(error, delivery);
   };
 }

@@ -50,7 +50,7 @@ export type Handler<Body, Result = unknown> = (
 type Returned<Result> = Result | RawJson | Reject | RetryLater | Snooze;
 
 /** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
-export const CONCURRENCY_MAX = 10_000;
+const CONCURRENCY_MAX = 10_000;
 
 /** Work that starts, pauses and stops with a consumer. */
 export interface Companion {
