@@ -391,7 +391,9 @@ export class Prefetcher<Body> {
     const { messages, batchMax } = this.#window;
     const { prefetch, freeSlots } = this.#options;
     const useful = Math.max(0, freeSlots()) + this.#prefetch.estimate(performance.now());
-    const size = prefetch ?? Math.min(useful, messages);
+    // Batches keep room for the request that `#requestAhead` sends.
+    const room = this.collector === undefined ? messages : Math.max(messages, 2 * batchMax);
+    const size = prefetch ?? Math.min(useful, room);
     // Messages with queued settlements are still leased. Those messages use up space unless this request carries
     // their settlements.
     const space =
@@ -436,8 +438,17 @@ export class Prefetcher<Body> {
       await this.#recover(receive, error);
     }
     this.#receives.delete(receive);
+    if (this.collector !== undefined) this.#requestAhead();
     this.#resumeSettling();
     this.#scheduleRefill();
+  }
+
+  /**
+   * Sends the next request for a backlog before its batches run, so that the cluster works while the
+   * handler does. Unlike overlapping requests, this keeps the jobs in order.
+   */
+  #requestAhead(): void {
+    if (this.#window.wasFull && this.#buffer.size >= this.#options.freeSlots()) this.#refill();
   }
 
   /** Sends the settlements that were waiting for a receive request, which has now ended or is waiting for messages. */
