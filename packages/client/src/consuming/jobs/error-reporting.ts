@@ -59,11 +59,11 @@ export function createReporter<Body>(
 /** Wraps a default warning, so that the jobs of a batch that fail together cause only one. */
 export function warnOncePerError<Body>(warn: OnError<Body>): OnError<Body> {
   const current = new Set<unknown>();
-  return (error, delivery) => {
-    if (current.has(error)) return;
-    current.add(error);
-    void Promise.resolve().then(() => current.delete(error));
-    warn(error, delivery);
+  return (thrown, delivery) => {
+    if (current.has(thrown)) return;
+    current.add(thrown);
+    void Promise.resolve().then(() => current.delete(thrown));
+    warn(thrown, delivery);
   };
 }
 
