@@ -208,7 +208,7 @@ function findStuckJob(examined: Examined): Finding | undefined {
       severity: 'warning',
       summary: `${subject} running unusually long without progress in topic ${quote(topic.name)}${backlog}.`,
       advice:
-        'Check whether the handler hangs, and give the worker a job timeout that covers the normal run time.',
+        'Check whether the handler hangs, and give the worker a job timeout that covers the normal run time. If the handler blocks its process, follow "Stop a handler that hangs" in the manual.',
       topic: topic.name,
       ...(oldest.worker !== undefined && { worker: oldest.worker }),
     },
