@@ -10,6 +10,7 @@ import { isAdmin } from '../session.ts';
 import {
   Health,
   type KnownProblems,
+  Tolerance,
   findTone,
   leaderOf,
   selectClusterProblems,
@@ -36,6 +37,7 @@ export function ClusterPage() {
         {isAdmin() && <ClusterActions />}
       </div>
       <Problem error={error} />
+      {sample && <Tolerance sample={sample} />}
       <ProblemList list={list} isHiddenIfEmpty />
       {sample && <Upgrade version={sample.clusterVersion} />}
       {sample && (

@@ -45,7 +45,32 @@ function healthOf(sample: ClusterSample, problems: KnownProblems) {
   const state = problems?.length
     ? `${count}, ${plural(problems.length, 'cluster problem')}`
     : count;
-  return { tone, count: state, text: `Node ${leader.id} is the leader. ${state}.` };
+  const isCalm = online === members.length && !problems?.length;
+  return {
+    tone,
+    count: state,
+    text: `${state}.${isCalm ? ` Node ${leader.id} is the leader.` : ''}`,
+  };
+}
+
+/** Says what the nodes that are down mean for the jobs, while the others still form a majority. */
+export function Tolerance({ sample }: { sample: ClusterSample }) {
+  const isDown = ({ report, problem }: WatchedMember) =>
+    report === undefined && problem !== undefined;
+  const voters = sample.members.filter(({ role }) => role === 'voter');
+  const down = voters.filter(isDown).length;
+  const spare = Math.floor((voters.length - 1) / 2) - down;
+  // A membership change needs a majority of both the old and the new voters.
+  const isChanging = sample.members.some(({ role }) => role === 'leaving');
+  if (down === 0 || spare < 0 || isChanging || leaderOf(sample) === undefined) return null;
+  return (
+    <p class="banner warn">
+      The cluster still has enough nodes to serve jobs
+      {spare === 0
+        ? ', but one more node failure would stop it.'
+        : `, and can lose ${plural(spare, 'more node')}.`}
+    </p>
+  );
 }
 
 export function Health({ sample, problems }: { sample: ClusterSample; problems: KnownProblems }) {

@@ -313,7 +313,8 @@ withBrowser('The dashboard in a browser', () => {
     await cluster.node(index).kill();
     await tab.sees(new RegExp(`node ${index + 1} went down, and node \\d took over in [\\d,]+ ms`));
     await tab.sees('Now connected to');
-    await tab.sees('2 of 3 nodes online');
+    await tab.sees(/^2 of 3 nodes online/);
+    await tab.sees('enough nodes to serve jobs, but one more node failure would stop it.');
     await tab.page.getByRole('button', { name: 'Zoom in' }).first().click();
     await tab.page.getByText('Events in this time range').click();
     await tab.sees(/Node \d voted for node \d in term/);
