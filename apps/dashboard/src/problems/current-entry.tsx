@@ -39,21 +39,30 @@ interface Props extends EntryDialogs {
   readonly work: TopicWork | undefined;
 }
 
-/** Returns the problem to act on first. Retries run by themselves, so dead letters come before them. */
-function findLead(problems: Group): Problem {
-  const [worst] = problems;
-  const offering = (prefix: string) => problems.find(({ action }) => action?.startsWith(prefix));
-  // No job can run again while its topic is paused or has no worker.
-  const blocker = offering('resume') ?? (worst.kind === 'no-worker' ? worst : undefined);
-  return blocker ?? offering('redrive') ?? offering('run-now') ?? worst;
+const findOffer = (problems: Group, prefix: string) =>
+  problems.find(({ action }) => action?.startsWith(prefix));
+
+/** No job can run again while its topic is paused or has no worker. */
+const findBlocker = (problems: Group) =>
+  findOffer(problems, 'resume') ?? problems.find(({ kind }) => kind === 'no-worker');
+
+/** Returns the problems to act on, in order. Retries run by themselves, so dead letters come before them. */
+function listSteps(problems: Group): Group {
+  const failure = findOffer(problems, 'redrive') ?? findOffer(problems, 'run-now');
+  const [lead = problems[0], ...rest] = [findBlocker(problems), failure].filter(
+    (each) => each !== undefined,
+  );
+  return [lead, ...rest];
 }
 
 /** Returns the controls that are always visible. The first is the primary one if `hasPrimary` is set. */
-function listControls({ problems, work, onChange, onThresholds, onBackup }: Props, lead: Problem) {
+function listControls({ problems, work, onChange, onThresholds, onBackup }: Props, steps: Group) {
+  const [lead] = steps;
   const resumes = listResumes(problems);
   const redrives = listRedriveButtons(problems, work, onChange);
   const runs = listRuns(problems, onChange);
-  const filter = lead.action === 'redrive' ? rankRedrives(problems, work)[0] : lead.jobs;
+  const { action, jobs: ownFilter } = steps.at(-1) ?? lead;
+  const filter = action === 'redrive' ? rankRedrives(problems, work)[0] : ownFilter;
   const jobs = filter === undefined ? [] : [toJobsLink(filter)];
   const needsBackup = problems.some(({ kind }) => kind === 'backup-failing') && isAdmin();
   const backups: Control[] =
@@ -79,6 +88,8 @@ function listControls({ problems, work, onChange, onThresholds, onBackup }: Prop
     each === primary || (primary !== undefined && 'href' in each && each.text === primary.text);
   return {
     primary,
+    // Jobs that run again before the cause is fixed only fail again.
+    needsFix: [...redrives, ...runs].some((each) => each === primary),
     secondary: others.filter((each) => !isPrimary(each)),
     further: buttons.slice(BUTTONS_MAX),
   };
@@ -89,14 +100,16 @@ export function CurrentEntry(props: Props) {
   const [isExpanded, setExpanded] = useState(false);
   const [worst] = problems;
   const [since = worst.since] = problems.map((each) => each.since).toSorted();
-  const lead = findLead(problems);
-  const { primary, secondary, further } = listControls(props, lead);
-  const advice = mergeAdvice([lead, ...problems]);
+  const steps = listSteps(problems);
+  const { primary, needsFix, secondary, further } = listControls(props, steps);
+  const advice = mergeAdvice([...steps, ...problems]);
   const isFirst = (sentence: string): boolean =>
-    isCaveat(sentence) || (lead.advice.includes(sentence) && !isSecondary(sentence));
+    isCaveat(sentence) ||
+    (steps.some((step) => step.advice.includes(sentence)) && !isSecondary(sentence));
   // The advice of another problem can continue that of the lead, and so replace it.
   const first = advice.some(isFirst) ? advice.filter(isFirst) : advice.slice(0, 1);
-  const lines = problems.filter((each, index) => index < LINES_MAX || each === lead);
+  const ordered = [...new Set([findBlocker(problems) ?? worst, ...problems])];
+  const lines = ordered.filter((each, index) => index < LINES_MAX || steps.includes(each));
   const hidden = problems.length - lines.length;
   const more = hidden > 0 ? plural(hidden, 'more problem') : 'details';
   return (
@@ -112,18 +125,18 @@ export function CurrentEntry(props: Props) {
           </time>
         </EntryHeading>
         <ProblemLines
-          problems={isExpanded ? problems : lines}
+          problems={isExpanded ? ordered : lines}
           renderMore={(problem) => isExpanded && <Details problem={problem} />}
         />
-        <p class="advice">
-          <Advice sentences={isExpanded ? advice : first} />{' '}
+        <p class={needsFix && !isExpanded ? 'advice urgent' : 'advice'}>
+          <Advice sentences={isExpanded ? advice : first} problems={problems} />{' '}
           <button class="quiet" aria-expanded={isExpanded} onClick={() => setExpanded(!isExpanded)}>
             {isExpanded ? 'Hide details' : `Show ${more}`}
           </button>
         </p>
       </div>
-      <div class="next">
-        <Affected problems={problems} lead={lead} work={work} />
+      <div class={needsFix ? 'next needs-fix' : 'next'}>
+        <Affected problems={problems} lead={steps.at(-1) ?? worst} work={work} />
         {primary && <ControlView control={primary} isPrimary />}
         <div class="links">
           <Controls controls={isExpanded ? [...secondary, ...further] : secondary} />

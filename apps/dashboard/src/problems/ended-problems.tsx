@@ -83,7 +83,10 @@ export function EndedProblems({ topic, ended }: { topic?: string; ended: Ended }
       {ended && ended.total > 0 && (
         <section class="card flush panel problems" aria-labelledby="ended">
           <header>
-            <h2 id="ended">Resolved in the last day</h2>
+            <h2>
+              <span id="ended">Resolved in the last day</span>{' '}
+              <Unfinished states={unfinished.map((outage) => findState(outage, workOf(outage)))} />
+            </h2>
             <span class="muted">
               Recorded since <Time at={ended.completeSince} isInText />
             </span>
@@ -133,7 +136,22 @@ const STATES = {
   finished: { tone: 'good', status: 'Finished' },
 };
 
-function findState({ problems, work }: EntryProps): keyof typeof STATES {
+type State = keyof typeof STATES;
+
+/** Keeps a reader from skipping the list because of its title. */
+function Unfinished({ states }: { states: readonly State[] }) {
+  const waiting = states.filter((state) => state === 'waiting').length;
+  const count = waiting || states.filter((state) => state === 'unknown').length;
+  if (count === 0) return null;
+  const verb = waiting === 1 ? 'still needs' : 'still need';
+  return (
+    <span class="pill warn">
+      {plural(count, 'outage')} {waiting > 0 ? verb : 'may need'} a redrive
+    </span>
+  );
+}
+
+function findState(problems: Group, work: TopicWork | undefined): State {
   const redrives = listRedrives(problems);
   if (redrives.length === 0) return 'trivial';
   const selected = sumSelected(work, redrives);
@@ -142,11 +160,10 @@ function findState({ problems, work }: EntryProps): keyof typeof STATES {
   return selected.isComplete ? 'finished' : 'unknown';
 }
 
-function EndedEntry(props: EntryProps) {
-  const { problems, linesMax, work, onChange } = props;
+function EndedEntry({ problems, linesMax, work, onChange }: EntryProps) {
   const [{ topic, endedAt = '' }] = problems;
   const [since = endedAt] = problems.map((each) => each.since).toSorted();
-  const state = findState(props);
+  const state = findState(problems, work);
   const isOpen = state !== 'trivial' && state !== 'finished';
   const selected = state === 'trivial' ? undefined : sumSelected(work, listRedrives(problems));
   const [primary, ...buttons] = isOpen ? listRedriveButtons(problems, work, onChange) : [];
@@ -174,12 +191,12 @@ function EndedEntry(props: EntryProps) {
         />
         {steps.length > 0 && (
           <p class="advice">
-            <Advice sentences={steps} />
+            <Advice sentences={steps} problems={problems} />
           </p>
         )}
         {caveat.length > 0 && (
           <p class="advice caveat">
-            <Advice sentences={caveat} />
+            <Advice sentences={caveat} problems={problems} />
           </p>
         )}
       </div>

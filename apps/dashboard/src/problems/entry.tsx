@@ -7,7 +7,7 @@ import { firstLineOf, printable } from '../messages/reason.tsx';
 import { CLUSTER_HREF, route, searchHref, topicHref } from '../route.ts';
 import type { Count, TopicWork } from './affected-work.ts';
 import { type Problem, dropRepeats } from './problem-groups.ts';
-import { labelOf, shortenSummary, toPastTense, toneOf } from './problem-text.ts';
+import { REVIEW_REQUEST, labelOf, shortenSummary, toPastTense, toneOf } from './problem-text.ts';
 
 interface HeadingProps {
   readonly topic: string | undefined;
@@ -74,9 +74,33 @@ function Line({ problem, children }: { problem: Problem; children: ComponentChil
   );
 }
 
-export const Advice = ({ sentences }: { sentences: readonly string[] }) => (
-  <TextWithTimes text={printable(sentences.join(' '))} />
-);
+interface AdviceProps {
+  readonly sentences: readonly string[];
+  readonly problems: readonly Problem[];
+}
+
+/** Shows advice, and links its request for a review to the dead letters from before the outage. */
+export function Advice({ sentences, problems }: AdviceProps) {
+  const late = problems.filter(({ advice }) => advice.includes(REVIEW_REQUEST));
+  const [until] = late.flatMap(({ jobs }) => jobs?.since ?? []).toSorted();
+  const href = searchHref({ topic: late[0]?.topic, state: 'dead', until, only: 'jobs' });
+  return (
+    <>
+      {sentences.map((sentence, index) => (
+        <Fragment key={sentence}>
+          {index > 0 && ' '}
+          {sentence === REVIEW_REQUEST ? (
+            <a class="review" href={href}>
+              {sentence}
+            </a>
+          ) : (
+            <TextWithTimes text={printable(sentence)} />
+          )}
+        </Fragment>
+      ))}
+    </>
+  );
+}
 
 /** Shows the one number that says how much work an entry affects. */
 export function Figure({ count, isComplete, noun }: Count & { noun: string }) {

@@ -16,6 +16,7 @@ import { mayOpenSchedule } from '../schedules/schedule.tsx';
 import type { FilterChange } from '../search/filter-dialog.tsx';
 import { may } from '../session.ts';
 import { type TopicWork, isNone, sumSelected } from './affected-work.ts';
+import { Advice } from './entry.tsx';
 import {
   type JobFilter,
   type Problem,
@@ -117,10 +118,9 @@ export function listRuns(problems: readonly Problem[], onChange: OnChange): Cont
   const offers = problems.filter(({ action }) => action === 'run-now');
   const filters = mergeFilters(offers).filter(({ topic }) => may('manage', topic));
   const describe = (filter: JobFilter): string => {
-    if (filters.length === 1) return 'jobs';
     if (filter.key !== undefined) return `key “${printable(filter.key)}”`;
     if (filter.waitsFor !== undefined) return `step “${printable(filter.waitsFor)}”`;
-    return describeJobs(filter);
+    return `${STATE_WORDS[filter.state]}${describeJobs(filter)}`;
   };
   return filters.map((query) => ({
     text: `Run ${describe(query)} now`,
@@ -144,8 +144,10 @@ export function listRedriveButtons(
   onChange: OnChange,
 ): Control[] {
   const filters = rankRedrives(problems, work).filter(({ topic }) => may('manage', topic));
+  const caveat = mergeAdvice(problems).filter(isCaveat);
   const outage = {
-    caveat: mergeAdvice(problems).filter(isCaveat).join(' '),
+    isCurrent: problems.some(({ endedAt }) => endedAt === undefined),
+    caveat: caveat.length > 0 ? <Advice sentences={caveat} problems={problems} /> : undefined,
     topicTotal: work?.total.isComplete ? work.total.count : undefined,
   };
   return filters.map((query) => ({

@@ -8,7 +8,7 @@ import type { Attempt } from '../observations.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
 import { useAffectedWork } from './affected-work.ts';
 import { CurrentEntry } from './current-entry.tsx';
-import { groupByOutage, listRedrivesByTopic } from './problem-groups.ts';
+import { type Problem, groupByOutage, listRedrivesByTopic } from './problem-groups.ts';
 import { type Thresholds, ThresholdDialog } from './threshold-dialog.tsx';
 
 /** More entries would push the rest of the page out of sight. */
@@ -17,6 +17,18 @@ const ENTRIES_AT_FIRST = 8;
 interface Props {
   readonly list: Attempt<V1ReplyOf<'listProblems'>>;
   readonly isHiddenIfEmpty?: boolean;
+}
+
+/** Relates the number of problems to the entries, as in `6 problems in 3 topics`. */
+function describeExtent(problems: readonly Problem[], total: number): string {
+  const topics = new Set(problems.flatMap(({ topic }) => topic ?? [])).size;
+  const places = [
+    ...(topics > 0
+      ? [`${total > problems.length ? 'at least ' : ''}${plural(topics, 'topic')}`]
+      : []),
+    ...(problems.some(({ topic }) => topic === undefined) ? ['the cluster'] : []),
+  ];
+  return `${plural(total, 'problem')} in ${places.join(' and ')}`;
 }
 
 export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false }: Props) {
@@ -36,7 +48,7 @@ export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false }:
         <section class="card flush panel problems" aria-labelledby={id}>
           <header>
             <h2 id={id}>Problems</h2>
-            {total > 1 && <span class="muted">{plural(total, 'problem')}, worst first</span>}
+            {total > 1 && <span class="muted">{describeExtent(problems, total)}, worst first</span>}
           </header>
           {error !== undefined && (
             <p class="banner bad">Problems cannot be listed. {messageOf(error)}</p>

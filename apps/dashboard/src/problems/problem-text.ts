@@ -101,6 +101,8 @@ export function mergeAdvice(problems: readonly Problem[]): string[] {
 export const isSecondary = (sentence: string): boolean =>
   /raise alerts\.\w+\.$|^To leave out earlier outages/.test(sentence);
 
+export const REVIEW_REQUEST = 'Review those too.';
+
 /** Returns whether advice says that a redrive may miss the start of its outage. */
 export const isCaveat = (sentence: string): boolean =>
-  /^The outage may have begun|^Review those too/.test(sentence);
+  sentence.startsWith('The outage may have begun') || sentence === REVIEW_REQUEST;

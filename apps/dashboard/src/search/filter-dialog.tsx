@@ -1,5 +1,6 @@
 // The dialog that previews and changes the jobs that match a filter, in one topic or in all topics.
 import type { BulkProgress } from '@rrmq/contract/internal';
+import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
 import { CascadeNotice, withCascade } from '../components/cascade.tsx';
@@ -8,7 +9,7 @@ import { Dialog, type DialogProps, Field, numberOf, textOf } from '../components
 import { Name } from '../components/name.tsx';
 import { Problem, messageOf, notify } from '../components/notices.tsx';
 import { Pairs } from '../components/pairs.tsx';
-import { TextWithTimes, Time } from '../components/time.tsx';
+import { Time } from '../components/time.tsx';
 import { formatCount, plural } from '../format.ts';
 import { ACTIONS, ReasonField } from '../messages/bulk-dialog.tsx';
 import { noteChange, pause } from '../polling.ts';
@@ -23,8 +24,12 @@ export interface FilterChange {
   readonly action: 'redrive' | 'run-now' | 'reject';
   /** The filter. A redrive ignores its state. */
   readonly query: Query;
-  /** What is known about the dead letters that the redrive of an outage leaves out. */
-  readonly outage?: { readonly caveat: string; readonly topicTotal: number | undefined };
+  /** What is known about the outage, and about the dead letters that its redrive leaves out. */
+  readonly outage?: {
+    readonly isCurrent: boolean;
+    readonly caveat: VNode | undefined;
+    readonly topicTotal: number | undefined;
+  };
 }
 
 const TITLES = {
@@ -136,6 +141,11 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
       onClose={onClose}
     >
       {action !== 'redrive' && <p>{meaning}</p>}
+      {change.outage?.isCurrent && done === undefined && (
+        <p class="banner warn">
+          This problem has not ended. Unless you have fixed its cause, these jobs can fail again.
+        </p>
+      )}
       <div class={action === 'redrive' ? 'fields times' : 'fields'} hidden={done !== undefined}>
         {action === 'redrive' && timeField('since', 'Failed since', TIME_EXAMPLES)}
         {action === 'redrive' && timeField('until', 'Failed before', 'Now')}
@@ -145,6 +155,12 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
           <NumberField name="rate" label="Jobs per second" min={1} placeholder="No limit" />
         )}
       </div>
+      {action !== 'reject' && done === undefined && (
+        <p class="muted">
+          Without a limit on jobs per second, these jobs can flood a service that has just
+          recovered.
+        </p>
+      )}
       {range && <Selection action={action} query={{ ...query, ...range }} />}
       {error === undefined ? <Plan action={action} plan={plan} /> : <Problem error={error} />}
       {change.outage && done === undefined && plan?.step.nextCursor === null && (
@@ -173,7 +189,7 @@ type LeftOutProps = NonNullable<FilterChange['outage']> & {
 };
 
 function LeftOut({ caveat, topicTotal = 0, matched, onWiden }: LeftOutProps) {
-  const mayMissStart = caveat !== '' && onWiden !== undefined;
+  const mayMissStart = caveat !== undefined && onWiden !== undefined;
   if (topicTotal <= matched && !mayMissStart) return null;
   return (
     <div class={mayMissStart ? 'banner left-out warn' : 'banner left-out'}>
@@ -184,9 +200,7 @@ function LeftOut({ caveat, topicTotal = 0, matched, onWiden }: LeftOutProps) {
       )}
       {mayMissStart && (
         <>
-          <p>
-            <TextWithTimes text={caveat} />
-          </p>
+          <p>{caveat}</p>
           <button type="button" onClick={onWiden}>
             Include all earlier dead letters
           </button>

@@ -101,10 +101,14 @@ withBrowser('The entries of problems in a browser', () => {
       expect(await payments.getByRole('heading').allInnerTexts()).toEqual(['payments']);
       expect(await payments.locator('.title .pill').innerText()).toBe('Critical');
       expect(await payments.locator('.line > span').allInnerTexts()).toEqual([
+        '78 ready jobs are waiting.',
         '20 of the last 20 "charge" attempts failed.',
         '228 of the last 228 jobs died.',
-        '78 ready jobs are waiting.',
       ]);
+      expect(await payments.locator('.advice').innerText()).toMatch(
+        /^Start a worker.* Fix the cause/,
+      );
+      await tab.sees(/^\d problems in 3 topics, worst first$/);
       expect(await payments.locator('.affected').innerText()).toMatch(
         /^228 dead letters\s+78 ready$/,
       );
@@ -134,8 +138,8 @@ withBrowser('The entries of problems in a browser', () => {
           .locator('.primary')
           .allInnerTexts();
       expect(byTopic).toEqual({
-        payments: ['Redrive jobs'],
-        emails: ['Redrive jobs'],
+        payments: ['View workers'],
+        emails: ['View workers'],
         'login-codes': ['View workers'],
       });
       const filled = await tab.page
@@ -195,6 +199,7 @@ withBrowser('The entries of problems in a browser', () => {
     await tab.confirm('Redrive 348 jobs');
     await first.getByText('Finished').waitFor();
     expect(await first.getByRole('button').count()).toBe(0);
+    expect(await tab.page.getByRole('heading', { name: RESOLVED }).innerText()).toBe(RESOLVED);
     expect(await tab.accessibilityIssues()).toEqual([]);
     await first.getByRole('link', { name: '7 other dead letters' }).click();
     await tab.sees('Showing 7 jobs.');
@@ -216,6 +221,12 @@ withBrowser('The entries of problems in a browser', () => {
     const entry = listEntries(tab, RESOLVED);
     await entry.getByText('45 other dead letters').waitFor();
     await entry.getByText('may have begun before this leader').waitFor();
+    await entry.getByRole('button', { name: 'Redrive jobs' }).click();
+    await tab.sees('can flood a service that has just recovered');
+    await tab.page.getByRole('dialog').getByRole('link', { name: 'Review those too' }).click();
+    await tab.sees('Showing 45 jobs.');
+    await tab.page.goBack();
+    await entry.getByRole('link', { name: 'Review those too' }).waitFor();
     await entry.getByRole('button', { name: 'Redrive jobs' }).click();
     await tab.sees("This selects 25 of the topic's 70 dead letters.");
     expect(await tab.accessibilityIssues()).toEqual([]);

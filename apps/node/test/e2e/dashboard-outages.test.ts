@@ -74,6 +74,12 @@ withBrowser('An outage in a browser', () => {
     const buttons = await alarm.getByRole('button').allInnerTexts();
     expect(buttons).toEqual(['Show details', 'Redrive jobs', 'Change threshold']);
     await checkView(tab, 'alarm');
+    const readFill = (selector: string) =>
+      tab.page.evaluate(`getComputedStyle(document.querySelector('${selector}')).backgroundColor`);
+    expect(await readFill('.entry .primary')).toBe(await readFill('.problems'));
+    await tab.press('Redrive jobs');
+    await tab.sees('This problem has not ended.');
+    await tab.confirm('Cancel');
     await tab.press('Change threshold');
     expect(await tab.page.getByRole('dialog').getByRole('textbox').count()).toBe(2);
     await checkView(tab, 'thresholds');
@@ -95,6 +101,8 @@ withBrowser('An outage in a browser', () => {
     await ended.nth(1).getByText('120 dead letters').waitFor();
     expect(await ended.nth(0).getByRole('button').allInnerTexts()).toEqual(['Redrive jobs']);
     await checkView(tab, 'recovery');
+    expect(await readFill('.entry .primary')).not.toBe(await readFill('.problems'));
+    await tab.sees('2 outages still need a redrive');
     await ended.nth(0).getByRole('button').click();
     await tab.page.getByRole('button', { name: 'Redrive 60 jobs' }).waitFor();
     await tab.confirm('Cancel');

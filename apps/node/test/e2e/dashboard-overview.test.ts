@@ -238,7 +238,7 @@ withBrowser('The overview, workers and charts in a browser', () => {
     await tab.follow('Topics');
     await tab.follow('58 retrying');
     await region(tab, 'Problems').getByText(MARKUP).waitFor();
-    await tab.press('Run jobs now');
+    await tab.press('Run retrying jobs now');
     await tab.confirm('Run 58 jobs now');
     await tab.sees('Queued 58 jobs in 1 topic.');
     expect(await receive(url, 'payments', { max: 100 })).toHaveLength(58);
