@@ -236,6 +236,16 @@ withBrowser('The entries of problems in a browser', () => {
     expect(await entry.innerText()).not.toMatch(/other dead|leader/);
   });
 
+  it('wraps a long topic name in the heading of its entry', async () => {
+    await using t = await start();
+    const topic = 'w'.repeat(80);
+    await t.client.topics.create(topic);
+    await t.playOutage(topic, 30);
+    await using tab = await t.open();
+    await listEntries(tab, RESOLVED).getByText('30 dead letters').waitFor();
+    expect(await tab.accessibilityIssues()).toEqual([]);
+  });
+
   it('counts again only after the dead letters have changed', async () => {
     await using t = await start();
     await t.client.topics.create('emails');
