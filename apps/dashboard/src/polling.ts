@@ -62,15 +62,24 @@ export function usePoll<Value>(
           await pause(LIVE_POLL_MS, signal);
           continue;
         }
-        await pause(ACTIVE_POLL_MS, signal);
-        for (let ms = ACTIVE_POLL_MS; ms < IDLE_POLL_MS && isIdle(signal); ms += ACTIVE_POLL_MS) {
-          await pause(ACTIVE_POLL_MS, signal);
-        }
+        await pauseBetweenPolls(ACTIVE_POLL_MS, IDLE_POLL_MS, signal);
       }
     },
     [visible, changed, ...inputs],
   );
   return polled;
+}
+
+/** Waits for `activeMs`, and then up to `idleMs` in all for as long as the user is idle. */
+export async function pauseBetweenPolls(
+  activeMs: number,
+  idleMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  await pause(activeMs, signal);
+  for (let ms = activeMs; ms < idleMs && isIdle(signal); ms += ACTIVE_POLL_MS) {
+    await pause(ACTIVE_POLL_MS, signal);
+  }
 }
 
 const isIdle = ({ aborted }: AbortSignal): boolean =>

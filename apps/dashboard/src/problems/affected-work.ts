@@ -3,7 +3,7 @@
 import type { TopicBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, freshnessOf, hasCode, read, topicPath } from '../api.ts';
-import { changes, isVisible, pause } from '../polling.ts';
+import { changes, isVisible, pauseBetweenPolls } from '../polling.ts';
 import { may } from '../session.ts';
 import { useAsyncEffect, useStore } from '../store.ts';
 import { fetchDeadLetterTopics } from '../topics/dead-letter-topics.ts';
@@ -12,6 +12,9 @@ import type { JobFilter } from './problem-groups.ts';
 /** Statistics are read this often, or less often if there are many topics. */
 const CHECK_MS_MIN = 4000;
 const CHECK_MS_PER_TOPIC = 1000;
+
+/** An idle tab waits this many times as long. */
+const IDLE_FACTOR = 4;
 
 /** While dead letters keep changing, counting takes at most a twentieth of the time. */
 const RECOUNT_MS_MIN = 15_000;
@@ -79,7 +82,8 @@ export function useAffectedWork(
           known.set(topic, work);
           render({});
         }
-        await pause(Math.max(CHECK_MS_MIN, wanted.size * CHECK_MS_PER_TOPIC), signal);
+        const checkMs = Math.max(CHECK_MS_MIN, wanted.size * CHECK_MS_PER_TOPIC);
+        await pauseBetweenPolls(checkMs, IDLE_FACTOR * checkMs, signal);
       }
     },
     [JSON.stringify([...wanted]), visible, useStore(changes)],

@@ -255,10 +255,14 @@ withBrowser('The entries of problems in a browser', () => {
     await entry.getByText('30 dead letters').waitFor();
     const paths: string[] = [];
     tab.page.on('request', (request) => paths.push(new URL(request.url()).pathname));
+    const readClock = () => tab.page.evaluate<number>('performance.now()');
+    const startedMs = await readClock();
     await until('four more checks', async () => {
-      await tab.page.clock.fastForward(20_000);
+      await tab.page.clock.fastForward(2000);
       return paths.filter((path) => path === '/v1/topics/emails').length >= 4;
     });
+    // Nobody has touched the page, so the checks are 16 seconds apart.
+    expect((await readClock()) - startedMs).toBeGreaterThan(45_000);
     expect(paths).not.toContain('/v1/count');
 
     await v1(t.queue.url, 'POST', 'topics/emails/dead/redrive', {});
