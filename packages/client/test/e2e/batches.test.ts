@@ -512,6 +512,17 @@ describe('a job that waits for its batch', () => {
     expect(batches).toEqual([[0]]);
   });
 
+  it('leaves it when its TTL ends on the clock of the queue', async () => {
+    const topic = await createTopic([0]);
+    await topic.publish(1, { ttlMs: 300_000 });
+    await topic.publish(2, { ttlMs: 900_000 });
+    const { batches } = record(topic, { maxWaitMs: 600_000 });
+    await leased(3);
+    await queue.advance(600_000);
+    expect(batches).toEqual([[0, 2]]);
+    expect(await readStats()).toMatchObject({ acked: 2, dead: 1, delivered: 3 });
+  });
+
   it.each(['stop', 'pause'] as const)('is released at once by %s', async (method) => {
     const { batches, consumer } = record(await createTopic([0, 1], { maxFailures: 1 }), WAITING);
     await leased(2);

@@ -84,7 +84,10 @@ export class BatchCollector<Body> {
   /** Returns a function that counts a jump of an embedded queue's clock for the buffered jobs. */
   prepareJump(): (ms: number) => void {
     const records = [...this.#buffer.records];
+    const { clockOffsetMs } = this.#buffer;
     return (ms) => {
+      // TTLs are checked with this offset. If a response has replaced it, it may include the jump.
+      if (this.#buffer.clockOffsetMs === clockOffsetMs) this.#buffer.clockOffsetMs += ms;
       for (const record of records)
         this.#advancedMs.set(record, (this.#advancedMs.get(record) ?? 0) + ms);
       this.#review();
