@@ -85,6 +85,23 @@ const readStats = async (topic: string) =>
       FROM (SELECT count(*) AS size FROM readings GROUP BY xmin::text) AS statements`);
     expect([rows, worker.output]).toEqual([[{ total: 999, largest: 500 }], '']);
   });
+
+  it('keeps working after the database has closed its connections', async () => {
+    await using postgres = await startPostgres();
+    const code = readBlocks('batches.md', 'Insert 500 rows at once').join('\n');
+    await using worker = startProgram(code, { DATABASE_URL: postgres.url, PGAPPNAME: 'worker' });
+    const acked = (count: number) =>
+      until(
+        () => `${count} jobs are acked: ${worker.output}`,
+        async () => (await readStats('readings'))?.acked === count,
+      );
+    await acked(999);
+    await postgres.pool.query(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'worker'`,
+    );
+    await client.topic('readings').publish({ sensor: 'late', value: 1 });
+    await acked(1000);
+  });
 });
 
 describe('the workers guide', () => {
