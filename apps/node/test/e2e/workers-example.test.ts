@@ -114,6 +114,18 @@ describe('the workers guide', () => {
     return startProgram(main.replace('30_000', '5000'));
   }
 
+  it('has a worker pool that starts on an empty queue', async () => {
+    writeFileSync(cluster.folder.file('search.mjs'), task);
+    await using worker = startProgram(main);
+    await until(
+      () => `the topic exists: ${worker.output}`,
+      () => readStats('searches'),
+    );
+    await client.topic('searches').publish({ pattern: 'b+', text: 'abbc' });
+    await until('the job is acked', async () => (await readStats('searches'))?.acked === 1);
+    expect(worker.output).toBe('');
+  });
+
   it('stops handlers that block, and runs the next job in a new thread', async () => {
     const runaway = { pattern: '^(a+)+$', text: `${'a'.repeat(100)}!` };
     await using _ = await startPool([runaway, runaway], task);
