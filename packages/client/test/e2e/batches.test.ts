@@ -433,6 +433,46 @@ describe('a bad job', () => {
   );
 });
 
+describe.each([{}, { concurrency: 1000 }])('jobs that must run alone, with %o', (limits) => {
+  const settings = { ...QUICK_RETRIES, ...limits, maxFailures: 2 };
+  const options = { ...QUIET, maxSize: 20 };
+
+  async function createFailedJobs(): Promise<Topic<number>> {
+    const topic = await createTopic(numbers(20), settings);
+    const jobs = await topic.receive({ max: 20 });
+    await Promise.all(jobs.map((job) => job.nack()));
+    return topic;
+  }
+
+  it('go to an idle worker instead of waiting for a busy one', async () => {
+    const topic = await createFailedJobs();
+    const finish = new AbortController();
+    const busy = record(topic, options, () => once(finish.signal, 'abort'));
+    await until('the first job runs', () => busy.batches.length === 1);
+    const idle = record(topic, options);
+    await until('the idle worker has run the others', () => idle.batches.length === 19);
+    finish.abort();
+  });
+
+  it('are requested one at a time, and later jobs fill batches again', async () => {
+    const topic = await createFailedJobs();
+    const steps = [new AbortController(), new AbortController()];
+    const { batches } = record(topic, options, async () => {
+      const step = steps[batches.length - 1];
+      if (step !== undefined) await once(step.signal, 'abort');
+    });
+    await until('the first job runs', () => batches.length === 1);
+    await leased(1);
+    await topic.publishMany(numbers(41).map((body) => ({ body })));
+    steps[0]?.abort();
+    await until('the second job runs', () => batches.length === 2);
+    expect((await readStats()).delivered).toBe(20 + 20 + 1);
+    steps[1]?.abort();
+    await until('all jobs have run', () => batches.flat().length === 61);
+    expect(batches.slice(20).map((batch) => batch.length)).toEqual([1, 20, 20]);
+  });
+});
+
 describe('a running batch', () => {
   it('fails its unsettled jobs at the timeout, and frees its slot', async () => {
     const topic = await createTopic(numbers(4), NO_RETRIES);

@@ -27,6 +27,8 @@ export class BatchCollector<Body> {
   #wait: { readonly first: JobRecord; readonly timer: Timer } | undefined;
   /** Whether the next batch has waited on an empty topic since its leases were confirmed. */
   #hasWaited = false;
+  /** Whether most jobs of the last response must run alone. */
+  #hasLoneJobs = false;
   /** How far an embedded queue has advanced its clock since each job arrived. */
   readonly #advancedMs = new WeakMap<JobRecord, number>();
 
@@ -49,6 +51,8 @@ export class BatchCollector<Body> {
       const realMsLeft = (buffer.oldestMs ?? nowMs) + this.#rules.maxWaitMs - nowMs;
       if (realMsLeft > 0 && this.#countClockMsLeft(first) > 0) {
         this.#hasWaited ||= supply === 'empty';
+        // This batch needs more jobs, whatever came before it.
+        this.#hasLoneJobs = false;
         this.#startWait(first, realMsLeft);
         return undefined;
       }
@@ -69,6 +73,23 @@ export class BatchCollector<Body> {
     if (this.#buffer.bytes >= BATCH_BYTES_MAX) return 0;
     const whole = this.roundDown(reserved + Math.max(needed, allowed)) - reserved;
     return whole > 0 ? whole : needed;
+  }
+
+  /** Notes the jobs of a response, which are the last `count` ones in the buffer. */
+  noteResponse(count: number): void {
+    let before = this.#buffer.size - count;
+    let lone = 0;
+    for (const record of this.#buffer.records)
+      if (before-- <= 0 && this.#rules.runsAlone(record)) lone++;
+    this.#hasLoneJobs = 2 * lone > count;
+  }
+
+  /**
+   * Returns how many handler calls are free while jobs run alone, and otherwise `undefined`. A whole
+   * batch of those jobs would wait for one call after another, although other workers may be idle.
+   */
+  countLoneCalls(freeSlots: number): number | undefined {
+    return this.#hasLoneJobs ? freeSlots / this.#rules.maxSize : undefined;
   }
 
   /** Rounds a number of jobs down to whole batches. */

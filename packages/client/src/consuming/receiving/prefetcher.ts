@@ -285,15 +285,20 @@ export class Prefetcher<Body> {
     this.#buffer.releaseLast(this.#buffer.size);
   }
 
+  /** Under a limit, jobs are requested only for free slots. But a job that runs alone takes a whole batch's. */
+  get #mayHaveSurplus(): boolean {
+    return !this.#isLimited || this.collector !== undefined;
+  }
+
   /** Shrinks the buffer to its useful size if a message has waited too long. */
   #releaseSurplus(): void {
     this.#surplusTimer = undefined;
     const { size, oldestMs = Infinity } = this.#buffer;
     const nowMs = performance.now();
     const free = Math.max(0, this.#options.freeSlots());
-    const useful = free + this.#prefetch.estimateWhileBuffered(nowMs);
+    const useful = free + (this.#isLimited ? 0 : this.#prefetch.estimateWhileBuffered(nowMs));
     const surplus = size - (this.collector?.roundDown(useful) ?? useful);
-    if (!this.#isLimited && surplus > 0 && nowMs - oldestMs >= WAITING_MS_MAX) {
+    if (this.#mayHaveSurplus && surplus > 0 && nowMs - oldestMs >= WAITING_MS_MAX) {
       this.#buffer.releaseLast(surplus);
       this.#prefetch.noteSurplus(nowMs);
     }
@@ -301,7 +306,7 @@ export class Prefetcher<Body> {
   }
 
   #scheduleSurplusCheck(): void {
-    if (this.#isLimited || this.#options.prefetch !== undefined) return;
+    if (!this.#mayHaveSurplus || this.#options.prefetch !== undefined) return;
     const { oldestMs } = this.#buffer;
     if (this.#surplusTimer !== undefined || oldestMs === undefined) return;
     const dueInMs = Math.ceil(oldestMs + WAITING_MS_MAX - performance.now());
@@ -374,7 +379,9 @@ export class Prefetcher<Body> {
   #countWanted(ending?: Receive): Pick<Receive, 'max' | 'slots'> {
     let reserved = this.#buffer.size - (ending?.max ?? 0);
     for (const { max } of this.#receives.keys()) reserved += max;
-    const slots = Math.max(0, this.#options.freeSlots() - reserved);
+    const loneCalls = this.collector?.countLoneCalls(this.#options.freeSlots());
+    const slots = Math.max(0, (loneCalls ?? this.#options.freeSlots()) - reserved);
+    if (loneCalls !== undefined) return { max: slots, slots };
     const isOnDemand = this.#isLimited || this.#options.prefetch === 0;
     // On a quiet topic, a busy consumer lets its next ack carry the request.
     const isEarly = this.#isQuiet && slots === 0 && this.#options.prefetch === undefined;
@@ -501,6 +508,7 @@ export class Prefetcher<Body> {
     if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
     else void this.#refreshSettings();
     this.#keep(received, leaseMs);
+    this.collector?.noteResponse(messages.length);
     const overtakes = receive.releasedId !== undefined && receive.releasedId !== messages[0]?.id;
     if (!this.isOpen) this.#buffer.releaseLast(this.#buffer.size);
     else if (overtakes) this.#buffer.releaseLast(messages.length);
