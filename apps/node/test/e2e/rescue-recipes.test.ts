@@ -228,7 +228,7 @@ function defineTests(getStore: () => S3Server | undefined): void {
     await cluster.node(0).logged('backup-saved');
     await run('rrmq topic create orders; rrmq publish orders stranded');
 
-    await run(step('rrmq backup save'));
+    await follow(step('rrmq backup save'));
     await cluster.node(0).kill();
     renameSync(cluster.dataDirectory(0), cluster.folder.file('replacement'));
     const listed = (await follow(step('rrmq backup list'))).trim().split('\n');
