@@ -89,7 +89,7 @@ async function open(
   if (output.isJson) await output.object({ file: backup.file, url, token, dashboard }, [], []);
   else {
     await output.text(
-      `Open ${dashboard} and sign in with the token. For the CLI and workers, set:\n` +
+      `Open ${dashboard} and sign in with the token. Give workers the same URL and token. For the CLI, set:\n` +
         `export RRMQ_URL=${url} RRMQ_TOKEN=${token} RRMQ_ADMIN_TOKEN=\n`,
     );
   }
