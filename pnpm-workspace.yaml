@@ -66,7 +66,7 @@ catalog:
   # The last major version that runs on Node.js 20.
   sqs-consumer: 14.2.8
   standardwebhooks: 1.4.2
-  tsx: 4.21.0
+  tsx: 4.23.18
   uplot: 1.6.32
   valibot: 1.6.0
   vitest: 4.1.12
