@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { SpanStatusCode, context, propagation, trace } from '@opentelemetry/api';
 import * as tracing from '@opentelemetry/sdk-trace-node';
@@ -470,6 +471,23 @@ describe.each([{}, { concurrency: 1000 }])('jobs that must run alone, with %o', 
     steps[1]?.abort();
     await until('all jobs have run', () => batches.flat().length === 61);
     expect(batches.slice(20).map((batch) => batch.length)).toEqual([1, 20, 20]);
+  });
+});
+
+describe.each([
+  { rate: { limit: 3, burst: 3, periodMs: HOUR_MS } },
+  { keys: { rate: { limit: 1, periodMs: HOUR_MS } } },
+])('jobs behind one that must run alone, with %j', (limits) => {
+  it('stay with their worker, because a second delivery would count toward the rate', async () => {
+    const topic = await createTopic<number>([], { ...QUICK_RETRIES, maxFailures: 2 });
+    await topic.publishMany(numbers(3).map((body) => ({ body, key: `key-${body}` })));
+    const jobs = await topic.receive({ max: 3 });
+    await Promise.all(jobs.map((job) => job.nack()));
+    await client.topics.update('jobs', limits);
+    // The handler must outlast the time after which a worker releases waiting jobs.
+    const { batches } = record(topic, {}, () => delay(800));
+    await until('all jobs have run', () => batches.length === 3);
+    expect((await readStats()).delivered).toBe(3 + 3);
   });
 });
 

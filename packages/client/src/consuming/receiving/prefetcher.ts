@@ -291,18 +291,35 @@ export class Prefetcher<Body> {
   }
 
   /** Shrinks the buffer to its useful size if a message has waited too long. */
-  #releaseSurplus(): void {
+  async #releaseSurplus(): Promise<void> {
+    const mustKeep =
+      this.#isLimited && this.#countSurplus(performance.now()) > 0 && (await this.#mayHaveRate());
     this.#surplusTimer = undefined;
-    const { size, oldestMs = Infinity } = this.#buffer;
+    if (mustKeep) return;
     const nowMs = performance.now();
-    const free = Math.max(0, this.#options.freeSlots());
-    const useful = free + (this.#isLimited ? 0 : this.#prefetch.estimateWhileBuffered(nowMs));
-    const surplus = size - (this.collector?.roundDown(useful) ?? useful);
-    if (this.#mayHaveSurplus && surplus > 0 && nowMs - oldestMs >= WAITING_MS_MAX) {
+    const surplus = this.#countSurplus(nowMs);
+    if (surplus > 0) {
       this.#buffer.releaseLast(surplus);
       this.#prefetch.noteSurplus(nowMs);
     }
     this.#scheduleSurplusCheck();
+  }
+
+  #countSurplus(nowMs: number): number {
+    const { size, oldestMs = Infinity } = this.#buffer;
+    const free = Math.max(0, this.#options.freeSlots());
+    const useful = free + (this.#isLimited ? 0 : this.#prefetch.estimateWhileBuffered(nowMs));
+    const surplus = size - (this.collector?.roundDown(useful) ?? useful);
+    return this.#mayHaveSurplus && nowMs - oldestMs >= WAITING_MS_MAX ? surplus : 0;
+  }
+
+  /** A rate counts every delivery, so a released job would have to wait for another turn. */
+  async #mayHaveRate(): Promise<boolean> {
+    // The receive requests report any lasting failure.
+    const settings = await this.#receiver.fetchSettings().catch(() => undefined);
+    if (settings === undefined) return true;
+    const { keys } = settings;
+    return [settings, keys, ...Object.values(keys?.exceptions ?? {})].some((each) => each?.rate);
   }
 
   #scheduleSurplusCheck(): void {
@@ -311,7 +328,7 @@ export class Prefetcher<Body> {
     if (this.#surplusTimer !== undefined || oldestMs === undefined) return;
     const dueInMs = Math.ceil(oldestMs + WAITING_MS_MAX - performance.now());
     const delayMs = Math.max(dueInMs, SURPLUS_CHECK_MS_MIN);
-    this.#surplusTimer = setTimeout(() => this.#releaseSurplus(), delayMs).unref();
+    this.#surplusTimer = setTimeout(() => void this.#releaseSurplus(), delayMs).unref();
   }
 
   /** Sends receive requests while the buffer has space, or a free slot has no request yet. */
