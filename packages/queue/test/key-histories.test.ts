@@ -55,7 +55,7 @@ async function checksumsOf(
     stateHash: () => (version <= VERSION_6 ? traced.target.machine.stateHash : undefined),
   });
   const checksums = Array.from({ length: Math.ceil(lines.length / GROUP) }, (_, at) =>
-    crc32(lines.slice(at * GROUP, (at + 1) * GROUP).join('\n')),
+    crc32(Buffer.from(lines.slice(at * GROUP, (at + 1) * GROUP).join('\n'))),
   );
   return checksums.map((checksum) => checksum.toString(16).padStart(8, '0')).join(' ');
 }

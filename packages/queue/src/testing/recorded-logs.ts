@@ -170,7 +170,7 @@ function splitIntoPages(scanned: readonly PeekedMessage[], state: MessageState):
   return pages;
 }
 
-const hashText = (hash: RunningHash, text = ''): void => hash.add(crc32(text));
+const hashText = (hash: RunningHash, text = ''): void => hash.add(crc32(Buffer.from(text)));
 
 /** Returns a list instead of an object, so that a later release can add fields to the view. */
 function jobFieldsOf({ progress, waitingFor, completion, history }: PeekedMessage): unknown[] {

@@ -1,8 +1,8 @@
 // Stores the scripted logs of former rules. Each has its own file, so that adding a log never replaces a recording.
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
-import { brotliCompressSync, brotliDecompressSync, constants, crc32 } from 'node:zlib';
+import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { RecordedEntry } from '../../src/testing/recorded-logs.ts';
-import { applyEntry, hashSnapshot } from './replays/log-trace.ts';
+import { applyEntry, hashSnapshot, hashText } from './replays/log-trace.ts';
 import type { QueueBuild } from './replays/queue-build.ts';
 
 const FOLDER = new URL('../recorded-logs/scripted/', import.meta.url);
@@ -34,7 +34,7 @@ export async function computeOutcome(
   let timersHash = 0;
   for (const [position, entry] of entries.entries()) {
     applyEntry(machine, entry, position);
-    timersHash = crc32(`${machine.nextDue()} `, timersHash);
+    timersHash = hashText(`${machine.nextDue()} `, timersHash);
   }
   await machine.flush();
   const snapshotHash = await hashSnapshot(machine);

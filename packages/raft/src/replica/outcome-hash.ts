@@ -45,7 +45,8 @@ export function addOutcome(
   }
   return {
     since,
-    crc: crc32(`${text}\n`, crc),
+    // On Node.js 26, optimized code can abort the process if `crc32` has to flatten a string.
+    crc: crc32(Buffer.from(`${text}\n`), crc),
     skips: Math.max(0, skips - 1) + Math.floor(describer.keysListed / KEYS_PER_COMMAND),
   };
 }

@@ -48,7 +48,7 @@ function digest(text: string): Digest {
   const isLong = text.length > PREVIEW_LENGTH;
   // Copy the slice, which would otherwise keep the whole text in memory.
   const preview = isLong ? `${Buffer.from(text.slice(0, PREVIEW_LENGTH)).toString()}…` : text;
-  return { crc: crc32(text), preview };
+  return { crc: crc32(Buffer.from(text)), preview };
 }
 
 /** What the first replica to apply each command has produced. */

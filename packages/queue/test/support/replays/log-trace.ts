@@ -6,6 +6,9 @@ import type { Store } from '../../../src/store/store.ts';
 import type { RecordedEntry } from '../../../src/testing/recorded-logs.ts';
 import type { QueueBuild } from './queue-build.ts';
 
+/** On Node.js 26, optimized code can abort the process if `crc32` has to flatten a string. */
+export const hashText = (text: string, before = 0): number => crc32(Buffer.from(text), before);
+
 /** A value that two builds must agree on. */
 export interface Observation {
   readonly subject: string;
@@ -33,7 +36,7 @@ export async function hashSnapshot(machine: QueueMachine): Promise<number> {
   const snapshot = machine.openSnapshot();
   let hash = 0;
   // Stored values end with their own CRC-32, and the CRC-32 of such bytes does not depend on their content.
-  for await (const chunk of snapshot.chunks()) hash = crc32(chunk.toString('base64'), hash);
+  for await (const chunk of snapshot.chunks()) hash = hashText(chunk.toString('base64'), hash);
   snapshot.close();
   return hash;
 }
@@ -54,7 +57,7 @@ function hashRows(store: Store): number {
   const everything = { entries: Infinity, bytes: Infinity };
   let hash = 0;
   for (const { key, value } of store.range(Buffer.of(0), Buffer.of(255, 255), everything))
-    hash = crc32(`${key.toString('base64')} ${value.toString('base64')} `, hash);
+    hash = hashText(`${key.toString('base64')} ${value.toString('base64')} `, hash);
   return hash;
 }
 
@@ -79,7 +82,7 @@ export async function traceLog(
   try {
     for (const [position, entry] of entries.entries()) {
       index = position + 1;
-      observe('the result', crc32(describeValue(applyEntry(machine, entry, position))));
+      observe('the result', hashText(describeValue(applyEntry(machine, entry, position))));
       observe('the state hash', machine.stateHash);
       observe('the next timer', machine.nextDue());
       if ((entries.length - index) % distance !== 0) continue;

@@ -200,7 +200,7 @@ export class ListMachine implements StateMachine<number> {
     items: readonly string[],
     { text, at, index, aheadMs = this.#image.aheadMs }: Change,
   ): void {
-    const hash = crc32(`${index} ${at} ${text}`, this.#image.hash);
+    const hash = crc32(Buffer.from(`${index} ${at} ${text}`), this.#image.hash);
     this.#image = { index, at, items, hash, aheadMs };
   }
 }
