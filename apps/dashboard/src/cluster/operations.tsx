@@ -1,14 +1,11 @@
 // Admin actions on the cluster and its members.
 import type { WatchedMember } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
-import { call, connection, request } from '../api.ts';
-import { DownloadDialog, chunksOf } from '../components/download.tsx';
+import { call, connection } from '../api.ts';
+import { BackupDialog } from '../components/backup-dialog.tsx';
 import { Dialog, type DialogProps, Field, DialogButton, act } from '../components/forms.tsx';
 import { CommandLine } from '../components/notices.tsx';
 import { session } from '../session.ts';
-
-/** Response timeout for a backup. The timeout is long because the node first flushes its state to disk. */
-const BACKUP_TIMEOUT_MS = 60_000;
 
 export function ClusterActions() {
   return (
@@ -20,17 +17,6 @@ export function ClusterActions() {
       />
     </div>
   );
-}
-
-export function BackupDialog({ onClose }: DialogProps) {
-  const [name] = useState(
-    `rrmq-${new Date().toISOString().slice(0, 19).replaceAll(':', '')}Z.backup`,
-  );
-  return <DownloadDialog name={name} load={loadBackup} onClose={onClose} />;
-}
-
-async function* loadBackup(signal: AbortSignal) {
-  yield* chunksOf(await request('backup', { signal, timeoutMs: BACKUP_TIMEOUT_MS }));
 }
 
 /**

@@ -1,7 +1,7 @@
 // Shows the leader's list of what is wrong now, with one entry for each topic and one for the cluster.
 import type { V1ReplyOf } from '@rrmq/contract';
 import { useId, useState } from 'preact/hooks';
-import { BackupDialog } from '../cluster/operations.tsx';
+import { BackupDialog } from '../components/backup-dialog.tsx';
 import { messageOf } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import type { Attempt } from '../observations.ts';
