@@ -677,8 +677,9 @@ describe('consumeBatch', () => {
   });
 
   it('refuses a handler that is not a function', () => {
-    const handlers = { welcome: () => undefined } as unknown as BatchHandler<unknown>;
-    expect(() => client.topic('jobs').consumeBatch(handlers)).toThrow('expects a function');
+    const handlers: object = { welcome: () => undefined };
+    const start = () => client.topic('jobs').consumeBatch(handlers as BatchHandler<unknown>);
+    expect(start).toThrow('expects a function');
   });
 
   it('refuses durable steps', async () => {
