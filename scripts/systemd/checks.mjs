@@ -3,7 +3,12 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { until } from './machines.mjs';
 import { readSecurityBlock } from './page.mjs';
-import { followSingleServerPage, restoreLostDisk } from './single-server.mjs';
+import {
+  followSingleServerPage,
+  restoreLostDisk,
+  turnOnSingleServerTls,
+  upgradeSingleServer,
+} from './single-server.mjs';
 import { property } from './site.mjs';
 
 /** @import { Machine } from './machines.mjs' */
@@ -275,6 +280,8 @@ async function busySystemd(site) {
 export const checks = [
   ['the single-server page works', (site) => followSingleServerPage(site.single)],
   ['that server recovers from a lost disk', (site) => restoreLostDisk(site.single)],
+  ['that server is upgraded and rolled back', (site) => upgradeSingleServer(site.single)],
+  ['that server turns on TLS', (site) => turnOnSingleServerTls(site.single)],
   ['the first commands start a working cluster', startThree],
   ['the journal has readable lines with priorities', readLog],
   ['nodes restart one at a time, and a stopped node passes verification', restartAndVerify],

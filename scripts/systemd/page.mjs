@@ -1,7 +1,7 @@
 /** Extracts the commands from a page in docs/operate. */
 import { readFileSync } from 'node:fs';
 
-const SHELL_BLOCK = /^```sh\n([^]*?)\n```/gm;
+const SHELL_BLOCK = /^ *```sh\n([^]*?)\n *```/gm;
 
 /**
  * @typedef {object} Block
@@ -15,8 +15,23 @@ const readPage = (name) =>
   readFileSync(new URL(`../../docs/operate/${name}`, import.meta.url), 'utf8');
 
 /** Returns the shell blocks of a page. @param {string} name @returns {string[]} */
-export const readScripts = (name) =>
+const readScripts = (name) =>
   Array.from(readPage(name).matchAll(SHELL_BLOCK), ([, code = '']) => code);
+
+/**
+ * Returns the shell blocks of each section of a page by heading, including those inside a list.
+ * @param {string} name
+ * @returns {Map<string, string[]>}
+ */
+export function readSections(name) {
+  const [, ...sections] = readPage(name).split(/^## /m);
+  return new Map(
+    sections.map((section) => [
+      section.slice(0, section.indexOf('\n')),
+      Array.from(section.matchAll(SHELL_BLOCK), ([, code = '']) => code),
+    ]),
+  );
+}
 
 /**
  * Returns the shell block of the security page that contains `text`.
