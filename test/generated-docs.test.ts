@@ -8,6 +8,7 @@ import { NOTICE, renderReferencePages } from '../packages/contract/src/openapi/p
 import { cliPages, cliSections, nodeSections } from './generated-docs/commands.ts';
 import { limitSections } from './generated-docs/limits.ts';
 import { settingSections } from './generated-docs/settings.ts';
+import { EVENT_STREAMS, JOB_IDS, shareNote } from './generated-docs/shared-notes.ts';
 import { read, root } from './repository-files.ts';
 
 const IS_UPDATE = process.env['RRMQ_UPDATE'] === '1';
@@ -16,7 +17,7 @@ const FIX = 'run pnpm docs:api';
 /** Strips the whitespace, escapes and table rules that the formatter changes. */
 const bare = (text: string): string => text.replaceAll(/[\s\\]+|-{3,}/g, '');
 
-const httpPages = renderReferencePages(openApiDocument(''));
+const httpPages = shareNote(renderReferencePages(openApiDocument('')), EVENT_STREAMS);
 
 /** Lists each page of the HTTP reference with the first sentence of its introduction. */
 const httpIndex = Array.from(httpPages, ([file, text]) => {
@@ -26,8 +27,11 @@ const httpIndex = Array.from(httpPages, ([file, text]) => {
 
 const folders = Object.entries({
   'docs/reference/http-api': httpPages,
-  'docs/reference/cli': new Map(
-    Array.from(cliPages, ([file, blocks]) => [file, `${[NOTICE, ...blocks].join('\n\n')}\n`]),
+  'docs/reference/cli': shareNote(
+    new Map(
+      Array.from(cliPages, ([file, blocks]) => [file, `${[NOTICE, ...blocks].join('\n\n')}\n`]),
+    ),
+    JOB_IDS,
   ),
 });
 

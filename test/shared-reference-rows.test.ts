@@ -35,17 +35,23 @@ function readRows({ text }: Section): string[] {
     .map((line) => plain(line.slice(1, -1).replaceAll(/\]\([^)]*\)/g, ']')));
 }
 
+/** Returns the name by which a list refers to a row. For an option, that is its long flag. */
+const readName = (row: string): string | undefined => /^(?:-\w, )?(\S+) /.exec(row)?.[1];
+
 /** Returns the rows that a section names in its lists, read from the sections that the lists link to. */
 function readLinkedRows({ page, text }: Section): string[] {
-  const items = text.matchAll(/^- (?:In `(\S+)`: )?(`.*`) \(see \[(.*)\]\((.*)#.*\)\)$/gm);
-  return [...items].flatMap(([, parent, names = '', title = '', file = '']) => {
+  const items = text.matchAll(
+    /^- (?:All |(?:In `(\S+)`: )?(`.*`) \(see )\[(.*)\]\((.*)#.*\)$/gm,
+  );
+  return [...items].flatMap(([, parent, names, title = '', file = '']) => {
     const path = file === '' ? page : posix.join(posix.dirname(page), file);
     const rows = sections
       .filter((each) => each.page === path && each.title === plain(title))
       .flatMap(readRows);
+    if (names === undefined) return rows;
     return names
       .split('`, `')
-      .flatMap((name) => rows.filter((row) => row.startsWith(`${plain(name)} |`)))
+      .flatMap((name) => rows.filter((row) => readName(row) === plain(name)))
       .map((row) => (parent === undefined ? row : `${parent}.${row}`));
   });
 }

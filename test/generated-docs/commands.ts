@@ -25,23 +25,22 @@ const CAPTURES: Readonly<Record<string, string>> = {
   'rrmq bench failover': 'failover.svg',
 };
 
+const FILTERS = [
+  '--all-topics',
+  '--search <text>',
+  '--in <part>',
+  '--since <time>',
+  '--until <time>',
+  '--reason <text>',
+  '--cause <text>',
+  '-k, --key <key>',
+  '-a, --attribute <filter>',
+  '--waits-for <name>',
+];
+
 /** Any other option is described at the first command that accepts it. */
 const SHARED_SECTIONS: readonly SharedSection[] = [
-  {
-    title: 'Filters',
-    names: [
-      '--all-topics',
-      '--search <text>',
-      '--in <part>',
-      '--since <time>',
-      '--until <time>',
-      '--reason <text>',
-      '--cause <text>',
-      '-k, --key <key>',
-      '-a, --attribute <filter>',
-      '--waits-for <name>',
-    ],
-  },
+  { title: 'Filters', names: FILTERS },
   { title: 'Waiting', names: ['--wait-timeout <duration>'] },
 ];
 
@@ -145,6 +144,15 @@ const listAllOptions = (command: Command): Row[] =>
 
 const linkTo = (title: string, file: string): string => `[${title}](${file}#${anchorOf(title)})`;
 
+/** Shortens a list of options that other sections describe, because those sections have the details. */
+function shortenList(block: string): string {
+  if (!block.startsWith('- `')) return block;
+  const link = linkTo('Filters', SHARED_FILE);
+  const allFilters = `${FILTERS.map((name) => `\`${name}\``).join(', ')} (see ${link})`;
+  const shortFlagsAndValues = /(?<=`)-\w, | [<[]\S+[>\]](?=`)/g;
+  return block.replace(allFilters, `All ${link}`).replaceAll(shortFlagsAndValues, '');
+}
+
 function renderCliPages(): Map<string, string[]> {
   const shared = new SharedRows();
   const allRows = listAllOptions(cli);
@@ -161,7 +169,9 @@ function renderCliPages(): Map<string, string[]> {
   for (const command of listCommands(cli).toSorted((a, b) => isPublish(b) - isPublish(a))) {
     const file = `${command.name()}.md`;
     const renderOwnOptions = (each: Command): string[] =>
-      shared.render(linkTo(`\`${pathOf(each)}\``, file), OPTION_HEAD, listOptions(each));
+      shared
+        .render(linkTo(`\`${pathOf(each)}\``, file), OPTION_HEAD, listOptions(each))
+        .map(shortenList);
     pages.set(file, renderCommand(command, 1, renderOwnOptions));
   }
   return pages;
@@ -187,12 +197,16 @@ export const cliSections = {
   'exit-codes': renderExitCodes(cli),
 };
 
+const NODE_DEV = ['### rrmq-node dev', 'This command has the options of [`rrmq dev`](cli/dev.md).'];
+
 const nodeGroups = new Set(node.options.flatMap((option) => option.helpGroupHeading ?? []));
 
 export const nodeSections = {
   commands: [
     ...renderNote(readList(node, 'Examples:').join('\n')),
-    ...listCommands(node).flatMap((each) => renderCommand(each, 3)),
+    ...listCommands(node).flatMap((each) =>
+      each.name() === 'dev' ? NODE_DEV : renderCommand(each, 3),
+    ),
   ],
   options: [...nodeGroups].flatMap((group) => [
     `### ${group.replace(/:$/, '')}`,

@@ -39,16 +39,16 @@ function describeDefault({ kind, default: value }: TopicSetting): string {
 const describeSetting = (path: keyof typeof TOPIC_SETTINGS): string =>
   describeValues({ ...TOPIC_SETTINGS[path], path });
 
-/** The values of each message option, unless its description states them. */
+/** The values of each message option. The HTTP reference has the descriptions. */
 const OPTION_VALUES: Record<keyof typeof MESSAGE_OPTIONS, string> = {
-  key: 'A string',
+  key: `Up to ${size(api.KEY_BYTES_MAX)}`,
   priority: `0 to ${api.PRIORITY_MAX}`,
   delayMs: describeSetting('delayMs'),
   deliverAt: 'An RFC 3339 time',
   ttlMs: describeSetting('ttlMs'),
   dedupId: `1 to ${size(api.KEY_BYTES_MAX)}`,
-  attributes: `Up to ${api.ATTRIBUTES_MAX} entries`,
-  typedAttributes: 'An object',
+  attributes: `Up to ${api.ATTRIBUTES_MAX} entries and ${size(api.ATTRIBUTES_BYTES_MAX)}`,
+  typedAttributes: `Up to ${api.ATTRIBUTES_MAX} entries and ${size(api.TYPED_ATTRIBUTES_BYTES_MAX)}`,
   maxFailures: describeSetting('maxFailures'),
   maxCrashes: describeSetting('maxCrashes'),
   backoff: Object.keys(MESSAGE_OPTIONS.backoff.fields).map(code).join(', '),
@@ -59,14 +59,15 @@ const OPTION_VALUES: Record<keyof typeof MESSAGE_OPTIONS, string> = {
 const CONTEXTS = { child: 'child jobs', step: 'flow steps', schedule: 'schedules' };
 
 function renderOption(name: keyof typeof MESSAGE_OPTIONS): string[] {
-  const { description, contexts } = MESSAGE_OPTIONS[name];
+  const { contexts } = MESSAGE_OPTIONS[name];
   const refused = Object.entries(CONTEXTS)
     .filter(([context]) => !contexts.some((each) => each === context))
     .map(([, noun]) => noun);
-  const list = new Intl.ListFormat('en', { type: 'disjunction' }).format(refused);
-  const note = refused.length === 0 ? '' : ` Not available for ${list}.`;
-  return [code(name), OPTION_VALUES[name], description + note];
+  return [code(name), OPTION_VALUES[name], refused.join(', ')];
 }
+
+/** The page of the problems explains each threshold beside its rule. */
+const THRESHOLD = 'Threshold of a [problem](../operate/problems.md#kinds-of-problems).';
 
 const rateFields = fieldDescriptions.get(rateSchema) ?? {};
 
@@ -78,7 +79,7 @@ export const settingSections = {
         code(each.path),
         describeDefault(each),
         describeValues(each),
-        each.description,
+        each.path.startsWith('alerts.') ? THRESHOLD : each.description,
       ]),
     ),
   ],
@@ -94,7 +95,7 @@ export const settingSections = {
   ],
   'message-options': [
     table(
-      ['Option', 'Values', 'Description'],
+      ['Option', 'Values', 'Not available for'],
       (Object.keys(MESSAGE_OPTIONS) as (keyof typeof MESSAGE_OPTIONS)[]).map(renderOption),
     ),
   ],
