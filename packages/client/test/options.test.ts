@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type * as sdk from '@rrmq/client';
-import { type RrmqClient, connect } from '@rrmq/client';
+import { type RrmqClient, connect, defineTopic } from '@rrmq/client';
 import { OPTIONS } from '../src/common/option-names.ts';
-import { errorOf, useFixture } from './support/fixture.ts';
+import { errorOf, until, useFixture } from './support/fixture.ts';
 
 const fixture = useFixture();
 
@@ -167,6 +167,31 @@ describe('an unknown option', () => {
       'publish() has no option "removeOnComplete". The option is ignored.',
       'publish() has no option "timeout". The option is ignored. To limit an attempt, pass jobTimeoutMs to consume(). To give up on a job that waits too long, use ttlMs.',
     ]);
+  });
+
+  it('explains how to replace the prefix and autorun of BullMQ, and the worker still starts', async () => {
+    const warnings = spyOnWarnings();
+    const prefix: object = { prefix: 'staging' };
+    const onRequest = jest.fn();
+    const client = fixture().connect({ ...prefix, onRequest });
+    client.topic(defineTopic('t', prefix), prefix);
+    const options: object = { ...prefix, autorun: false };
+    client.topic('t').consume(() => undefined, { ...options, onReceiveError: () => undefined });
+    await until(() => onRequest.mock.calls.length > 0);
+    expect(warnings().filter((text) => String(text).includes('has no option'))).toEqual([
+      ...['connect()', 'defineTopic()', 'topic()', 'consume()'].map(
+        (method) =>
+          `${method} has no option "prefix". The option is ignored. All clients of a cluster share its topics and schedules. To separate environments, use a second server, or prefix the names of your topics and schedules.`,
+      ),
+      'consume() has no option "autorun". The option is ignored. A consumer starts at once. To start it later, call consume() later.',
+    ]);
+  });
+
+  it('gives no advice about environments if a prefix is meant as a filter', async () => {
+    const warnings = spyOnWarnings();
+    const options = { prefix: 'mail-', signal: AbortSignal.abort() };
+    await errorOf(fixture().connect().topics.list(options));
+    expect(warnings()).toEqual(['topics.list() has no option "prefix". The option is ignored.']);
   });
 
   it.each([

@@ -12,6 +12,8 @@ export type Unsupported = readonly [names: string, advice: string];
 export interface OptionRules {
   readonly known: Readonly<Record<string, true>>;
   readonly unsupported?: readonly Unsupported[];
+  /** Advice by name for options of other queues that the method ignores with a warning. */
+  readonly ignored?: ReadonlyMap<string, string>;
   /** An option that only shares its name with a message option, so that option's aliases do not apply. */
   readonly neverSuggested?: string;
   /**
@@ -229,7 +231,9 @@ function checkUnknown(method: string, options: object, name: string, rules: Opti
       code,
       `${problem} Its options are ${Object.keys(rules.known).join(', ')}.${advice}`,
     );
-  warnOnce(`${problem} The option is ignored.${advice}`, UNKNOWN_OPTION, problem);
+  const specific = rules.ignored?.get(name);
+  const hint = specific === undefined ? advice : ` ${specific}`;
+  warnOnce(`${problem} The option is ignored.${hint}`, UNKNOWN_OPTION, problem);
 }
 
 export const NO_DRY_RUN_ADVICE = 'This method does not support a dry run, so nothing was done.';

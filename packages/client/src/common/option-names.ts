@@ -23,6 +23,15 @@ const JOB_OPTIONS: readonly Unsupported[] = [
   NO_DRY_RUN,
 ];
 
+/** Options of BullMQ's queues, workers and flows. Released programs may pass them, so they must not be errors. */
+const BULLMQ_OPTIONS: ReadonlyMap<string, string> = new Map([
+  [
+    'prefix',
+    'All clients of a cluster share its topics and schedules. To separate environments, use a second server, or prefix the names of your topics and schedules.',
+  ],
+  ['autorun', 'A consumer starts at once. To start it later, call consume() later.'],
+]);
+
 const SELECTION: Unsupported = [
   'attributes filter key selector where',
   'A consumer receives all messages of its topic. To receive only some, subscribe another topic with a filter.',
@@ -135,10 +144,12 @@ export const OPTIONS = {
       traceContext: true,
     },
     neverSuggested: 'key',
+    ignored: BULLMQ_OPTIONS,
     unsupported: [['defaultJobOptions', 'Pass message options to each publish call.'], NO_DRY_RUN],
   },
   topic: {
     known: { schema: true },
+    ignored: BULLMQ_OPTIONS,
     unsupported: [
       ['defaultJobOptions', 'Pass message options to each publish call.'],
       [SETTINGS[0], 'Pass topic settings to client.topics.ensure(name, settings).'],
@@ -147,6 +158,7 @@ export const OPTIONS = {
   ensureTopics: {
     known: { ...CALL, ...Object.fromEntries(SETTING_NAMES.map((name) => [name, true] as const)) },
     significant: SETTING_NAMES,
+    ignored: BULLMQ_OPTIONS,
     unsupported: [
       NO_DRY_RUN,
       ['settings', 'Pass the settings without nesting them, as in ensure(name, { maxFailures }).'],
@@ -154,6 +166,7 @@ export const OPTIONS = {
   },
   defineTopic: {
     known: { schema: true, result: true, jobs: true, settings: true },
+    ignored: BULLMQ_OPTIONS,
     unsupported: [
       ['defaultJobOptions', 'Pass message options to each publish call.'],
       DEFINED_SETTINGS,
@@ -168,6 +181,7 @@ export const OPTIONS = {
   followUp: { known: { ...MESSAGE, body: true, topic: true }, unsupported: JOB_OPTIONS },
   step: {
     known: { ...stepOptions, ...CONTENT, topic: true, body: true, after: true, runAnyway: true },
+    ignored: BULLMQ_OPTIONS,
     unsupported: [
       ...JOB_OPTIONS,
       NOT_UNIQUE,
@@ -218,7 +232,7 @@ export const OPTIONS = {
     known: { ...CALL, max: true, waitMs: true, leaseMs: true, sameKey: true, ahead: true },
     unsupported: [SELECTION, NO_DRY_RUN],
   },
-  loop: { known: CONSUME, unsupported: CONSUMER_OPTIONS },
+  loop: { known: CONSUME, ignored: BULLMQ_OPTIONS, unsupported: CONSUMER_OPTIONS },
   handle: {
     known: {
       ...CONSUME,
@@ -234,6 +248,7 @@ export const OPTIONS = {
       onFailed: true,
       onDead: true,
     },
+    ignored: BULLMQ_OPTIONS,
     unsupported: CONSUMER_OPTIONS,
   },
   batch: {
