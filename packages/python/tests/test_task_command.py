@@ -147,10 +147,17 @@ def test_the_guide_works_with_flask_and_sqlalchemy(project: Project) -> None:
         subprocess.run([sys.executable, "-c", code], cwd=project.folder, env=project.env, check=True)
 
     plain, flask = re.findall(r"^rrmq-worker (.*)$", guide, re.M)
-    with project.working(flask):
+    other = f"{project.topic.name}-other"
+    with (project.folder / "app/web.py").open("a") as file:
+        file.write(f"from app.tasks import client\n@client.topic({other!r}).task\ndef ignored(): ...\n")
+    with project.working(flask.replace("emails", project.topic.name)):
         run("from app.web import send_welcome; send_welcome.enqueue('Ada')")
         project.wait_for_line("Welcome to shop, Ada")
         project.wait_for_line("Created the schedule")
+    # A worker for the other topic would have created it.
+    with rrmq.connect(project.url) as client, pytest.raises(rrmq.RrmqError) as raised:
+        client.topics.get(other)
+    assert raised.value.code == "unknown-topic"
     with project.working(plain):
         project.wait_for_line("with concurrency 4")
         run(USE_GUIDE)

@@ -10,6 +10,7 @@ import { THIS_RELEASE } from '@rrmq/test-support/program';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
+import { rrmq } from '../support/rrmq.ts';
 import { windowsEnvironment } from '../support/windows.ts';
 
 const read = (page: string): string => readFileSync(join(THIS_RELEASE, page), 'utf8');
@@ -122,15 +123,20 @@ describe('the Express guide', () => {
     };
   }
 
-  it('starts during an outage, accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
-    await using cluster = await TestCluster.start(1, STEADY_LEADER);
+  it('starts during an outage, sends its token, accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
+    await using cluster = await TestCluster.plan(1, STEADY_LEADER);
+    const adminToken = 't'.repeat(32);
+    cluster.env = { RRMQ_ADMIN_TOKEN: adminToken, RRMQ_REQUIRE_TOKENS: 'true' };
+    await cluster.startAll();
+    const scopes = ['publish:reports', 'receive:reports', 'manage:reports'];
+    const created = await rrmq(cluster.urls, ['token', 'create', 'app', ...scopes], cluster.env);
     const { folder } = cluster;
     install(folder);
     const guide = read('docs/guides/express-and-nextjs.md');
     for (const [, name = '', code = ''] of guide.matchAll(/`([\w.]+)`:\n\n```js\n(.*?)^```$/gms))
       writeFileSync(folder.file(name), code);
     const [port] = await freePorts(1);
-    const env = { RRMQ_URL: cluster.url(0), PORT: String(port) };
+    const env = { RRMQ_URL: cluster.url(0), RRMQ_TOKEN: created.stdout.trim(), PORT: String(port) };
     const url = `http://127.0.0.1:${port}/reports`;
 
     cluster.node(0).signal('SIGSTOP');

@@ -1,4 +1,4 @@
-// Runs the recipes for workers that need other software: batches, a worker pool and a liveness check.
+// Runs the recipes for workers that need other software or an outage: batches, a worker pool, waiting and a liveness check.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { freePorts } from '@rrmq/test-support/free-ports';
 import { hasPostgres, startPostgres } from '@rrmq/test-support/postgres';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
+import { rrmq } from '../support/rrmq.ts';
 import { repository } from '../support/user-project.ts';
 
 const require = createRequire(import.meta.url);
@@ -151,6 +152,41 @@ describe('the workers guide', () => {
     writeFileSync(cluster.folder.file('go'), '');
     await until('the subprocess ends', () => existsSync(cluster.folder.file('survived')));
     expect(existsSync(cluster.folder.file('continued'))).toBe(false);
+  });
+
+  it('is right that rejecting a job stops its hanging handler', async () => {
+    await client.topics.create('jobs');
+    const { id } = await client.topic('jobs').publish(1);
+    await using worker = startProgram(`
+      client.topic('jobs').consume(({ signal }) => {
+        console.log('started');
+        return new Promise((resolve) => signal.addEventListener('abort', resolve))
+          .then(() => console.log('aborted'));
+      });`);
+    await until('the handler starts', () => worker.output.includes('started'));
+    expect(await rrmq(cluster.urls, ['jobs', 'reject', 'jobs', id])).toMatchObject({ code: 0 });
+    await until('the signal is aborted', () => worker.output.includes('aborted'));
+    expect(await readStats('jobs')).toMatchObject({ dead: 1 });
+  });
+
+  it("has calls that outlast the client's timeout during an outage", async () => {
+    const [calls = ''] = readBlocks('workers.md', 'Wait through an outage');
+    await cluster.node(0).kill();
+    await using program = startProgram(`{
+      const onRetry = ({ tries }) => console.log('try', tries);
+      const client = connect('${cluster.url(0)}', { timeoutMs: 50, onRetry });
+      ${calls}
+      console.log('published');
+    }`);
+    const printed = (text: string) =>
+      until(
+        () => `the program prints "${text}": ${program.output}`,
+        () => program.output.includes(text),
+      );
+    await printed('try 10');
+    await cluster.startAll();
+    await printed('published');
+    expect(await readStats('invoices')).toMatchObject({ ready: 1 });
   });
 
   it('has a liveness check that passes during an outage, and fails in a frozen process', async () => {

@@ -7,6 +7,7 @@ interface Difference {
   readonly rrmq: (side: RrmqSide) => Promise<unknown>;
 }
 
+const DAY = 86_400_000;
 const LONG_ID = 'x'.repeat(257);
 const LARGE_RESULT = 'x'.repeat(1_500_000);
 
@@ -33,6 +34,34 @@ export const DIFFERENCES: Record<string, Difference> = {
       const id = await startJob(side);
       await side.topic.cancel(id);
       return side.topic.message(id).catch(readCode);
+    },
+  },
+  'only a filter protects a running job from removal': {
+    expected: { peer: [0, 1, 'active'], rrmq: [0, 1, 'leased'] },
+    async peer(side) {
+      const [running, delayed] = [await startJob(side), await side.add('a', { delay: DAY })];
+      const removed = [await side.queue.remove(running), await side.queue.remove(delayed)];
+      return [...removed, await side.queue.getJobState(running)];
+    },
+    async rrmq(side) {
+      const [running, delayed] = [await startJob(side), await side.add('a', { delayMs: DAY })];
+      const remove = async (id: string): Promise<number> =>
+        (await side.client.jobs.delete({ topic: side.name, state: 'delayed', ids: [id] })).changed;
+      const removed = [await remove(running), await remove(delayed)];
+      return [...removed, (await side.topic.message(running)).state];
+    },
+  },
+  'a delay of more than a year fails its batch': {
+    expected: { peer: 2, rrmq: ['invalid-body', 0] },
+    async peer(side) {
+      const job = { name: 'job', data: { label: 'a' } };
+      await side.queue.addBulk([job, { ...job, opts: { delay: 400 * DAY } }]);
+      return side.pending();
+    },
+    async rrmq(side) {
+      const job = { body: { label: 'a' } };
+      const published = side.topic.publishMany([job, { ...job, delayMs: 400 * DAY }]);
+      return [await published.catch(readCode), await side.pending()];
     },
   },
   'a job without data has a null body': {
