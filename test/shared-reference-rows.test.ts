@@ -40,9 +40,7 @@ const readName = (row: string): string | undefined => /^(?:-\w, )?(\S+) /.exec(r
 
 /** Returns the rows that a section names in its lists, read from the sections that the lists link to. */
 function readLinkedRows({ page, text }: Section): string[] {
-  const items = text.matchAll(
-    /^- (?:All |(?:In `(\S+)`: )?(`.*`) \(see )\[(.*)\]\((.*)#.*\)$/gm,
-  );
+  const items = text.matchAll(/^- (?:All |(?:In `(\S+)`: )?(`.*`) \(see )\[(.*)\]\((.*)#.*\)$/gm);
   return [...items].flatMap(([, parent, names, title = '', file = '']) => {
     const path = file === '' ? page : posix.join(posix.dirname(page), file);
     const rows = sections
