@@ -64,17 +64,19 @@ export class CompiledProgram {
 
   /**
    * Writes the code cache unless a valid cache already exists. Call this after startup, so that the cache includes all
-   * the code that startup needs. Writing the cache takes about 20 ms of CPU time, once per installation. Nothing is
-   * written if the directory is read-only.
+   * the code that startup needs. Making the cache blocks the thread for 20 to 50 ms, once per installation. No cache is
+   * made if the directory is read-only.
    */
   async saveCache(): Promise<void> {
     if (this.isCacheHit) return;
     // The next process would reject a cache that was made after a flag had changed.
     if (cachedDataVersionTag() !== this.#tag) return;
-    const compiled = this.#script.createCachedData();
     // Several nodes may write the cache concurrently, so replace the file atomically.
     const unfinished = `${this.#file}-${randomUUID()}`;
     try {
+      // Making the cache blocks the thread, so first find out whether the directory is writable.
+      await writeFile(unfinished, '');
+      const compiled = this.#script.createCachedData();
       await writeFile(unfinished, Buffer.concat([this.#checksumOf(compiled), compiled]));
       await rename(unfinished, this.#file);
       await this.#removeOldest();
