@@ -1,7 +1,8 @@
 import { readFileSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { cachedDataVersionTag } from 'node:v8';
-import { describe, expect, it } from '@jest/globals';
+import { Script } from 'node:vm';
+import { describe, expect, it, jest } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { CompiledProgram } from '../src/compiled-program.ts';
 
@@ -71,12 +72,14 @@ describe('the code cache', () => {
     expect(new CompiledProgram(file).isCacheHit).toBe(false);
   });
 
-  it('is skipped without an error when the directory is not writable', async () => {
+  it('is not made when the directory is not writable', async () => {
     const folder = new TempFolder();
     const file = folder.file('program.cjs');
     writeFileSync(file, sourceOf(42));
     const program = new CompiledProgram(file);
     folder[Symbol.dispose]();
+    using made = jest.spyOn(Script.prototype, 'createCachedData');
     await expect(program.saveCache()).resolves.toBeUndefined();
+    expect(made).not.toHaveBeenCalled();
   });
 });

@@ -32,6 +32,8 @@ export interface ProgramOptions {
   readonly release?: string;
   readonly cwd: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** Flags for Node.js itself. */
+  readonly execArgv?: readonly string[];
   /** Opens an IPC channel to the child, as the dev cluster does. */
   readonly ipc?: boolean;
   /** Starts the child in a new process group. */
@@ -52,9 +54,9 @@ export class Program {
   readonly startedAtMs = performance.now();
 
   constructor(args: readonly string[], options: ProgramOptions) {
-    const { program = 'rrmq-node', release = THIS_RELEASE } = options;
+    const { program = 'rrmq-node', release = THIS_RELEASE, execArgv = [] } = options;
     const file = builtFile(program, release);
-    const [command = '', ...all] = commandLine([file, ...args], options);
+    const [command = '', ...all] = commandLine([...execArgv, file, ...args], options);
     this.child = spawn(command, all, {
       cwd: options.cwd,
       env: { ...cleanEnvironment(), ...options.env },

@@ -14,7 +14,7 @@ import { ownEntry, requireSameAddress } from '../network/own-address.ts';
 import { warnOfAnyAddress } from '../network/ports.ts';
 import { exitWhenRejected } from '../peers/rejected-member.ts';
 import { UnreachableMembers } from '../peers/unreachable-members.ts';
-import { applyHeapSettings } from '../process/heap-settings.ts';
+import { applyHeapSettings, applyLateHeapSettings } from '../process/heap-settings.ts';
 import { Lifetime } from '../process/lifetime.ts';
 import { openLog, warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
@@ -359,7 +359,7 @@ async function run(
       `Listening on ${on}${scheme}://${ip}:${port}`,
     );
     systemd.ready();
-    void running.warm.then(saveCodeCache);
+    void running.warm.then(saveCodeCache).then(() => applyLateHeapSettings(settings.memoryBytes));
     void warnOfRemoteDisk(logger, directory);
     const renew = (renewed: Secrets): void => running.renew(renewed);
     const reloader = new SecretReloader({ settings, secrets, logger, renew });

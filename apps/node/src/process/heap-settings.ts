@@ -1,5 +1,5 @@
-// Fits the garbage collector and the allocator to a small memory budget. Node.js reads most of
-// these settings only when a process starts.
+// Fits the garbage collector and the allocator to the memory budget. Node.js reads most of these
+// settings only when a process starts.
 import { statSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { readManifest } from '../manifest.ts';
@@ -17,6 +17,9 @@ const SMALL_ALLOCATOR = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '104857
  * limit and to create a context.
  */
 const CHANGEABLE_FLAG = /^--(?:heap-growing-percent|expose-gc)/;
+
+/** V8 accepts one or two leading dashes, and underscores instead of the other dashes. */
+const GROWTH_FLAG = /^--?heap[-_]growing[-_]percent\b/;
 
 /** Node.js has this function from version 22.15 on. */
 interface Replaceable {
@@ -52,7 +55,23 @@ export function applyHeapSettings(memoryBytes: number, inputs: readonly string[]
       [execPath, ...execArgv, ...v8Flags, ...argv.slice(1)],
       env,
     );
-  for (const flag of v8Flags) if (CHANGEABLE_FLAG.test(flag)) setFlagsFromString(flag);
+  setChangeableFlags(v8Flags);
+}
+
+/**
+ * Applies the settings of a large budget, unless the process was started with its own. V8 counts
+ * new buffers against the heap's limit, so large bodies would otherwise cause several full
+ * collections per second. A changed flag makes V8 reject all cached code, including that of the
+ * built-in modules, so call this after the node has loaded its modules and saved its code cache.
+ */
+export function applyLateHeapSettings(memoryBytes: number): void {
+  if (memoryBytes < LARGE_BUDGET_BYTES) return;
+  if (process.execArgv.some((flag) => GROWTH_FLAG.test(flag))) return;
+  setChangeableFlags(chooseHeapSettings(memoryBytes).v8Flags);
+}
+
+function setChangeableFlags(flags: readonly string[]): void {
+  for (const flag of flags) if (CHANGEABLE_FLAG.test(flag)) setFlagsFromString(flag);
 }
 
 /** A new process would lose the channel to its parent, and inherited files such as `/dev/fd/3`. */

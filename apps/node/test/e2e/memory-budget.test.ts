@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { Program, THIS_RELEASE } from '@rrmq/test-support/program';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 
@@ -63,4 +65,71 @@ describeOnLinux('a node with a small memory budget', () => {
       expect(job && body.equals(job.body)).toBe(true);
     }
   });
+});
+
+/** Prints V8's hash of its current flags whenever that hash changes. */
+const PRINT_TAGS = `
+  let last;
+  const print = () => {
+    const tag = require('node:v8').cachedDataVersionTag();
+    if (tag !== last) require('node:fs').writeSync(2, 'tag ' + (last = tag) + '\\n');
+  };
+  print();
+  setInterval(print, 10).unref();
+  process.on('exit', print);
+`;
+
+const readTags = ({ stderr }: Program): string[] => stderr.match(/(?<=^tag )\d+$/gm) ?? [];
+
+const tagWith = (flags: readonly string[]): string =>
+  execFileSync(process.execPath, [...flags, '--print', 'String(v8.cachedDataVersionTag())'], {
+    encoding: 'utf8',
+    env: {},
+  }).trim();
+
+/** Starts a node from a new installation, and resolves once the node has saved its code cache under `tag`. */
+async function startFirstTime(
+  { folder, configFile }: TestCluster,
+  flags: readonly string[],
+  tag: string,
+): Promise<Program> {
+  const source = join(THIS_RELEASE, 'apps/node');
+  const target = folder.file('apps/node');
+  const filter = (path: string) => !/\.compiled|types$/.test(path);
+  for (const name of ['bin', 'dist', 'package.json'])
+    cpSync(join(source, name), join(target, name), { recursive: true, filter });
+  symlinkSync(join(source, 'node_modules'), join(target, 'node_modules'));
+  await writeFile(folder.file('tags.cjs'), PRINT_TAGS);
+  const node = new Program([configFile, '0', '--memory-bytes', String(2 ** 30)], {
+    cwd: folder.path,
+    release: folder.path,
+    execArgv: [...flags, '--require', folder.file('tags.cjs')],
+  });
+  try {
+    await until('the code cache', () => existsSync(`${target}/dist/program.cjs.${tag}.compiled`));
+    return node;
+  } catch (error) {
+    await node.kill();
+    throw error;
+  }
+}
+
+describeOnLinux('a node with a large memory budget', () => {
+  it('applies its heap settings after it has saved a code cache for its next start', async () => {
+    await using cluster = await TestCluster.plan(1);
+    await using node = await startFirstTime(cluster, [], tagWith([]));
+    await until('a changed flag', () => readTags(node).length > 1);
+    expect(readTags(node)).toEqual([tagWith([]), tagWith(['--heap-growing-percent=300'])]);
+  });
+
+  it.each(['--heap-growing-percent=0', '--heap_growing_percent=100'])(
+    'keeps the heap settings of a user who passes %s',
+    async (flag) => {
+      await using cluster = await TestCluster.plan(1);
+      await using node = await startFirstTime(cluster, [flag], tagWith([flag]));
+      node.signal('SIGTERM');
+      await node.exited;
+      expect(readTags(node)).toEqual([tagWith([flag])]);
+    },
+  );
 });
