@@ -25,7 +25,6 @@ interface ClusterOptions {
 const require = createRequire(import.meta.url);
 const NODE_MANIFEST = require.resolve('rrmq-node/package.json');
 export const NODE_PROGRAM = join(dirname(NODE_MANIFEST), 'bin', 'rrmq-node.js');
-const { v8Flags } = require(NODE_MANIFEST) as { readonly v8Flags: readonly string[] };
 
 /**
  * Environment variables for the nodes and other timed processes. Omits the user's `RRMQ_*` settings. Also omits extra CA certificates, because
@@ -238,7 +237,7 @@ export class Cluster {
     const { from, links, adminToken, preload, flags } = this.#options;
     const name = `node-${this.#created++}`;
     const proxyArgs = (await links?.add(name, [port, peerPort])) ?? [];
-    const runtime = [process.execPath, ...v8Flags, ...proxyArgs];
+    const runtime = [process.execPath, ...proxyArgs];
     if (preload !== undefined) runtime.push('--require', preload);
     const command = () => {
       const isOld = from !== undefined && !this.#upgraded.has(name);
