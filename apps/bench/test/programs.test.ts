@@ -111,6 +111,16 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('compare swaps two builds halfway, and reports the rounds of both halves', async () => {
+    const checkout = fileURLToPath(new URL('../../..', import.meta.url));
+    const work = ['--work=flow', `--from=${checkout}`, '--quiet-seconds=0', `--directory=${data}`];
+    const { code, output } = await run(['compare', ...short, ...work], undefined, { PATH: folder });
+    expect(output.match(/^before from /gm)).toHaveLength(2);
+    expect(output).toMatch(/^publish, one client .*\n.*\nRRMQ +1 .* 4\/4\nbefore +\d.* 4\/4$/m);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
   it('compare counts the work of a light job, and measures idle consumers', async () => {
     const json = join(folder, 'light.json');
     // At least one round must be free of shared writes.

@@ -1,5 +1,11 @@
 import { NODES_FLAG, type OptionsOf, flag, namesOf } from '../flags.ts';
-import { checkRounds, contender, countFairRounds, runRounds } from '../load/measurement.ts';
+import {
+  checkRounds,
+  contender,
+  countFairRounds,
+  type Rounds,
+  runRounds,
+} from '../load/measurement.ts';
 import { MESSAGE_KINDS, type MessageKind, messagesOf } from '../load/messages.ts';
 import { Worker } from '../load/worker.ts';
 import type { Run } from '../run.ts';
@@ -10,7 +16,7 @@ import { type Entry, type Running, WORKLOADS } from './workloads.ts';
 export const COMPARE_FLAGS = {
   messages: flag.names('Message kinds to test, in order', MESSAGE_KINDS).or(['orders']),
   rounds: flag
-    .count('Number of rounds, rounded up to an even number for several systems', 100)
+    .count('Number of rounds, rounded up so that the systems take turns evenly', 100)
     .or(6),
   seconds: flag.duration('Duration of each measurement, in seconds', 600).or(3),
   warmUpSeconds: flag.duration('Duration of each warm-up, in seconds', 60).or(4),
@@ -26,60 +32,108 @@ export const COMPARE_FLAGS = {
 };
 type CompareOptions = OptionsOf<typeof COMPARE_FLAGS>;
 
+/** The measured entries of one kind of message. With two builds, each system has two entries per table. */
+interface Results {
+  readonly kind: MessageKind;
+  readonly entries: Entry[];
+}
+
 /** Time limit for consuming leftover messages, so that they do not mix with messages of the next kind. */
 const DRAIN_SECONDS_MAX = 15;
 
 export async function runCompare(run: Run, options: CompareOptions): Promise<void> {
-  const before = options.from === undefined ? [] : [rrmqPeer('before', options)];
-  const peers: Peer[] = [
-    rrmqPeer('RRMQ', { ...options, from: undefined }),
-    ...before,
-    ...options.peers.map((name) => PEERS[name]),
-  ];
-  // The systems start together, so that they have the same age.
+  const own = rrmqPeer('RRMQ', { ...options, from: undefined });
+  const builds = options.from === undefined ? [own] : [own, rrmqPeer('before', options)];
+  const others = options.peers.map((name) => PEERS[name]);
+  // Two builds swap places halfway, on new processes, so that neither gains from its place.
+  const lineUps = builds.length === 1 ? [builds] : [builds, builds.toReversed()];
+  const rounds = Math.ceil(options.rounds / lineUps.length);
+  const results = options.messages.map((kind): Results => ({ kind, entries: [] }));
+  for (const lineUp of lineUps) {
+    await run.withChildRun(async (child) => {
+      const running = await startSystems(child, [...lineUp, ...others]);
+      for (const each of results) {
+        each.entries.push(
+          ...(await measureKind(child, running, each.kind, { ...options, rounds })),
+        );
+        if (lineUp === lineUps.at(-1)) printResults(run, each, running, options);
+      }
+    });
+  }
+}
+
+/** The systems start together, so that they have the same age. */
+async function startSystems(run: Run, peers: readonly Peer[]): Promise<Running[]> {
   const systems = await Promise.all(peers.map((peer) => startPeer(run, peer)));
-  const running = peers.flatMap((peer, index): Running[] => {
+  return peers.flatMap((peer, index): Running[] => {
     const system = systems[index];
     return system === undefined ? [] : [{ ...peer, ...system, run, worker: new Worker(run) }];
   });
-  for (const kind of options.messages) await compareKind(run, running, kind, options);
 }
 
-async function compareKind(
+const selectWorkloads = ({ work }: CompareOptions) =>
+  namesOf(WORKLOADS).filter((name) => work.includes(name));
+
+/** Runs every workload with one kind of message, and returns the entries with their measurements. */
+async function measureKind(
   run: Run,
   running: readonly Running[],
   kind: MessageKind,
   options: CompareOptions,
-) {
-  const works = namesOf(WORKLOADS).filter((work) => options.work.includes(work));
-  const entries = works.flatMap((work) =>
+): Promise<Entry[]> {
+  const entries = selectWorkloads(options).flatMap((work) =>
     running.flatMap((each) => (each.lacks?.[work] ? [] : WORKLOADS[work](each, kind, options))),
   );
-  const tables = [...new Set(entries.map(({ table }) => table))].map((title) => ({
-    title,
-    rows: entries.filter(({ table }) => table === title).map((entry) => entry.contender),
-    tabulate: entries.find(({ table }) => table === title)?.tabulate ?? comparisonRows,
-  }));
-
-  const groups = tables.map(({ rows }) => rows);
+  const groups = groupBy(entries, ({ table }) => table).map((rows) =>
+    rows.map((entry) => entry.contender),
+  );
   await runWarmUps(run, entries, options);
   const rounds = countFairRounds(options.rounds, running.length);
   await runRounds(run, groups, { ...options, rounds });
   for (const entry of entries) if (entry.drains) await entry.contender.measure(DRAIN_SECONDS_MAX);
+  return entries;
+}
 
-  const { meanBytes } = messagesOf(kind);
+function printResults(
+  run: Run,
+  { kind, entries }: Results,
+  running: readonly Running[],
+  options: CompareOptions,
+): void {
   run.print(`Message kind: ${kind}`);
-  for (const { title, rows, tabulate } of tables) run.table(tabulate(title, rows, meanBytes));
-  const missing = works.flatMap((work) =>
+  const checked: Rounds[] = [];
+  for (const members of groupBy(entries, ({ table }) => table)) {
+    const [{ table, tabulate = comparisonRows, isIdle }] = members;
+    const rows = joinRounds(members.map((entry) => entry.contender));
+    run.table(tabulate(table, rows, messagesOf(kind).meanBytes));
+    if (!isIdle) checked.push(...rows);
+  }
+  const missing = selectWorkloads(options).flatMap((work) =>
     running.flatMap(({ title, lacks }) =>
       lacks?.[work] ? `${work}: n/a for ${title}, because ${lacks[work]}.` : [],
     ),
   );
   if (missing.length > 0) run.print(missing.join('\n'));
-  checkRounds(
-    run,
-    entries.flatMap((entry) => (entry.isIdle ? [] : entry.contender)),
-  );
+  checkRounds(run, checked);
+}
+
+/** Joins the rounds that each system has run in different places. */
+function joinRounds(all: readonly Rounds[]): Rounds[] {
+  return groupBy(all, ({ title }) => title).map((parts) => ({
+    title: parts[0].title,
+    measurements: parts.flatMap(({ measurements }) => measurements),
+  }));
+}
+
+/** Returns the groups in the order of their first items. */
+function groupBy<Each>(items: readonly Each[], keyOf: (item: Each) => string): [Each, ...Each[]][] {
+  const groups = new Map<string, [Each, ...Each[]]>();
+  for (const item of items) {
+    const group = groups.get(keyOf(item));
+    if (group === undefined) groups.set(keyOf(item), [item]);
+    else group.push(item);
+  }
+  return [...groups.values()];
 }
 
 /** The systems take turns as in the rounds, so that the first round is like any other. */
@@ -88,13 +142,13 @@ async function runWarmUps(
   entries: readonly Entry[],
   options: CompareOptions,
 ): Promise<void> {
-  const titles = [...new Set(entries.map(({ table }) => table))];
+  const tables = groupBy(entries, ({ table }) => table);
   const rounds = Math.max(...entries.map(({ warmUpRounds = 1 }) => warmUpRounds));
   const schedule = { ...options, rounds: 1, seconds: options.warmUpSeconds };
   for (let left = rounds; left > 0; left--) {
-    const groups = titles.map((title) =>
-      entries
-        .filter(({ table, warmUpRounds = 1 }) => table === title && left <= warmUpRounds)
+    const groups = tables.map((rows) =>
+      rows
+        .filter(({ warmUpRounds = 1 }) => left <= warmUpRounds)
         .map((entry) => contender(entry.contender.title, entry.warmUp ?? entry.contender.measure)),
     );
     await runRounds(run, groups, { ...schedule, firstRound: -left });

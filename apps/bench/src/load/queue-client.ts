@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { join } from 'node:path';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { connect, type Delivery } from '@rrmq/client';
+import type { connect, Delivery } from '@rrmq/client';
 import { urlOf } from '../cluster/server-process.ts';
 import { untilAborted } from '../waiting.ts';
 import type { Caller } from './load-loop.ts';
@@ -60,6 +61,8 @@ const CONCURRENCY = 10_000;
 
 const SEED = 20;
 
+const OWN_SDK = dirname(createRequire(import.meta.url).resolve('@rrmq/client/package.json'));
+
 /** Returns a small result, like the receipt of an external service. */
 export const resultOf = (id: string | undefined): object => ({
   status: 'sent',
@@ -95,10 +98,13 @@ function randomKeys(count: number): () => string {
   return () => `customer-${random.upTo(count)}`;
 }
 
-/** Returns the SDK's `connect` function from the built checkout at `from`, or by default from this build. */
+/**
+ * Returns the SDK's `connect` function from the built checkout at `from`, or by default from this checkout. The copy
+ * that is bundled with the benchmarks is compiled differently, so measuring it would bias a comparison of builds.
+ */
 export async function loadConnect(from: string | undefined): Promise<typeof connect> {
-  if (from === undefined) return connect;
-  const { href } = pathToFileURL(join(from, 'packages/client/dist/index.js'));
+  const sdk = from === undefined ? OWN_SDK : join(from, 'packages/client');
+  const { href } = pathToFileURL(join(sdk, 'dist/index.js'));
   return ((await import(href)) as { readonly connect: typeof connect }).connect;
 }
 
