@@ -130,7 +130,7 @@ export const outputEndpoints = {
     path: '/v1/topics/:topic/messages/:id/output',
     title: 'Read the output of a job',
     summary: 'Streams the output of a job as server-sent events, until the job finishes.',
-    notes: `${EVENTS}\n\nA cursor is also the ID of its event, so an \`EventSource\` continues where it stopped. ${ENDING}`,
+    notes: `It sends these events:\n\n${EVENTS}\n\nA cursor is also the ID of its event, so an \`EventSource\` continues where it stopped. ${ENDING}`,
     access: 'read',
     answeredBy: 'any-node',
     parameters: ['afterCursor', 'lastEventId', 'follow', 'consistency', 'minIndex', 'timeoutMs'],
