@@ -190,7 +190,7 @@ describe('an unknown option', () => {
   it('gives no advice about environments if a prefix is meant as a filter', async () => {
     const warnings = spyOnWarnings();
     const options = { prefix: 'mail-', signal: AbortSignal.abort() };
-    await errorOf(fixture().connect().topics.list(options));
+    await errorOf(fixture().connect().topics.list(options).next());
     expect(warnings()).toEqual(['topics.list() has no option "prefix". The option is ignored.']);
   });
 

@@ -158,10 +158,10 @@ describe('the workers guide', () => {
     await client.topics.create('jobs');
     const { id } = await client.topic('jobs').publish(1);
     await using worker = startProgram(`
-      client.topic('jobs').consume(({ signal }) => {
+      import { setTimeout } from 'node:timers/promises';
+      client.topic('jobs').consume(async ({ signal }) => {
         console.log('started');
-        return new Promise((resolve) => signal.addEventListener('abort', resolve))
-          .then(() => console.log('aborted'));
+        await setTimeout(3_600_000, undefined, { signal }).catch(() => console.log('aborted'));
       });`);
     await until('the handler starts', () => worker.output.includes('started'));
     expect(await rrmq(cluster.urls, ['jobs', 'reject', 'jobs', id])).toMatchObject({ code: 0 });
