@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { connect, type ConnectOptions, type RrmqClient } from '@rrmq/client';
+import { performance } from '../src/platform/timers.ts';
 import { errorOf } from './support/fixture.ts';
 import { topicBody } from './support/topic-body.ts';
 import { json, problem, type Seen, V1Node } from './support/v1-node.ts';
@@ -100,6 +101,67 @@ describe('A change whose response was lost', () => {
     await using node = await V1Node.start((_, response) => problem(response, 'unknown-topic'));
     await using client = connect(node.url, lossy);
     expect(await errorOf(client.topics.delete('t'))).toMatchObject({ code: 'unknown-topic' });
+  });
+});
+
+describe('A call that selects its jobs, in an outage that outlasts its idempotency key', () => {
+  const patient: ConnectOptions = { retryDelayMs: 1, timeoutMs: 3_600_000 };
+  const purged = { purged: 1, goesOn: false };
+
+  /** Starts a node whose every request takes a minute on the SDK's clock. The node recovers after ten requests. */
+  async function startOutage(
+    fail: (response: ServerResponse, minute: number) => void,
+  ): Promise<AsyncDisposable & { readonly node: V1Node }> {
+    const now = performance.now.bind(performance);
+    let minutes = 0;
+    const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + minutes * 60_000);
+    const node = await V1Node.start((_, response) => {
+      if (++minutes > 10) json(response, 200, purged);
+      else fail(response, minutes);
+    });
+    return {
+      node,
+      async [Symbol.asyncDispose]() {
+        clock.mockRestore();
+        await node[Symbol.asyncDispose]();
+      },
+    };
+  }
+
+  const calls: [string, (client: RrmqClient) => Promise<unknown>][] = [
+    ['topics.purge', ({ topics }) => topics.purge('t')],
+    ['jobs.delete', ({ jobs }) => jobs.delete({ topic: 't', state: 'ready' })],
+    ['deadLetters.redrive', (client) => client.topic('t').deadLetters.redrive()],
+    ['moves.start', (client) => client.topic('t').moves.start({ to: 'u' })],
+  ];
+
+  it.each(calls)('stops four minutes after a lost response: %s', async (_name, call) => {
+    await using outage = await startOutage((response, minute) =>
+      minute === 1 ? response.socket?.destroy() : problem(response, 'no-leader'),
+    );
+    await using client = connect(outage.node.url, patient);
+    expect(await errorOf(call(client))).toMatchObject({ code: 'no-leader', outcome: 'unknown' });
+    expect(outage.node.seen).toHaveLength(4);
+  });
+
+  it('keeps retrying if no attempt can have taken effect', async () => {
+    await using outage = await startOutage((response) => problem(response, 'no-leader'));
+    await using client = connect(outage.node.url, patient);
+    expect(await client.topics.purge('t')).toMatchObject(purged);
+  });
+
+  it.each([
+    ['is still running', 10],
+    ['cannot be followed', 1],
+  ])('stops waiting for a purge that %s', async (_name, responses) => {
+    await using outage = await startOutage((response, minute) =>
+      minute <= responses
+        ? json(response, 200, { ...purged, goesOn: true })
+        : problem(response, 'no-leader'),
+    );
+    await using client = connect(outage.node.url, patient);
+    expect(await client.topics.purge('t')).toMatchObject({ goesOn: true });
+    expect(outage.node.seen).toHaveLength(4);
   });
 });
 

@@ -12,6 +12,7 @@ import {
   outdatedError,
   requireFeature,
 } from '../transport/feature-support.ts';
+import { RepeatWindow } from '../transport/repeat-window.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { checkBody, once } from './requests.ts';
 import { type DryRunOptions, dryRunQuery } from './topics.ts';
@@ -138,6 +139,7 @@ function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<B
   const request = {
     query: dryRunQuery(options),
     headers: once(),
+    repeatWindow: new RepeatWindow(),
     text,
   };
   // A step is never aborted, so that the caller learns exactly how many jobs were changed.

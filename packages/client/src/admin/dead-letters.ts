@@ -6,6 +6,7 @@ import type { CallOptions } from '../common/options.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith, requireFeature } from '../transport/feature-support.ts';
+import { RepeatWindow } from '../transport/repeat-window.ts';
 import { RERUNS, joinForgotten, runBulk, toRedriveAction } from './bulk.ts';
 import { checkBody, once } from './requests.ts';
 import { type DryRunOptions, dryRunQuery } from './topics.ts';
@@ -44,6 +45,7 @@ export class DeadLetters {
       params: { topic: this.#topic },
       query: dryRunQuery({ dryRun }),
       headers: once(),
+      repeatWindow: new RepeatWindow(),
       body: checkBody('redrive', { ...which, to: topicName(to) }),
     } as const;
     if (which.fromStep !== undefined) await requireFeature(this.#api, RERUNS, options);

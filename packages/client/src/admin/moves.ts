@@ -5,6 +5,7 @@ import type { CallOptions } from '../common/options.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
+import { RepeatWindow } from '../transport/repeat-window.ts';
 import { checkBody, once } from './requests.ts';
 
 /** Selects the target topic (`to`), which defaults to the origin of each message, and the rate (`ratePerSecond`). */
@@ -35,6 +36,7 @@ export class Moves {
       name: 'startMove',
       params: this.#params,
       headers: once(),
+      repeatWindow: new RepeatWindow(),
       body: checkBody('startMove', { ...body, to: topicName(to) }),
     } as const;
     return requestWith(this.#api, FEATURE, request, { signal, timeoutMs });

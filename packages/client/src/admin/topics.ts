@@ -38,6 +38,7 @@ import {
   requestWith,
   requireFeature,
 } from '../transport/feature-support.ts';
+import { RepeatWindow } from '../transport/repeat-window.ts';
 import { forgetRetention } from '../waiting/job-results.ts';
 import {
   type IfMatchOptions,
@@ -309,7 +310,7 @@ export class TopicsClient {
 
   /**
    * Deletes the messages that are currently in a topic, optionally filtered by `state` and `olderThanMs`. If the purge
-   * outlasts the timeout, the result has `goesOn: true` and the purge continues in the background.
+   * outlasts the timeout or four minutes, the result has `goesOn: true` and the purge continues in the background.
    */
   async purge(topic: TopicTarget, options: PurgeOptions = {}): Promise<V1ReplyOf<'purgeTopic'>> {
     checkOptions('topics.purge()', options, OPTIONS.purge);
@@ -319,6 +320,7 @@ export class TopicsClient {
       params: { topic: topicName(topic) },
       query: dryRunQuery({ dryRun }),
       headers: once(),
+      repeatWindow: new RepeatWindow(),
       body: checkBody('purgeTopic', which),
     } as const;
     return this.#api.pending.run({ signal, timeoutMs }, async (scope) => {
@@ -330,13 +332,15 @@ export class TopicsClient {
           const feature = stateRequirement(which.state);
           if (last === undefined && feature !== undefined)
             throw await explainOutdated(this.#api, feature, error, { signal, timeoutMs });
-          if (last === undefined || scope.end !== 'timeout') throw error;
+          const isLate = scope.end === 'timeout' || (!scope.end && request.repeatWindow.isOver);
+          if (last === undefined || !isLate) throw error;
           return last;
         }
         // A repeated request with the same idempotency key waits for the purge that is already running. Older nodes
         // respond without waiting, so stop instead of polling in a tight loop.
         const waited = performance.now() - sentMs >= PURGE_WAIT_MS;
-        if (!last.goesOn || dryRun === true || !waited) return last;
+        const mayRepeat = waited && !request.repeatWindow.isOver;
+        if (!last.goesOn || dryRun === true || !mayRepeat) return last;
       }
     });
   }

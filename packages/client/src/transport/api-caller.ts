@@ -20,6 +20,7 @@ import type { CallScope } from './call-scope.ts';
 import type { Hold } from './connection.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { type ReceiveLane, ReceiveLanes } from './receive-lane.ts';
+import type { RepeatWindow } from './repeat-window.ts';
 import {
   type ReplyBody,
   type AttemptResult,
@@ -68,6 +69,8 @@ export interface V1Request<Name extends V1EndpointName> {
    * Marks a request that is not idempotent. Such a request is not retried after an attempt that may have taken effect.
    */
   readonly isNonIdempotent?: boolean;
+  /** Ends the retries before the cluster forgets the request's idempotency key. */
+  readonly repeatWindow?: RepeatWindow;
   /** Sends the request without a token. */
   readonly isAnonymous?: boolean;
 }
@@ -179,7 +182,7 @@ export class ApiCaller {
     request: V1Request<Name>,
     scope: CallScope,
   ): Promise<V1Success<Name>> {
-    const { name, params = {}, isNonIdempotent } = request;
+    const { name, params = {}, isNonIdempotent, repeatWindow } = request;
     fillPath(routes[name].path, params);
     // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
@@ -191,9 +194,12 @@ export class ApiCaller {
         answerTimeoutMs: ownTimeout.ms(),
       });
       ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
+      if (tried.kind === 'success' || tried.error.outcome === 'unknown')
+        repeatWindow?.start(sentMs);
       return tried;
     };
-    const shouldRetry = isNonIdempotent === true ? retryIfNoEffect : undefined;
+    const retryInTime = ({ retryable }: RrmqError): boolean => retryable && !repeatWindow?.isOver;
+    const shouldRetry = isNonIdempotent === true ? retryIfNoEffect : retryInTime;
     const called = this.#run({ name, attempt, shouldRetry }, scope);
     if (request.waitMs !== undefined) return called;
     this.#calls++;
