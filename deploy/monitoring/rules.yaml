@@ -1,5 +1,31 @@
 # Prometheus rules for RRMQ. Scrape each cluster in its own job, because the rules group nodes by the `job` label.
 # After a change, run `promtool test rules rules.test.yaml`. See docs/operate/monitoring.md.
+#
+# These alerts cover the kinds of problems that `rrmq problems` lists:
+#   disk-full: RRMQDiskFull
+#   disk-slow: RRMQDiskSlow, RRMQDiskHung
+#   node-down: RRMQVoterUnreachable, RRMQStandbyUnreachable
+#   data-damaged: RRMQDataDamaged
+#   certificate-expiring: RRMQCertificateExpiring, RRMQCertificateAlmostExpired
+#   token-expiring: RRMQTokenExpiring, RRMQUsedTokenExpiring
+#   backup-failing: RRMQBackupFailing, RRMQBackupOverdue
+#   webhook-failing: RRMQWebhookFailing
+#   topic-full: RRMQTopicFull
+#   workers-crashing: RRMQWorkersCrashing
+#   jobs-failing: RRMQJobsFailing
+#   dead-hook-failing: RRMQDeadHookFailing
+#   jobs-dying: RRMQDeadLetters, RRMQMostJobsDying
+#   schedule-failing: RRMQScheduleFailing, RRMQScheduleKeepsFailing
+#   no-worker: RRMQNoConsumers, RRMQWorkersSilent
+#   job-stuck: RRMQJobStuck
+#   key-blocked: RRMQKeyBlocked
+#   topic-paused: RRMQTopicPaused
+#   started-empty: RRMQStartedEmpty
+#   restore-unfinished: RRMQRestoreUnfinished
+#   restore-from-set: RRMQRestoreFromSet
+#   backup-misplaced: RRMQBackupMisplaced
+#   disk-low: RRMQDiskSpaceLow
+#   backlog-growing: RRMQBacklogOld
 groups:
   - name: rrmq-cluster
     rules:
