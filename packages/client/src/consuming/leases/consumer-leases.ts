@@ -175,14 +175,18 @@ export class ConsumerLeases implements DeliverySettler {
     return waiter;
   }
 
+  /** Tells the lease thread that the handler of an announced job starts, and with it a new job timeout. */
+  noteStart(): void {
+    this.#leaseTable.noteStart();
+  }
+
   #watchInThread(leaseMs: number): void {
-    const { jobTimeoutMs = Infinity, thread, topic } = this.#options;
-    // The timer of a job timeout cannot fire in a blocked process, so the lease must expire instead.
-    const extendForMs = Math.min(this.#options.extendForMs, jobTimeoutMs);
+    const { extendForMs, jobTimeoutMs, thread, topic } = this.#options;
     const path = pathOf('extend', topic);
     const unwatch = this.#unwatch;
     this.#watchedLeaseMs = leaseMs;
-    this.#unwatch = thread.watch({ ...this.#leaseTable.shared, path, leaseMs, extendForMs });
+    const { shared } = this.#leaseTable;
+    this.#unwatch = thread.watch({ ...shared, path, leaseMs, extendForMs, jobTimeoutMs });
     unwatch?.();
   }
 

@@ -18,6 +18,8 @@ const LeaseSlot = { free: -2, alone: -1 } as const;
 interface SharedLeaseMemory {
   /** Heartbeat counter, which keeps changing unless the main thread is blocked. */
   readonly beats: Int32Array;
+  /** Counts the handlers of announced jobs, which can start one after another without a heartbeat. */
+  readonly starts: Int32Array;
   readonly parts: Int32Array;
   /** Has 1 for each slot whose lease must stay marked as prefetched. */
   readonly spared: Uint8Array;
@@ -33,6 +35,7 @@ interface SharedLeaseMemory {
 export class SharedLeaseTable {
   shared: SharedLeaseMemory = {
     beats: new Int32Array(new SharedArrayBuffer(4)),
+    starts: new Int32Array(new SharedArrayBuffer(4)),
     parts: new Int32Array(),
     spared: new Uint8Array(),
     tokens: new Uint8Array(),
@@ -48,10 +51,11 @@ export class SharedLeaseTable {
 
   /** Enlarges the table to `size` slots. This replaces `shared`, so the thread must watch the table again. */
   grow(size: number): void {
-    const { beats, parts, spared, tokens } = this.shared;
+    const { beats, starts, parts, spared, tokens } = this.shared;
     if (size <= parts.length) return;
     this.shared = {
       beats,
+      starts,
       parts: new Int32Array(new SharedArrayBuffer(4 * size)).fill(LeaseSlot.free),
       spared: new Uint8Array(new SharedArrayBuffer(size)),
       tokens: new Uint8Array(new SharedArrayBuffer(size * TOKEN_LENGTH)),
@@ -67,6 +71,10 @@ export class SharedLeaseTable {
 
   beat(): void {
     Atomics.add(this.shared.beats, 0, 1);
+  }
+
+  noteStart(): void {
+    Atomics.add(this.shared.starts, 0, 1);
   }
 
   /** Adds a delivery and returns its slot index, or -1 if the table is full. */
@@ -105,6 +113,8 @@ interface WatchedLeases extends SharedLeaseMemory {
   readonly leaseMs: number;
   /** How long the main thread may be blocked before the extensions stop. */
   readonly extendForMs: number;
+  /** A similar limit, which counts again from the start of each handler. */
+  readonly jobTimeoutMs?: number | undefined;
 }
 
 interface LeaseThreadOptions {
@@ -344,14 +354,19 @@ function keepLeases(
     },
 
     watch(leases: WatchedLeases): NodeJS.Timeout {
-      const { beats, leaseMs, extendForMs } = leases;
+      const { beats, starts, leaseMs, extendForMs, jobTimeoutMs = Infinity } = leases;
       extender.hasShort ||= leaseMs < shortMs;
       let [beat, blockedSinceMs, extendedMs] = [0, performance.now(), -Infinity];
+      let [start, startedMs] = [0, -Infinity];
       return setInterval(() => {
         const now = performance.now();
         const last = Atomics.load(beats, 0);
         if (last !== beat) [beat, blockedSinceMs] = [last, now];
+        const lastStart = Atomics.load(starts, 0);
+        if (lastStart !== start) [start, startedMs] = [lastStart, now];
         const blockedMs = now - blockedSinceMs;
+        // The timer of a job timeout cannot fire in a blocked process, so the lease must expire instead.
+        if (Math.min(blockedMs, now - startedMs) > jobTimeoutMs) return;
         if (blockedMs < leaseMs * 0.3 || blockedMs > extendForMs) return;
         if (now - extendedMs < leaseMs * 0.3) return;
         extendedMs = now;

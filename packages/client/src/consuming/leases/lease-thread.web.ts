@@ -6,6 +6,7 @@
 export class SharedLeaseTable {
   readonly shared = {
     beats: new Int32Array(),
+    starts: new Int32Array(),
     parts: new Int32Array(),
     spared: new Uint8Array(),
     tokens: new Uint8Array(),
@@ -14,6 +15,8 @@ export class SharedLeaseTable {
   grow(): void {}
 
   beat(): void {}
+
+  noteStart(): void {}
 
   /** Returns -1, which means that the delivery is not tracked. */
   add(): number {

@@ -407,6 +407,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     await Promise.all(announced);
     for (const record of records) this.#announcing.delete(record);
     this.#running--;
+    this.#prefetcher.leases.noteStart();
     // The prefetcher has dropped or released the jobs that may not run.
     if (this.#prefetcher.isOpen) this.#handleBatch(records.filter(isLeased));
     else for (const record of records) this.#prefetcher.leases.release(record);
@@ -459,6 +460,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const mayRun = await announced;
     this.#announcing.delete(record);
     this.#running--;
+    this.#prefetcher.leases.noteStart();
     if (mayRun) this.#handle(record);
     this.#notifyIdle();
     this.#work();
