@@ -645,6 +645,22 @@ describe('the limits of a topic', () => {
     expect([most, (await readStats()).acked]).toEqual([4, 40]);
   });
 
+  it('leave later jobs to an idle worker once a partial batch has started', async () => {
+    const topic = await createTopic([0], { rate: { limit: 100, burst: 100, periodMs: HOUR_MS } });
+    const finish = new AbortController();
+    const finished = once(finish.signal, 'abort');
+    const busy = record(topic, { maxWaitMs: 50 }, () => finished);
+    await until('the partial batch runs', () => busy.batches.length === 1);
+    await topic.publishMany(numbers(5).map((body) => ({ body })));
+    const idle = record(topic, {});
+    try {
+      await until('the idle worker has run the others', () => idle.batches.flat().length === 5);
+    } finally {
+      finish.abort();
+    }
+    expect((await readStats()).delivered).toBe(1 + 5);
+  });
+
   it('bound the rate', async () => {
     const topic = await createTopic(numbers(40), { rate: { limit: 5, periodMs: HOUR_MS } });
     const { batches } = record(topic, { maxWaitMs: 600_000 });

@@ -43,12 +43,17 @@ export class BatchCollector<Body> {
     return this.#wait && this.#countClockMsLeft(this.#wait.first);
   }
 
+  /** Returns the real time for which the next batch may still wait, or `Infinity` if it has no job. */
+  countMsLeft(nowMs: number): number {
+    return (this.#buffer.oldestMs ?? Infinity) + this.#rules.maxWaitMs - nowMs;
+  }
+
   /** Returns the next batch. If there is none yet, `onDue` or the buffer reports when to ask again. */
   take(nowMs: number, supply: Supply): JobRecord<Body>[] | undefined {
     const buffer = this.#buffer;
     const { first, count, isFull } = this.#measure(nowMs);
     if (first !== undefined && !isFull && supply !== 'ending') {
-      const realMsLeft = (buffer.oldestMs ?? nowMs) + this.#rules.maxWaitMs - nowMs;
+      const realMsLeft = this.countMsLeft(nowMs);
       if (realMsLeft > 0 && this.#countClockMsLeft(first) > 0) {
         this.#hasWaited ||= supply === 'empty';
         // This batch needs more jobs, whatever came before it.
@@ -127,7 +132,8 @@ export class BatchCollector<Body> {
   #startWait(first: JobRecord, delayMs: number): void {
     if (this.#wait?.first === first) return;
     this.endWait();
-    this.#wait = { first, timer: setTimeout(() => this.#review(), Math.ceil(delayMs)).unref() };
+    // The timer keeps the process alive, because the last poll under a limit can end just before it.
+    this.#wait = { first, timer: setTimeout(() => this.#review(), Math.ceil(delayMs)) };
   }
 
   /** Describes the batch at the front of the buffer. A batch is full if no later job can join it. */

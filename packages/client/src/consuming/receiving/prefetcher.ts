@@ -338,10 +338,12 @@ export class Prefetcher<Body> {
       if (isExtra && !this.#mayOverlap()) return;
       const { max, slots } = this.#countWanted();
       if (max < 1 || (isExtra && slots < 1)) return;
+      const pollMs = this.#choosePollMs();
+      // The start of the batch that is due causes the next refill.
+      if (pollMs <= 0) return;
       const settlements = this.leases.settler.take();
       // A long poll would delay the results of the settlements.
       const isLongPoll = settlements === undefined && this.#wasEmpty;
-      const pollMs = this.#isLimited ? LIMITED_WAIT_MS : POLL_MS_MAX;
       const receive = {
         pollId: randomUUID(),
         max,
@@ -357,6 +359,16 @@ export class Prefetcher<Body> {
       };
       this.#receives.set(receive, this.#receive(receive));
     }
+  }
+
+  /**
+   * Returns how long a request may wait for messages. Under a limit, it ends when a partial batch is
+   * due. Otherwise, it would lease jobs for the slots that this batch has taken in the meantime.
+   */
+  #choosePollMs(): number {
+    if (!this.#isLimited) return POLL_MS_MAX;
+    const leftMs = this.collector?.countMsLeft(performance.now()) ?? Infinity;
+    return Math.min(Math.ceil(leftMs), LIMITED_WAIT_MS);
   }
 
   /** Returns whether free slots may get their own request, instead of waiting for a distant node. */
