@@ -1,7 +1,8 @@
 // Lists the problems of a cluster. Only administrators see some details, such as why backups fail.
 import type { V1ReplyOf } from '@rrmq/contract';
-import { RrmqError } from '../common/error.ts';
+import { RrmqError, hasCode } from '../common/error.ts';
 import type { CallOptions } from '../common/options.ts';
+import { performance } from '../platform/timers.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
 
@@ -23,13 +24,14 @@ export async function listProblems(
   query: { readonly topic: string | undefined; readonly ended: number | undefined },
   options: CallOptions,
 ): Promise<List> {
-  const ask = (credentials?: Record<string, string>): Promise<List> => {
+  const endsMs = performance.now() + (options.timeoutMs ?? api.pending.timeoutMs);
+  const ask = (credentials?: Record<string, string>, limits = options): Promise<List> => {
     const headers = { prefer: PREFER, ...credentials };
     return requestWith(
       api,
       'the list of problems',
       { name: 'listProblems', query, headers },
-      options,
+      limits,
     );
   };
   const admin = api.credentialsFor('putAccess');
@@ -49,7 +51,12 @@ export async function listProblems(
   }
   const { problems, ended } = list;
   if (![...problems, ...(ended?.problems ?? [])].some(isOfCluster)) return list;
-  const detailed = await askAsAdmin();
+  const timeoutMs = Math.max(1, Math.floor(endsMs - performance.now()));
+  // The list is complete without the details, so their failure must not fail the call.
+  const detailed = await ask(admin, { ...options, timeoutMs }).catch((error: unknown) => {
+    if (hasCode(error, 'aborted')) throw error;
+    return undefined;
+  });
   return {
     ...list,
     problems: addDetails(problems, detailed?.problems),
