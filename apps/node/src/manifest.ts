@@ -13,8 +13,14 @@ export interface Manifest {
   readonly smallV8Flags: readonly string[];
 }
 
-/** Reads `package.json`, which is one level above both `src` and `dist`. */
+let manifest: Manifest | undefined;
+
+/**
+ * Reads `package.json`, which is one level above both `src` and `dist`. Only the first call, at
+ * startup, opens the file, because an upgrade can remove it while the node runs.
+ */
 export function readManifest(): Manifest {
-  const manifest = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
-  return JSON.parse(manifest) as Manifest;
+  const file = new URL('../package.json', import.meta.url);
+  manifest ??= JSON.parse(readFileSync(file, 'utf8')) as Manifest;
+  return manifest;
 }

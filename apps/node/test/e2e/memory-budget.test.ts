@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, readFileSync, symlinkSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
@@ -87,11 +87,10 @@ const tagWith = (flags: readonly string[]): string =>
     env: {},
   }).trim();
 
-/** Starts a node from a new installation, and resolves once the node has saved its code cache under `tag`. */
+/** Starts a node from a new installation, which has no code cache. */
 async function startFirstTime(
   { folder, configFile }: TestCluster,
   flags: readonly string[],
-  tag: string,
 ): Promise<Program> {
   const source = join(THIS_RELEASE, 'apps/node');
   const target = folder.file('apps/node');
@@ -100,33 +99,43 @@ async function startFirstTime(
     cpSync(join(source, name), join(target, name), { recursive: true, filter });
   symlinkSync(join(source, 'node_modules'), join(target, 'node_modules'));
   await writeFile(folder.file('tags.cjs'), PRINT_TAGS);
-  const node = new Program([configFile, '0', '--memory-bytes', String(2 ** 30)], {
+  return new Program([configFile, '0', '--memory-bytes', String(2 ** 30)], {
     cwd: folder.path,
     release: folder.path,
     execArgv: [...flags, '--require', folder.file('tags.cjs')],
   });
-  try {
-    await until('the code cache', () => existsSync(`${target}/dist/program.cjs.${tag}.compiled`));
-    return node;
-  } catch (error) {
-    await node.kill();
-    throw error;
-  }
+}
+
+async function untilCached({ folder }: TestCluster, tag: string): Promise<void> {
+  const file = folder.file(`apps/node/dist/program.cjs.${tag}.compiled`);
+  await until('the code cache', () => existsSync(file));
 }
 
 describeOnLinux('a node with a large memory budget', () => {
   it('applies its heap settings after it has saved a code cache for its next start', async () => {
     await using cluster = await TestCluster.plan(1);
-    await using node = await startFirstTime(cluster, [], tagWith([]));
+    await using node = await startFirstTime(cluster, []);
+    await untilCached(cluster, tagWith([]));
     await until('a changed flag', () => readTags(node).length > 1);
     expect(readTags(node)).toEqual([tagWith([]), tagWith(['--heap-growing-percent=300'])]);
+  });
+
+  it('applies its heap settings even if its installation was removed after the start', async () => {
+    await using cluster = await TestCluster.plan(1);
+    await using node = await startFirstTime(cluster, []);
+    await node.logged('listening');
+    await rm(cluster.folder.file('apps/node'), { recursive: true });
+    await until('a changed flag', () => readTags(node).length > 1);
+    node.signal('SIGTERM');
+    expect(await node.exited).toMatchObject({ code: 0 });
   });
 
   it.each(['--heap-growing-percent=0', '--heap_growing_percent=100'])(
     'keeps the heap settings of a user who passes %s',
     async (flag) => {
       await using cluster = await TestCluster.plan(1);
-      await using node = await startFirstTime(cluster, [flag], tagWith([flag]));
+      await using node = await startFirstTime(cluster, [flag]);
+      await untilCached(cluster, tagWith([flag]));
       node.signal('SIGTERM');
       await node.exited;
       expect(readTags(node)).toEqual([tagWith([flag])]);
