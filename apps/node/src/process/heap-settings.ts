@@ -21,6 +21,9 @@ const CHANGEABLE_FLAG = /^--(?:heap-growing-percent|expose-gc)/;
 /** V8 accepts one or two leading dashes, and underscores instead of the other dashes. */
 const GROWTH_FLAG = /^--?heap[-_]growing[-_]percent\b/;
 
+/** With this flag, V8 aborts the process if any flag changes. */
+const FREEZE_FLAG = /^--?freeze[-_]flags[-_]after[-_]init\b/;
+
 /** Node.js has this function from version 22.15 on. */
 interface Replaceable {
   execve?(file: string, args: readonly string[], env: NodeJS.ProcessEnv): never;
@@ -66,7 +69,7 @@ export function applyHeapSettings(memoryBytes: number, inputs: readonly string[]
  */
 export function applyLateHeapSettings(memoryBytes: number): void {
   if (memoryBytes < LARGE_BUDGET_BYTES) return;
-  if (process.execArgv.some((flag) => GROWTH_FLAG.test(flag))) return;
+  if (process.execArgv.some((flag) => GROWTH_FLAG.test(flag) || FREEZE_FLAG.test(flag))) return;
   setChangeableFlags(chooseHeapSettings(memoryBytes).v8Flags);
 }
 

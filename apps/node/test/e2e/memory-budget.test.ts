@@ -130,14 +130,14 @@ describeOnLinux('a node with a large memory budget', () => {
     expect(await node.exited).toMatchObject({ code: 0 });
   });
 
-  it.each(['--heap-growing-percent=0', '--heap_growing_percent=100'])(
+  it.each(['--heap-growing-percent=0', '--heap_growing_percent=100', '--freeze-flags-after-init'])(
     'keeps the heap settings of a user who passes %s',
     async (flag) => {
       await using cluster = await TestCluster.plan(1);
       await using node = await startFirstTime(cluster, [flag]);
       await untilCached(cluster, tagWith([flag]));
       node.signal('SIGTERM');
-      await node.exited;
+      expect(await node.exited).toMatchObject({ code: 0 });
       expect(readTags(node)).toEqual([tagWith([flag])]);
     },
   );
