@@ -85,8 +85,9 @@ if (!canMount) {
     expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err: '' });
   });
 
-  it('takes the last of a disk only to verify a single backup', () => {
-    const setUp = 'disk tmp 300; locked /var/tmp; locked work';
+  // With 390 MiB, the disk has space to spare only until the restore has begun.
+  it.each([300, 390])('takes the last %i MiB of a disk only to verify a single backup', (mib) => {
+    const setUp = `disk tmp ${mib}; locked /var/tmp; locked work`;
     expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err: '' });
     const refused = { code: 1, out: '', err: expect.stringContaining('too little free space') };
     expect(run(setUp, 'rrmq backup verify "$LOCATION"')).toEqual(refused);

@@ -29,7 +29,8 @@ export interface ScratchOptions {
 
 /**
  * Creates and yields an empty directory, best place first. A caller that runs short of space can ask
- * for the next one, which is on another file system. The caller removes each directory.
+ * for the next one, which is on another file system or may fill the same one. The caller removes
+ * each directory.
  */
 export function* createScratchDirectories(options: ScratchOptions): Generator<ScratchDirectory> {
   const usedDevices = new Set<number>();
@@ -37,7 +38,7 @@ export function* createScratchDirectories(options: ScratchOptions): Generator<Sc
     let path: string;
     try {
       const { dev } = statSync(place.parent);
-      if (usedDevices.has(dev)) continue;
+      if (place.sparesSpace && usedDevices.has(dev)) continue;
       path = mkdtempSync(join(place.parent, PREFIX));
       usedDevices.add(dev);
     } catch {
