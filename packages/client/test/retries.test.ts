@@ -111,7 +111,7 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
   /** Starts a node whose every request takes a minute on the SDK's clock. The node recovers after ten requests. */
   async function startOutage(
     fail: (response: ServerResponse, minute: number) => void,
-  ): Promise<AsyncDisposable & { readonly node: V1Node }> {
+  ): Promise<AsyncDisposable & { readonly node: V1Node; skip(minutes: number): void }> {
     const now = performance.now.bind(performance);
     let minutes = 0;
     const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + minutes * 60_000);
@@ -121,6 +121,7 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     });
     return {
       node,
+      skip: (skipped) => void (minutes += skipped),
       async [Symbol.asyncDispose]() {
         clock.mockRestore();
         await node[Symbol.asyncDispose]();
@@ -142,6 +143,14 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     await using client = connect(outage.node.url, patient);
     expect(await errorOf(call(client))).toMatchObject({ code: 'no-leader', outcome: 'unknown' });
     expect(outage.node.seen).toHaveLength(4);
+  });
+
+  it('does not send a retry that was delayed for too long', async () => {
+    await using outage = await startOutage((response) => response.socket?.destroy());
+    await using client = connect(outage.node.url, { ...patient, onRetry: () => outage.skip(10) });
+    const error = await errorOf(client.topics.purge('t'));
+    expect(error).toMatchObject({ code: 'connection-lost', outcome: 'unknown' });
+    expect(outage.node.seen).toHaveLength(1);
   });
 
   it('keeps retrying if no attempt can have taken effect', async () => {

@@ -20,7 +20,7 @@ import type { CallScope } from './call-scope.ts';
 import type { Hold } from './connection.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { type ReceiveLane, ReceiveLanes } from './receive-lane.ts';
-import type { RepeatWindow } from './repeat-window.ts';
+import { type RepeatWindow, tooLateToRepeat } from './repeat-window.ts';
 import {
   type ReplyBody,
   type AttemptResult,
@@ -187,6 +187,8 @@ export class ApiCaller {
     // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
     const attempt = async (url: string): Promise<AttemptResult<V1Success<Name>>> => {
+      // The wait before an attempt can be long, for example if the process was suspended.
+      if (repeatWindow?.isOver === true) return failed(tooLateToRepeat());
       const sentMs = performance.now();
       const tried = await this.#askLeader(url, {
         request,

@@ -1,3 +1,4 @@
+import { RrmqError } from '../common/error.ts';
 import { performance } from '../platform/timers.ts';
 
 /** The cluster remembers an idempotency key for five minutes. The last minute leaves time for a retry to arrive. */
@@ -18,4 +19,10 @@ export class RepeatWindow {
   start(sentMs: number): void {
     this.#endsMs = Math.min(this.#endsMs, sentMs + WINDOW_MS);
   }
+}
+
+/** Creates the error of an attempt that was not sent, because its window is over. */
+export function tooLateToRepeat(): RrmqError {
+  const text = 'It is too late to repeat the request safely.';
+  return new RrmqError(text, { code: 'timeout', outcome: 'none', retryable: true });
 }
