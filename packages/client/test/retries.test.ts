@@ -131,6 +131,7 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
 
   const calls: [string, (client: RrmqClient) => Promise<unknown>][] = [
     ['topics.purge', ({ topics }) => topics.purge('t')],
+    ['topics.delete', ({ topics }) => topics.delete('t')],
     ['jobs.delete', ({ jobs }) => jobs.delete({ topic: 't', state: 'ready' })],
     ['deadLetters.redrive', (client) => client.topic('t').deadLetters.redrive()],
     ['moves.start', (client) => client.topic('t').moves.start({ to: 'u' })],
@@ -142,7 +143,8 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     );
     await using client = connect(outage.node.url, patient);
     expect(await errorOf(call(client))).toMatchObject({ code: 'no-leader', outcome: 'unknown' });
-    expect(outage.node.seen).toHaveLength(4);
+    const keys = outage.node.seen.map(({ headers }) => headers['idempotency-key']);
+    expect(keys).toEqual(Array.from({ length: 4 }, () => keys[0] ?? 'a key'));
   });
 
   it('does not send a retry that was delayed for too long', async () => {

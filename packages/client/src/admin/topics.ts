@@ -285,7 +285,12 @@ export class TopicsClient {
   ): Promise<{ messages: number } & Cascading> {
     checkOptions('topics.delete()', options, OPTIONS.deleteTopic);
     forgetRetention(this.#api, topicName(topic));
-    const request = { name: 'deleteTopic', ...changeRequest(topic, options) } as const;
+    const request = {
+      name: 'deleteTopic',
+      ...changeRequest(topic, options),
+      // Without a condition, a retry could delete a new topic of the same name.
+      ...(options.ifMatch === undefined && { headers: once(), repeatWindow: new RepeatWindow() }),
+    } as const;
     try {
       const body = await this.#api.request(request, options);
       return { messages: body.messages, ...sumCascades([body]) };
