@@ -14,7 +14,7 @@ import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './ad
 import { bindMethods } from './common/bound-methods.ts';
 import { selectOptions, wrongCall } from './common/call-shapes.ts';
 import { invalidCall } from './common/error.ts';
-import { type JobRef, encodeRef } from './common/job-ref.ts';
+import { type JobRef, encodeRef, isDedupRef } from './common/job-ref.ts';
 import { checkOptions, isObject } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import { type CallOptions, roundDelay } from './common/options.ts';
@@ -66,6 +66,7 @@ import {
   requestWith,
   requireFeature,
 } from './transport/feature-support.ts';
+import { RepeatWindow } from './transport/repeat-window.ts';
 import { JobResults, type Publish } from './waiting/job-results.ts';
 import { type OutputEvent, type OutputOptions, announceNotice } from './waiting/output-reader.ts';
 import type { Waits } from './waiting/waits.ts';
@@ -510,6 +511,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       name: 'patchMessage',
       params: this.#locate(ref),
       headers: once(),
+      ...limitRepeats(ref),
       body: {
         ...withoutUndefined({
           ...fields,
@@ -552,6 +554,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
         ...(frees && { freeDedupId: 'true' }),
       },
       headers: once(),
+      ...limitRepeats(ref),
     } as const;
     return requestWith(this.#parts.api, undefined, request, options);
   }
@@ -592,4 +595,9 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   #locate(ref: JobRef): { topic: string; id: string } {
     return { topic: this.name, id: encodeRef(ref) };
   }
+}
+
+/** Limits the retries of a request that names its job by a deduplication ID, which can pass to a newer job. */
+function limitRepeats(ref: JobRef): { readonly repeatWindow?: RepeatWindow } {
+  return isDedupRef(encodeRef(ref)) ? { repeatWindow: new RepeatWindow() } : {};
 }

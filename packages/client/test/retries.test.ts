@@ -116,7 +116,7 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     let minutes = 0;
     const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + minutes * 60_000);
     const node = await V1Node.start((_, response) => {
-      if (++minutes > 10) json(response, 200, purged);
+      if (++minutes > 10) json(response, 200, { ...purged, id: '1-1' });
       else fail(response, minutes);
     });
     return {
@@ -134,6 +134,8 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     ['topics.delete', ({ topics }) => topics.delete('t')],
     ['jobs.delete', ({ jobs }) => jobs.delete({ topic: 't', state: 'ready' })],
     ['deadLetters.redrive', (client) => client.topic('t').deadLetters.redrive()],
+    ['cancel by dedupId', (client) => client.topic('t').cancel({ dedupId: 'd' })],
+    ['change by dedupId', (client) => client.topic('t').change({ dedupId: 'd' }, { body: 1 })],
     ['moves.start', (client) => client.topic('t').moves.start({ to: 'u' })],
   ];
 
@@ -153,6 +155,13 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     const error = await errorOf(client.topics.purge('t'));
     expect(error).toMatchObject({ code: 'connection-lost', outcome: 'unknown' });
     expect(outage.node.seen).toHaveLength(1);
+  });
+
+  it('keeps retrying if it names a job by its ID', async () => {
+    await using outage = await startOutage((response) => response.socket?.destroy());
+    await using client = connect(outage.node.url, patient);
+    expect(await client.topic('t').cancel('1-1')).toMatchObject({ id: '1-1' });
+    expect(outage.node.seen).toHaveLength(11);
   });
 
   it('keeps retrying if no attempt can have taken effect', async () => {
