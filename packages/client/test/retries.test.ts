@@ -164,6 +164,12 @@ describe('A call that selects its jobs, in an outage that outlasts its idempoten
     expect(outage.node.seen).toHaveLength(11);
   });
 
+  it('keeps retrying a dry run', async () => {
+    await using outage = await startOutage((response) => response.socket?.destroy());
+    await using client = connect(outage.node.url, patient);
+    expect(await client.topics.purge('t', { dryRun: true })).toMatchObject(purged);
+  });
+
   it('keeps retrying if no attempt can have taken effect', async () => {
     await using outage = await startOutage((response) => problem(response, 'no-leader'));
     await using client = connect(outage.node.url, patient);

@@ -196,8 +196,8 @@ export class ApiCaller {
         answerTimeoutMs: ownTimeout.ms(),
       });
       ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
-      if (tried.kind === 'success' || tried.error.outcome === 'unknown')
-        repeatWindow?.start(sentMs);
+      const mayHaveRun = tried.kind === 'success' || tried.error.outcome === 'unknown';
+      if (mayHaveRun && request.query?.['dryRun'] === undefined) repeatWindow?.start(sentMs);
       return tried;
     };
     const retryInTime = ({ retryable }: RrmqError): boolean => retryable && !repeatWindow?.isOver;
