@@ -7,8 +7,8 @@ import {
   headers,
 } from '@rrmq/contract';
 import { wrongCall } from '../common/call-shapes.ts';
-import { invalidCall } from '../common/error.ts';
-import { type JobRef, encodeRef } from '../common/job-ref.ts';
+import { hasCode, invalidCall } from '../common/error.ts';
+import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -201,16 +201,30 @@ export class FlowsClient {
    */
   async cancel(ref: JobRef, options: DryRunOptions = {}): Promise<V1ReplyOf<'cancelFlow'>> {
     checkOptions('flows.cancel()', options, OPTIONS.dryRun);
+    const { signal, timeoutMs, dryRun } = options;
+    // A retry must not cancel a newer flow that has taken the deduplication ID.
+    const isIndirect = isDedupRef(encodeRef(ref)) && dryRun !== true;
+    const id = isIndirect ? await this.#findId(ref, { signal, timeoutMs }) : encodeRef(ref);
     return requestWith(
       this.#api,
       FEATURE,
       {
         name: 'cancelFlow',
-        params: { id: encodeRef(ref) },
+        params: { id },
         query: await cancelQuery(this.#api, options),
       },
       options,
     );
+  }
+
+  /** Returns the ID of a flow, or the reference itself if the token may not read that flow. */
+  async #findId(ref: JobRef, options: CallOptions): Promise<string> {
+    try {
+      return (await this.get(ref, options)).id;
+    } catch (error) {
+      if (hasCode(error, 'forbidden')) return encodeRef(ref);
+      throw error;
+    }
   }
 }
 

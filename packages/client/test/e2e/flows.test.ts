@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type FlowStep, Reject, type RrmqClient, connect } from '@rrmq/client';
 import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
+import { until } from '@rrmq/test-support/until';
 import * as z from 'zod';
 import { RecordingProxy } from '../support/recording-proxy.ts';
 
@@ -94,6 +95,29 @@ describe('a flow', () => {
     expect(await client.flows.cancel(id)).toEqual({ id, cancelled: 1 });
     expect(await waited).toEqual(await client.flows.get(id));
     await expect(client.flows.wait('flow-999')).rejects.toMatchObject({ code: 'unknown-flow' });
+  });
+
+  it('is not canceled by the retry for an earlier flow with the same dedup ID', async () => {
+    await client.topics.create('reused', { dedupMs: 1 });
+    const ref = { dedupId: 'nightly' };
+    const publish = () => client.flows.publish([{ name: 'a', topic: 'reused', body: 1 }], ref);
+    const first = await publish();
+    let second = first;
+    using proxy = await new RecordingProxy(queue.url).listen();
+    const { intercept } = proxy;
+    proxy.intercept = async (exchange) => {
+      if (exchange.method !== 'DELETE' || second !== first) return intercept(exchange);
+      (await exchange.forward()).resume();
+      second = await until('the ID is free', async () => {
+        const flow = await publish();
+        return flow.id === first.id ? undefined : flow;
+      });
+      exchange.response.destroy();
+    };
+    await using lossy = connect(proxy.url, { answerTimeoutMs: 30_000, timeoutMs: 60_000 });
+    expect(await lossy.flows.cancel(ref)).toMatchObject({ id: first.id });
+    expect(await client.flows.get(first.id)).toMatchObject({ state: 'cancelled' });
+    expect(await client.flows.get(second.id)).toMatchObject({ state: 'running' });
   });
 
   const schema = z.number().refine((body) => Promise.resolve(body > 0));
