@@ -661,6 +661,18 @@ describe('the limits of a topic', () => {
     expect((await readStats()).delivered).toBe(1 + 5);
   });
 
+  it('do not stop a worker that is blocked until its partial batch is overdue', async () => {
+    const topic = await createTopic([0], { concurrency: 5 });
+    const { batches, consumer } = record(topic, { maxWaitMs: 400 });
+    await leased(1);
+    // The last poll must be in flight, so that it ends while the lease is being confirmed.
+    await delay(100);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+    await Promise.race([consumer.done, until('the batch runs', () => batches.length === 1)]);
+    await consumer.stop();
+    await expect(consumer.done).resolves.toBeUndefined();
+  });
+
   it('bound the rate', async () => {
     const topic = await createTopic(numbers(40), { rate: { limit: 5, periodMs: HOUR_MS } });
     const { batches } = record(topic, { maxWaitMs: 600_000 });

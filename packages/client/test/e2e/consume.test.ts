@@ -397,21 +397,27 @@ describe('a message that blocks or crashes its consumer', () => {
     },
   );
 
-  it('keeps its lease if several handlers block in a row, each within jobTimeoutMs', async () => {
-    // Jobs on their last attempt are announced together, and then start without a pause.
-    const topic = await topicOf(numbers(10), { leaseMs: 2500, maxFailures: 1 });
-    const block = async (): Promise<void> => {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
-      await Promise.resolve();
-    };
-    const options = { concurrency: 10, jobTimeoutMs: 1500, onError: (): void => undefined };
-    await using _ = topic.consume(block, options);
-    await until('all jobs have ended', async () => {
-      const { acked, failed } = await statsOf(topic);
-      return acked + failed === 10;
-    });
-    expect(await statsOf(topic)).toMatchObject({ acked: 10, failed: 0 });
-  });
+  it.each(['consume', 'consumeBatch'])(
+    'keeps its lease if several handlers of %s block in a row, each within jobTimeoutMs',
+    async (method) => {
+      // Jobs on their last attempt are announced together, and then start without a pause.
+      const topic = await topicOf(numbers(10), { leaseMs: 2500, maxFailures: 1 });
+      const block = async (): Promise<void> => {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+        await Promise.resolve();
+      };
+      const options = { concurrency: 10, jobTimeoutMs: 1500, onError: (): void => undefined };
+      await using _ =
+        method === 'consume'
+          ? topic.consume(block, options)
+          : topic.consumeBatch(block, { ...options, maxSize: 1 });
+      await until('all jobs have ended', async () => {
+        const { acked, failed } = await statsOf(topic);
+        return acked + failed === 10;
+      });
+      expect(await statsOf(topic)).toMatchObject({ acked: 10, failed: 0 });
+    },
+  );
 
   it('causes one warning if the lease thread cannot start', async () => {
     const { name } = await topicOf([1, 2]);
