@@ -7,7 +7,7 @@ import {
   headers,
 } from '@rrmq/contract';
 import { wrongCall } from '../common/call-shapes.ts';
-import { hasCode, invalidCall } from '../common/error.ts';
+import { RrmqError, invalidCall } from '../common/error.ts';
 import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -23,9 +23,14 @@ import {
   encodeAddressed,
 } from '../publishing/addressed-message.ts';
 import { type Publishing, isList } from '../publishing/publishing.ts';
-import type { ApiCaller } from '../transport/api-caller.ts';
+import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
 import { encodeJson } from '../transport/body-json.ts';
-import { explainOutdated, requestWith, requireFeature } from '../transport/feature-support.ts';
+import {
+  explainFailure,
+  explainOutdated,
+  requestWith,
+  requireFeature,
+} from '../transport/feature-support.ts';
 import type { Waits } from '../waiting/waits.ts';
 import { readPages } from './requests.ts';
 import { type DryRunOptions, cancelQuery } from './topics.ts';
@@ -201,30 +206,38 @@ export class FlowsClient {
    */
   async cancel(ref: JobRef, options: DryRunOptions = {}): Promise<V1ReplyOf<'cancelFlow'>> {
     checkOptions('flows.cancel()', options, OPTIONS.dryRun);
-    const { signal, timeoutMs, dryRun } = options;
-    // A retry must not cancel a newer flow that has taken the deduplication ID.
-    const isIndirect = isDedupRef(encodeRef(ref)) && dryRun !== true;
-    const id = isIndirect ? await this.#findId(ref, { signal, timeoutMs }) : encodeRef(ref);
-    return requestWith(
-      this.#api,
-      FEATURE,
-      {
-        name: 'cancelFlow',
-        params: { id },
-        query: await cancelQuery(this.#api, options),
-      },
-      options,
-    );
+    const params = { id: encodeRef(ref) };
+    const query = await cancelQuery(this.#api, options);
+    const request = { name: 'cancelFlow', params, query } as const;
+    if (!isDedupRef(params.id) || options.dryRun === true)
+      return requestWith(this.#api, FEATURE, request, options);
+    try {
+      return await this.#cancelByDedupId(request, options);
+    } catch (error) {
+      throw await explainFailure(this.#api, FEATURE, { request, error }, options);
+    }
   }
 
-  /** Returns the ID of a flow, or the reference itself if the token may not read that flow. */
-  async #findId(ref: JobRef, options: CallOptions): Promise<string> {
-    try {
-      return (await this.get(ref, options)).id;
-    } catch (error) {
-      if (hasCode(error, 'forbidden')) return encodeRef(ref);
-      throw error;
-    }
+  /**
+   * Finds the flow's ID first, so that a retry cannot cancel a newer flow that has taken the deduplication ID. Only a
+   * dry run finds the same flow as the cancellation, because the token's scopes decide which flows a request sees.
+   */
+  #cancelByDedupId(
+    request: V1Request<'cancelFlow'>,
+    options: CallOptions,
+  ): Promise<V1ReplyOf<'cancelFlow'>> {
+    return this.#api.pending.run(options, async (scope) => {
+      const query = await cancelQuery(this.#api, { ...options, dryRun: true }).catch(
+        (error: unknown) => {
+          // The cluster is too old for a dry run, or a proxy hides its version.
+          if (error instanceof RrmqError && !error.retryable) return undefined;
+          throw error;
+        },
+      );
+      if (query === undefined) return (await this.#api.call(request, scope)).body;
+      const { id } = (await this.#api.call({ ...request, query }, scope)).body;
+      return (await this.#api.call({ ...request, params: { id } }, scope)).body;
+    });
   }
 }
 

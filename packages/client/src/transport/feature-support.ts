@@ -129,15 +129,24 @@ export async function requestWith<Name extends V1EndpointName>(
   try {
     return await api.request(request, options);
   } catch (error) {
-    // An earlier release would report that the job does not exist.
-    if (isDedupRef(request.params?.['id']) && error instanceof RrmqError && !error.retryable)
-      throw (await outdatedError(api, DEDUP_REFS, options)) ?? error;
-    if (typeof requirement === 'object')
-      throw await explainOutdated(api, requirement, error, options);
-    throw requirement !== undefined && hasCode(error, 'unknown-path')
-      ? describeOlderNode(requirement)
-      : error;
+    throw await explainFailure(api, requirement, { request, error }, options);
   }
+}
+
+/** Returns the error that `requestWith` reports for a failed request. Never rejects. */
+export async function explainFailure<Name extends V1EndpointName>(
+  api: ApiCaller,
+  requirement: Requirement | string | undefined,
+  { request, error }: { readonly request: V1Request<Name>; readonly error: unknown },
+  options: CallOptions,
+): Promise<unknown> {
+  // An earlier release would report that the job does not exist.
+  if (isDedupRef(request.params?.['id']) && error instanceof RrmqError && !error.retryable)
+    return (await outdatedError(api, DEDUP_REFS, options)) ?? error;
+  if (typeof requirement === 'object') return explainOutdated(api, requirement, error, options);
+  return requirement !== undefined && hasCode(error, 'unknown-path')
+    ? describeOlderNode(requirement)
+    : error;
 }
 
 /** Returns the feature that is needed to select messages in `state`, if any. */

@@ -104,9 +104,11 @@ describe('a flow', () => {
     const first = await publish();
     let second = first;
     using proxy = await new RecordingProxy(queue.url).listen();
+    proxy.showsCluster = true;
     const { intercept } = proxy;
     proxy.intercept = async (exchange) => {
-      if (exchange.method !== 'DELETE' || second !== first) return intercept(exchange);
+      const isCancel = exchange.method === 'DELETE' && !exchange.path.includes('dryRun');
+      if (!isCancel || second !== first) return intercept(exchange);
       (await exchange.forward()).resume();
       second = await until('the ID is free', async () => {
         const flow = await publish();
@@ -118,6 +120,43 @@ describe('a flow', () => {
     expect(await lossy.flows.cancel(ref)).toMatchObject({ id: first.id });
     expect(await client.flows.get(first.id)).toMatchObject({ state: 'cancelled' });
     expect(await client.flows.get(second.id)).toMatchObject({ state: 'running' });
+  });
+
+  it.each([
+    ['only-manage', ['manage:older', 'manage:newer'], 'newer'],
+    ['reads-less', ['read:older', 'manage:older', 'manage:newer'], 'newer'],
+    ['reads-more', ['read:*', 'manage:older'], 'older'],
+  ] as const)(
+    'is canceled by dedup ID if it is the newest that the token manages: %s',
+    async (dedupId, scopes, expected) => {
+      const publish = async (topic: string) => {
+        await client.topics.create(topic, {}, { ifNotExists: true });
+        return client.flows.publish([{ name: 'a', topic, body: 1 }], { dedupId });
+      };
+      const flows = { older: await publish('older'), newer: await publish('newer') };
+      const { token } = await client.tokens.create({ name: dedupId, scopes: [...scopes] });
+      await using limited = connect(queue.url, { token });
+      const { id } = flows[expected];
+      expect(await limited.flows.cancel({ dedupId })).toEqual({ id, cancelled: 1 });
+    },
+  );
+
+  it.each([
+    ['shows', true],
+    ['hides', false],
+  ])('is canceled by a closing client if a proxy %s the version', async (dedupId, showsCluster) => {
+    await client.topics.create('closing', {}, { ifNotExists: true });
+    const ref = { dedupId };
+    const { id } = await client.flows.publish([{ name: 'a', topic: 'closing', body: 1 }], ref);
+    using proxy = await new RecordingProxy(queue.url).listen();
+    proxy.showsCluster = showsCluster;
+    await using closing = connect(proxy.url);
+    const { intercept } = proxy;
+    proxy.intercept = (exchange) => {
+      void closing.close();
+      return intercept(exchange);
+    };
+    expect(await closing.flows.cancel(ref)).toEqual({ id, cancelled: 1 });
   });
 
   const schema = z.number().refine((body) => Promise.resolve(body > 0));
