@@ -7,7 +7,7 @@ import {
   headers,
 } from '@rrmq/contract';
 import { wrongCall } from '../common/call-shapes.ts';
-import { RrmqError, invalidCall } from '../common/error.ts';
+import { invalidCall } from '../common/error.ts';
 import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -37,6 +37,9 @@ import { type DryRunOptions, cancelQuery } from './topics.ts';
 
 const FEATURE = ['flows', 'flows'] as const;
 const IDENTITY = ['flowIdentity', 'the name, key, attributes or dedupId of a flow'] as const;
+
+/** How long a cancellation waits for the cluster version. A proxy may answer every request for it with a retryable error. */
+const VERSION_WAIT_MS_MAX = 2000;
 
 /** One message of a flow. */
 export interface FlowStep<Body = unknown> extends Omit<
@@ -227,13 +230,10 @@ export class FlowsClient {
     options: CallOptions,
   ): Promise<V1ReplyOf<'cancelFlow'>> {
     return this.#api.pending.run(options, async (scope) => {
-      const query = await cancelQuery(this.#api, { ...options, dryRun: true }).catch(
-        (error: unknown) => {
-          // The cluster is too old for a dry run, or a proxy hides its version.
-          if (error instanceof RrmqError && !error.retryable) return undefined;
-          throw error;
-        },
-      );
+      // The cancellation must also work if the cluster is too old for a dry run, or a proxy hides its version.
+      const timeoutMs = Math.min(Math.ceil(scope.timeoutMs / 4), VERSION_WAIT_MS_MAX);
+      const lookup = { ...options, timeoutMs, dryRun: true };
+      const query = await cancelQuery(this.#api, lookup).catch(() => undefined);
       if (query === undefined) return (await this.#api.call(request, scope)).body;
       const { id } = (await this.#api.call({ ...request, query }, scope)).body;
       return (await this.#api.call({ ...request, params: { id } }, scope)).body;

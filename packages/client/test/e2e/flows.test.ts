@@ -159,6 +159,20 @@ describe('a flow', () => {
     expect(await closing.flows.cancel(ref)).toEqual({ id, cancelled: 1 });
   });
 
+  it('is canceled by dedup ID if a proxy has no backend for the version request', async () => {
+    const ref = { dedupId: 'unrouted' };
+    await client.topics.create('unrouted');
+    const { id } = await client.flows.publish([{ name: 'a', topic: 'unrouted', body: 1 }], ref);
+    using proxy = await new RecordingProxy(queue.url).listen();
+    const { intercept } = proxy;
+    proxy.intercept = async (exchange) => {
+      if (exchange.path === '/v1/cluster') exchange.response.writeHead(503).end();
+      else await intercept(exchange);
+    };
+    await using routed = connect(proxy.url, { timeoutMs: 8000 });
+    expect(await routed.flows.cancel(ref)).toEqual({ id, cancelled: 1 });
+  });
+
   const schema = z.number().refine((body) => Promise.resolve(body > 0));
 
   it.each<[string, () => object, string]>([
