@@ -12,6 +12,7 @@ import { Advice, EntryHeading, Figure, OtherDeadLetters, ProblemLines } from './
 import {
   ControlView,
   Controls,
+  addTopicTotal,
   listRedriveButtons,
   rankRedrives,
   toJobsLink,
@@ -111,7 +112,9 @@ export function EndedProblems({ topic, ended }: { topic?: string; ended: Ended }
           )}
         </section>
       )}
-      {change && <FilterDialog {...change} onClose={() => setChange(undefined)} />}
+      {change && (
+        <FilterDialog {...addTopicTotal(change, work)} onClose={() => setChange(undefined)} />
+      )}
     </>
   );
 }

@@ -138,6 +138,19 @@ export function rankRedrives(problems: readonly Problem[], work: TopicWork | und
   return waiting.length > 0 ? waiting : all.slice(0, 1);
 }
 
+const findTotal = (work: TopicWork | undefined): number | undefined =>
+  work?.total.isComplete ? work.total.count : undefined;
+
+/** Completes a redrive whose dialog was opened before the topic's dead letters had been counted. */
+export function addTopicTotal(
+  change: FilterChange,
+  work: ReadonlyMap<string, TopicWork>,
+): FilterChange {
+  const { outage, query } = change;
+  if (outage === undefined || outage.topicTotal !== undefined) return change;
+  return { ...change, outage: { ...outage, topicTotal: findTotal(work.get(query.topic ?? '')) } };
+}
+
 export function listRedriveButtons(
   problems: readonly Problem[],
   work: TopicWork | undefined,
@@ -148,7 +161,7 @@ export function listRedriveButtons(
   const outage = {
     isCurrent: problems.some(({ endedAt }) => endedAt === undefined),
     caveat: caveat.length > 0 ? <Advice sentences={caveat} problems={problems} /> : undefined,
-    topicTotal: work?.total.isComplete ? work.total.count : undefined,
+    topicTotal: findTotal(work),
   };
   return filters.map((query) => ({
     text: `Redrive ${filters.length === 1 ? 'jobs' : describeJobs(query)}`,

@@ -8,6 +8,7 @@ import type { Attempt } from '../observations.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
 import { useAffectedWork } from './affected-work.ts';
 import { CurrentEntry } from './current-entry.tsx';
+import { addTopicTotal } from './problem-actions.tsx';
 import { type Problem, groupByOutage, listRedrivesByTopic } from './problem-groups.ts';
 import { type Thresholds, ThresholdDialog } from './threshold-dialog.tsx';
 
@@ -77,7 +78,9 @@ export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false }:
           )}
         </section>
       )}
-      {change && <FilterDialog {...change} onClose={() => setChange(undefined)} />}
+      {change && (
+        <FilterDialog {...addTopicTotal(change, work)} onClose={() => setChange(undefined)} />
+      )}
       {thresholds && <ThresholdDialog {...thresholds} onClose={() => setThresholds(undefined)} />}
       {isBackupOpen && <BackupDialog onClose={() => setBackupOpen(false)} />}
     </>

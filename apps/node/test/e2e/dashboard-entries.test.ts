@@ -225,6 +225,9 @@ withBrowser('The entries of problems in a browser', () => {
     await tab.sees('can flood a service that has just recovered');
     await tab.page.getByRole('dialog').getByRole('link', { name: 'Review those too' }).click();
     await tab.sees('Showing 45 jobs.');
+    // The dialog opens before the page has counted the dead letters again.
+    const opened = tab.page.getByRole('dialog').waitFor();
+    await tab.page.route('**/v1/count?*', (route) => opened.then(() => route.continue()));
     await tab.page.goBack();
     await entry.getByRole('link', { name: 'Review those too' }).waitFor();
     await entry.getByRole('button', { name: 'Redrive jobs' }).click();
