@@ -51,7 +51,9 @@ export const rootCalls: RootHandlers = {
     const { grant, node } = call;
     const { role, ready } = node.group.status();
     if (role === 'leader' && !ready) {
-      return retrySoon(call, () => rootCalls.listTopics(call, input), groupErrors.unconfirmed);
+      // The entries that are applied in the meantime may revoke the client's access.
+      const again = () => call.recheckAccess() ?? rootCalls.listTopics(call, input);
+      return retrySoon(call, again, groupErrors.unconfirmed);
     }
     const all = node.queue.topics();
     const topics = grant.hasToken ? all.filter((topic) => grant.may('any-token', topic)) : all;
