@@ -46,6 +46,8 @@ tests:
         values: 1x30
       - series: rrmq_disk_free_bytes{job="q",instance="b"}
         values: 5e9x30
+      - series: rrmq_disk_low_bytes{job="q",instance="b"}
+        values: 1e9x30
       - series: rrmq_log_sync_max_seconds{job="q",instance="b"}
         values: 0.01x9 2 0.01x20
       - series: rrmq_http_requests_total{job="q",instance="b",status="200"}
@@ -523,10 +525,14 @@ tests:
         values: 0x30
       - series: rrmq_disk_free_bytes{job="q",instance="a"}
         values: 1e7x30
+      - series: rrmq_disk_low_bytes{job="q",instance="a"}
+        values: 1e9x30
       - series: rrmq_disk_has_room{job="q",instance="b"}
         values: 1x30
       - series: rrmq_disk_free_bytes{job="q",instance="b"}
         values: 5e8x30
+      - series: rrmq_disk_low_bytes{job="q",instance="b"}
+        values: 1e9x30
       - series: rrmq_log_sync_max_seconds{job="q",instance="c"}
         values: 2x30
     promql_expr_test:

@@ -122,11 +122,8 @@ groups:
           summary: The disk of {{ $labels.instance }} is full.
           description: Enlarge the disk, or run `rrmq problems` to see what uses the space. Never delete files from the data directory.
 
-      # A node of an earlier release reports no limit.
       - alert: RRMQDiskSpaceLow
-        expr: |
-          (rrmq_disk_free_bytes < rrmq_disk_low_bytes or (rrmq_disk_free_bytes < 1e9 unless rrmq_disk_low_bytes))
-          and rrmq_disk_has_room == 1
+        expr: rrmq_disk_free_bytes < rrmq_disk_low_bytes and rrmq_disk_has_room == 1
         for: 5m
         labels: { severity: warning }
         annotations:
