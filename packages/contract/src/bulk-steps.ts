@@ -82,7 +82,7 @@ function addStep(before: BulkTotals, step: Step, run: BulkRun): BulkTotals {
     { ...step, topic: run.topic ?? '' },
   ]) {
     if (row.matched === 0 || sum.changed === max) continue;
-    // The dry run of an earlier release can exceed its `limit`.
+    // A dry run also counts related jobs, so it can exceed its `limit`.
     const eligible = isDryRun ? (wouldChange ?? row.matched) : row.changed;
     const changed = Math.min(eligible, max - sum.changed);
     const counts = { ...row, matched: row.matched - eligible + changed, changed, blocked };

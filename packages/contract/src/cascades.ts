@@ -14,7 +14,7 @@ export interface CascadeCounts {
 
 /** The part of a result that counts the jobs that change with the selected ones. */
 export interface Cascading {
-  /** Omitted if no other job changes, or if the leader runs an earlier release. */
+  /** Omitted if no other job changes. */
   readonly cascade?: CascadeCounts[];
   /** Set if the leader ran out of time while counting, so that more jobs may change. */
   readonly cascadeIncomplete?: true;

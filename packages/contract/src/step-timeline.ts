@@ -5,12 +5,9 @@ type Step = Omit<JobStepBody, 'result'>;
 
 export type StepAttempt = NonNullable<Step['attempts']>[number] & { readonly number: number };
 
-/** Returns the phase to show for a step. A node of an earlier release reports no phase. */
-export function resolveStepPhase(step: Step): NonNullable<Step['phase']> | 'closed' {
-  const { phase, state, timedOut, caught, closed } = step;
-  if (closed) return 'closed';
-  return phase ?? (timedOut && 'timed-out') ?? (caught && 'caught') ?? state;
-}
+/** Returns the phase to show for a step. */
+export const resolveStepPhase = ({ phase, closed }: Step): Step['phase'] | 'closed' =>
+  closed ? 'closed' : phase;
 
 /**
  * Numbers the failed attempts of a function, or the invalid payloads of a signal. The list is empty for a function that

@@ -70,10 +70,7 @@ const bulkFields = {
   ],
   cursor: [
     anyString
-      .regex(
-        /^\d{1,15}-\d{1,15}-\d{1,15}(?:(?:-\d{1,15}){3,4})?$/,
-        'must be the nextCursor of a previous step',
-      )
+      .regex(/^\d{1,15}(?:-\d{1,15}){5,6}$/, 'must be the nextCursor of a previous step')
       .exactOptional(),
     'The `nextCursor` of the previous step, or the `firstCursor` of a dry run.',
   ],

@@ -103,10 +103,7 @@ export const memberViewSchema = object({
     'Role of the member. A `leaving` member still votes until the current membership change completes.',
   ],
   isLeader: [anyBoolean, 'Whether the responding node considers this member the leader.'],
-  hasRun: [
-    anyBoolean.exactOptional(),
-    'Whether the responding node knows that the member has ever started. Older releases omit this field.',
-  ],
+  hasRun: [anyBoolean, 'Whether the responding node knows that the member has ever started.'],
   promoting: [
     z.literal(true).exactOptional(),
     'Present on a learner that will be promoted to voter when it has caught up.',
@@ -134,7 +131,7 @@ export const memberViewSchema = object({
   ],
   lagMs: [
     integer.exactOptional(),
-    'Age of the oldest log entry that the member lacks, in milliseconds, or 0 if it has every entry. This is an upper bound. It is omitted if the age is unknown, because the member has not acknowledged an entry to this leader yet, or because the leader restarted after the entry was written. Older releases always omit this field.',
+    'Age of the oldest log entry that the member lacks, in milliseconds, or 0 if it has every entry. This is an upper bound. It is omitted if the age is unknown, because the member has not acknowledged an entry to this leader yet, or because the leader restarted after the entry was written.',
   ],
   live: [anyBoolean.exactOptional(), 'Whether the member responds to heartbeats.'],
   room: [
@@ -173,10 +170,7 @@ export const clusterViewSchema = object({
   ],
   members: z.array(memberViewSchema),
   isSettled: [anyBoolean, 'True when no change to the set of voters is in progress.'],
-  clusterVersion: [
-    clusterVersionSchema.exactOptional(),
-    `The cluster version. Releases before version ${FEATURES.recordedVersion} omit this field.`,
-  ],
+  clusterVersion: [clusterVersionSchema, 'The cluster version.'],
   indexes: [
     object({
       committed: integer,

@@ -55,7 +55,7 @@ export const messageFields = {
   ],
   originalPublishedAt: [
     timeSchema.exactOptional(),
-    'Time at which the job was first published, if it has been redriven or moved since. Below cluster version 18, redrives and moves do not keep this time.',
+    'Time at which the job was first published, if it has been redriven or moved since.',
   ],
   sequence: [integer, "Position in the topic's publish order, starting at 1."],
   body: [z.unknown().exactOptional(), 'Message body, if `contentType` is `application/json`.'],

@@ -22,8 +22,8 @@ export const nodeReportSchema = object({
   }).shape,
   version: [anyString, 'RRMQ version of the node.'],
   timeZoneData: [
-    anyString.exactOptional(),
-    'Version of the IANA time zone data that the node uses for schedules, such as `2025c`. Nodes on older releases omit this field.',
+    anyString,
+    'Version of the IANA time zone data that the node uses for schedules, such as `2025c`.',
   ],
   startedAt: [timeSchema, 'Time this process started serving requests.'],
   memoryBytes: [integer, 'Resident memory, including memory-mapped files.'],

@@ -136,13 +136,7 @@ export const outputEndpoints = {
     parameters: ['afterCursor', 'lastEventId', 'follow', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,
     replies: { 200: 'events' },
-    errors: [
-      'unknown-topic',
-      'unknown-message',
-      'stale-cursor',
-      'member-outdated',
-      'not-committed-in-time',
-    ],
+    errors: ['unknown-topic', 'unknown-message', 'stale-cursor', 'not-committed-in-time'],
   },
   getOutputChecksums: {
     method: 'GET',
@@ -158,7 +152,7 @@ export const outputEndpoints = {
     replies: {
       200: object({ checksums: [z.array(integer), 'The CRC-32 of the JSON of each value.'] }),
     },
-    errors: ['unknown-topic', 'unknown-message', 'member-outdated', 'not-committed-in-time'],
+    errors: ['unknown-topic', 'unknown-message', 'not-committed-in-time'],
     examples: [
       {
         params: { topic: 'invoices', id: 'dedup:order-4713' },

@@ -201,7 +201,7 @@ If an upload fails after some lines were published, the error is \`partly-publis
 
 **Binary encoding.** To avoid base64, send \`Content-Encoding: ${BYTES_CODING}\`. The request body then has three parts: a line with the byte length of the JSON, the JSON itself, and the concatenated message bodies. Each message in the JSON has \`bodyBytes\`, the length of its body, instead of \`bodyBase64\`. A body is treated as JSON if the message's \`contentType\` is \`application/json\`. For example, the bodies \`abc\` and \`de\` are sent as the line \`46\` followed by \`{"messages":[{"bodyBytes":3},{"bodyBytes":2}]}abcde\`.
 
-To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYTES_CODING}\` with a publish request and check for the same header in the response. Older nodes reject the encoding with 415 and publish nothing.`,
+To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYTES_CODING}\` with a publish request and check for the same header in the response. A proxy may reject the encoding with 415, in which case nothing is published.`,
     access: 'publish',
     answeredBy: 'leader',
     parameters: [

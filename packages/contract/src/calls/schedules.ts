@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { FEATURES } from '../features/features.ts';
 import {
   anyBoolean,
   anyString,
@@ -126,7 +125,7 @@ const runSchema = object({
   ],
   job: [
     runJobSchema.exactOptional(),
-    'What became of the published message. Omitted for other outcomes, and by nodes on older releases.',
+    'What became of the published message. Omitted for other outcomes.',
   ],
 });
 
@@ -139,10 +138,7 @@ const summaryFields = {
   at: timeSchema.exactOptional(),
   catchUp: anyBoolean,
   overlap: [z.enum(['allow', 'skip']).exactOptional(), 'Omitted if it is `allow`.'],
-  etag: [
-    anyString.exactOptional(),
-    `Identifies the definition, for \`If-Match\`. Runs and pauses do not change it. Omitted below cluster version ${FEATURES.etags}.`,
-  ],
+  etag: [anyString, 'Identifies the definition, for `If-Match`. Runs and pauses do not change it.'],
   paused: anyBoolean,
   pausedByRestore: [
     anyBoolean.exactOptional(),

@@ -184,10 +184,7 @@ export type StepUpdateBody = z.infer<typeof stepUpdateSchema>;
 export const jobStepSchema = object({
   name: [anyString, 'Name of the step.'],
   kind: [z.enum(kinds), 'Kind of the step.'],
-  phase: [
-    z.enum(phases).exactOptional(),
-    'The [phase](#record-steps) of the step. Earlier releases omit this field.',
-  ],
+  phase: [z.enum(phases), 'The [phase](#record-steps) of the step.'],
   state: [z.enum(['pending', 'completed', 'failed']), 'A summary of `phase`.'],
   order: [
     integer.exactOptional(),

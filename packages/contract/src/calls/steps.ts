@@ -292,7 +292,6 @@ export const stepEndpoints = {
     },
     errors: [
       'unknown-topic',
-      'member-outdated',
       'not-leader',
       'leader-unreachable',
       'index-not-reached',
@@ -368,11 +367,11 @@ export const stepEndpoints = {
       200: object({
         steps: z.array(jobStepSchema),
         lastOrder,
-        revision: [integer.exactOptional(), `${REVISION} It is omitted below cluster version 14.`],
-        history: [anyString.exactOptional(), HISTORY],
+        revision: [integer, REVISION],
+        history: [anyString, HISTORY],
         generation: [
           integer.exactOptional(),
-          'Number of redrives with `fromStep` that the job has had since cluster version 18. Omitted if it is 0.',
+          'Number of redrives with `fromStep` that the job has had. Omitted if it is 0.',
         ],
         deadLetterTopic: [
           anyString.exactOptional(),
@@ -385,7 +384,7 @@ export const stepEndpoints = {
         nextCursor,
       }),
     },
-    errors: ['unknown-topic', 'unknown-message', 'member-outdated', 'not-committed-in-time'],
+    errors: ['unknown-topic', 'unknown-message', 'not-committed-in-time'],
     examples: [
       {
         params,

@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { FEATURES } from '../features/features.ts';
 import {
   anyBoolean,
   anyString,
@@ -94,10 +93,7 @@ export const subscriptionSchema = object({
   ],
   recordSource: [anyBoolean.exactOptional(), 'Whether each copy describes its original.'],
   keepIfMissing: [anyBoolean.exactOptional(), 'Whether the subscription outlives `topic`.'],
-  etag: [
-    anyString.exactOptional(),
-    `Identifies the settings of the subscription, for \`If-Match\`. Omitted below cluster version ${FEATURES.etags}.`,
-  ],
+  etag: [anyString, 'Identifies the settings of the subscription, for `If-Match`.'],
   copied: [integer, 'Number of messages copied so far, including copies stored as dead letters.'],
 });
 

@@ -107,18 +107,17 @@ export const topicSettingsSchema = object({
     'Exponential backoff applied after a nack. `jitter` is omitted if it is 0.',
   ],
   limits: [object(limitFields), LIMITS],
-  // Nodes that run the first release omit the next four settings.
-  concurrency: customField('concurrency', responseLimits.concurrency.exactOptional()),
-  rate: customField('rate', responseRate.exactOptional()),
+  concurrency: customField('concurrency', responseLimits.concurrency),
+  rate: customField('rate', responseRate),
   keys: [
     object({
       ...responseLimits,
       ...settingFields('keys.holdWhileWaiting', 'keys.byPriority'),
       exceptions: byName(z.object(responseLimits).exactPartial(), Infinity, Infinity),
-    }).exactOptional(),
+    }),
     KEYS,
   ],
-  onCopied: customField('onCopied', onCopied[0].exactOptional()),
+  onCopied: customField('onCopied', onCopied[0]),
   retention: [
     object(retentionFields).exactOptional(),
     'Bounds on the completed messages that the topic keeps, where `null` means unlimited. Omitted if the topic keeps none.',
@@ -293,8 +292,8 @@ export const topicStatsSchema = object({
     'Number of ready messages held back by a per-key or topic-wide limit. Omitted if there are none.',
   ],
   demand: [
-    integer.exactOptional(),
-    'Number of leased messages plus the ready messages that consumers could lease now, given limits, key ordering and pauses. Use this number to autoscale workers. Older nodes omit it.',
+    integer,
+    'Number of leased messages plus the ready messages that consumers could lease now, given limits, key ordering and pauses. Use this number to autoscale workers.',
   ],
   waiting: [
     integer.exactOptional(),

@@ -13,7 +13,7 @@ type JobOption = 'maxFailures' | 'maxCrashes' | 'backoff' | 'dedupUntil' | 'onDu
 /** A message that remembers an explicit `onDuplicate: "drop"`, which the queue does not need but which overrides a header. */
 export type ParsedMessage = NewMessage & { readonly dropsDuplicate?: true };
 
-/** Moves the options of a job into the `job` field. Without any, it is omitted, so that older nodes can read the message. */
+/** Moves the options of a job into the `job` field. A message without options has no such field. */
 export function groupJobOptions<Fields extends Pick<NewMessageBody, JobOption>>(
   fields: Fields,
 ): Omit<Fields, JobOption> & Pick<ParsedMessage, 'job' | 'dropsDuplicate'> {

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import type { NewMessageBody, PeekedBody } from '@rrmq/contract';
 import type { NewMessage, TypedAttribute } from '@rrmq/queue';
 
-/** Adds typed attributes to a message. An empty object adds nothing, so that older nodes can read the message. */
+/** Adds typed attributes to a message. An empty object adds nothing. */
 export function withTypedAttributes(
   message: NewMessage,
   given: NonNullable<NewMessageBody['typedAttributes']>,

@@ -12,7 +12,7 @@ export interface CertificateReport {
   readonly validToMs: number;
 }
 
-/** Reads the reports from the JSON of another node. An earlier release sends none. */
+/** Reads the reports from the JSON of another node. */
 export const toCertificateReports = (given: unknown): CertificateReport[] =>
   Array.isArray(given) ? given.filter(isReport) : [];
 

@@ -8,7 +8,7 @@ export interface DataReport {
   readonly advice?: string | undefined;
 }
 
-/** Parses the damage in a peer's report. Earlier releases send no report. */
+/** Parses the damage in a peer's report. */
 export function toDataReport(report: unknown): DataReport {
   const { damaged, advice } = (report ?? {}) as Record<string, unknown>;
   if (damaged !== 'log' && damaged !== 'store') return {};

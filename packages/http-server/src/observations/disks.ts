@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 
-/** The limit of a node that reports none, as earlier releases do. */
+/** The default of `NodeInfo.lowDiskBytes`. */
 const DISK_LOW_BYTES = 1e9;
 
 /** A disk is slow once its slow writes add up to this time. A healthy disk has a single slow write now and then. */

@@ -147,7 +147,7 @@ export class Workers {
     const work = this.#workOf(topic);
     if (work === undefined) return;
     [work.seenAt, work.checksLeases] = [this.#now(), true];
-    // Earlier SDKs send no name with this request, and their address would appear as another worker.
+    // A worker may omit its name from this request, and its address would then appear as another worker.
     const activity = workerOf(call) === undefined ? undefined : this.#seen(call, work, work.seenAt);
     if (activity !== undefined)
       activity.timeoutMs = Math.max(activity.timeoutMs, jobTimeoutOf(call));

@@ -19,9 +19,9 @@ export const getAlerts = (settings: TopicSettings | undefined): Alerts => ({
 });
 
 /**
- * Returns the thresholds of a request, unless they are the defaults. Those are neither stored nor
- * shown, because the `rrmq apply` of an earlier release refuses a topic with an unknown setting.
- * `maxUnattendedMs` is newer than the other thresholds, so its default is always left out.
+ * Returns the thresholds of a request, unless they are the defaults, which are neither stored nor
+ * shown. The default of `maxUnattendedMs` is always left out, so that a request equals the settings
+ * that were stored before `unattendedAlerts`.
  */
 export function parseAlerts(body: PutTopicBody): Pick<TopicSettings, 'alerts'> {
   const alerts = { ...DEFAULT_ALERTS, ...body.alerts };

@@ -101,7 +101,7 @@ export function changeJob(call: Call, change: JobChange): MaybeReply {
       : { topic, ...(parseMessageId(id) ?? NO_JOB) };
     const repeated = findResult(call);
     if (repeated !== undefined) return change.replyTo(repeated, location);
-    // An older cluster version recognizes a repeated request only by its command, even if the topic has been deleted.
+    // A result stored before `repeatedResponses` is recognized only by its command, even if the topic has been deleted.
     const mayRepeat = findStoredRequest(call) !== undefined;
     if (found === undefined && !mayRepeat && queue.restoring() === undefined)
       return queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);

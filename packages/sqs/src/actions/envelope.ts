@@ -23,8 +23,8 @@ interface Header {
   readonly Timestamp: string;
 }
 
-/** The data that a publish stores with a message in a cluster whose subscriptions cannot record their source. */
-export interface Notification extends Header {
+/** The data that is stored with a message that was published before `subscriptionOptions`. */
+interface Notification extends Header {
   /** The topic numbers of the subscribers that used raw delivery at the time of the publish. */
   readonly rawFor: readonly number[];
 }

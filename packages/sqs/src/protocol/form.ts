@@ -71,7 +71,7 @@ function decode(text: string): string {
 const INDEX = /^\d{1,9}$/;
 
 /**
- * Returns the items of a list or map in the order of their indexes, which may have gaps. Older clients omit the index
+ * Returns the items of a list or map in the order of their indexes, which may have gaps. Older AWS SDKs omit the index
  * of a single item.
  */
 export function itemsOf(node: FormNode | undefined, name: string): FormNode[] {

@@ -14,8 +14,8 @@ import { parsePolicy } from './filter-policy.ts';
 import {
   type Options,
   type QueueSubscription,
+  removeRawTag,
   save,
-  setRawTag,
   subscriptionsTo,
 } from './subscription-store.ts';
 
@@ -140,7 +140,7 @@ export const unsubscribe: Action = actionWithoutResult({
     context.require('manage', found.name);
     const command = { kind: 'unsubscribe', topic: found.name, source: found.source.name } as const;
     const { result } = await context.propose(command);
-    if (result.ok) await setRawTag(context, command.source, command.topic, false);
+    if (result.ok) await removeRawTag(context, command.source, command.topic);
     else if (result.code !== 'unknown-subscription') throw context.errorOf(result, command);
   },
 });

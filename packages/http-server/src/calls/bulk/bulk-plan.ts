@@ -85,7 +85,7 @@ export function* planCommand(
 /** Redriving 1,000 keyed messages in one entry, or proposing 1,000 entries at once, would delay other requests by more than 100 ms on a slow machine. */
 const PACED_STEP_MAX = 100;
 
-/** Returns the size of a step. The requests that earlier releases accept keep their original size. */
+/** Returns the maximum number of messages in a step. */
 function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest): number {
   const { action, filter, limit = MESSAGES_PER_COMMAND_MAX } = body;
   const isPaced =

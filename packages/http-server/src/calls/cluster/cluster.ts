@@ -170,7 +170,7 @@ export function memberViews({ group, admin, scheme }: ServingNode): MemberView[]
       address: addressOf(member),
       role: roleOf(member, configuration),
       isLeader: member.id === leader?.id,
-      ...(gauges.startedMembers && { hasRun: gauges.startedMembers.includes(member.id) }),
+      hasRun: gauges.startedMembers?.includes(member.id) === true,
       ...promotionOf(member, configuration),
       ...versionsOf(offers.get(member.id), gauges.versions.current),
       ...progressOf(peers.get(member.id)),

@@ -3,11 +3,13 @@ import {
   type QueueResult,
   bufferOf,
   commandEffect,
+  commandFeature,
   proposeLaterPart,
   proposeWhole,
 } from '@rrmq/queue';
 import type { JobOutput, OutputItem } from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
+import { checkFeature } from '../../node/cluster-version.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
 import { ErrorReply, jsonReply } from '../../replies/reply.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
@@ -35,7 +37,9 @@ export function appendOutput(call: Call, { topic, body }: Input<'appendOutput'>)
     if (job instanceof ErrorReply) return job;
     jobs.push(job);
   }
-  return withTopic(call, topic, () => proposeRest(call, { topic, jobs }));
+  // Output is not sent through `propose`, which checks the version of other commands.
+  const outdated = checkFeature(call.node, commandFeature({ kind: 'append-output', topic, jobs }));
+  return outdated ?? withTopic(call, topic, () => proposeRest(call, { topic, jobs }));
 }
 
 function parseJob(

@@ -33,7 +33,7 @@ export function limitsBody<Shown>(settings: TopicSettings, showRate: (rate: Rate
 export const withoutDefaultBurst = ({ burst, ...rate }: Rate): RateBody =>
   burst === defaultBurst(rate) ? rate : { ...rate, burst };
 
-/** Reads the limits from a request body. Defaults are omitted, so that nodes on older releases can read the settings. */
+/** Reads the limits from a request body. Defaults are omitted, so that equal settings are stored alike. */
 export function parseLimits(body: PutTopicBody): Pick<TopicSettings, Names> {
   const { concurrency = null, rate = null, onCopied = 'keep' } = body;
   const keys = parseKeyLimits(body.keys ?? {});
