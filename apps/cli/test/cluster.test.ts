@@ -21,13 +21,14 @@ function onNode(args: string[], around: RunOptions = {}): Promise<RunResult> {
 
 const address = { ip: '10.0.0.2', port: 7002, internalPort: 7102 };
 const members: MemberView[] = [
-  { id: 1, url: 'http://10.0.0.1:7001', address, role: 'voter', isLeader: true },
+  { id: 1, url: 'http://10.0.0.1:7001', address, role: 'voter', isLeader: true, hasRun: true },
   {
     id: 2,
     url: 'http://10.0.0.2:7002',
     address,
     role: 'voter',
     isLeader: false,
+    hasRun: true,
     state: 'replicate',
     match: 9,
     lagEntries: 0,
@@ -40,6 +41,7 @@ const members: MemberView[] = [
     address,
     role: 'learner',
     isLeader: false,
+    hasRun: true,
     promoting: true,
     replaces: 2,
     state: 'snapshot',

@@ -55,7 +55,7 @@ export function buildLimitPatch(options: LimitOptions, before?: Settings): Topic
   });
 }
 
-function buildKeysPatch(options: LimitOptions, before: Settings['keys']) {
+function buildKeysPatch(options: LimitOptions, before: Settings['keys'] | undefined) {
   const { keyConcurrency, keyRate: rate, keyBurst: burst } = options;
   const { forKey = [], removeException = [] } = options;
   checkExceptions(options, before);
@@ -87,7 +87,7 @@ function buildKeysPatch(options: LimitOptions, before: Settings['keys']) {
 const buildSwitchPatch = (given: 'on' | 'off' | undefined, isOn = false): boolean | undefined =>
   given === 'on' || (given === 'off' && isOn) ? given === 'on' : undefined;
 
-function checkExceptions(options: LimitOptions, before: Settings['keys']): void {
+function checkExceptions(options: LimitOptions, before: Settings['keys'] | undefined): void {
   const { keyConcurrency, keyRate, keyBurst, forKey = [], removeException = [] } = options;
   if (forKey.length === 0) return;
   if ((options.keyHoldWhileWaiting ?? options.keyByPriority) !== undefined) {

@@ -22,6 +22,10 @@ export function topicBody(name: string): TopicBody {
         maxInFlight: 20_000,
         overflow: 'reject',
       },
+      concurrency: null,
+      rate: null,
+      keys: { concurrency: 1, rate: null, exceptions: {} },
+      onCopied: 'keep',
     },
     paused: { publishing: false, receiving: false },
     stats: {
@@ -40,6 +44,7 @@ export function topicBody(name: string): TopicBody {
       discarded: { expired: 0, overflow: 0, purged: 0 },
       oldestPublishedAt: null,
       rates: { published: 0, delivered: 0, acked: 0 },
+      demand: 0,
     },
   };
 }
