@@ -47,28 +47,19 @@ describe('a certificate', () => {
     expect(toCertificateReports([null, 1, { ...valid, validToMs: 1e99 }, valid])).toEqual([valid]);
   });
 
-  it('appears in the probe, the metrics, and the problems of every SDK release', async () => {
+  it('appears in the probe, the metrics, and the problems', async () => {
     const certificates = () => [certificate(2, 1)];
     const info = { version: 'test', clusterId: 'c', clusterEpoch: 1, certificates };
     await using node = await startNode({}, { node: info });
-    const read = async (path: string, head = {}) =>
-      (await node.call('GET', path, undefined, head)).text;
+    const read = async (path: string) => (await node.call('GET', path)).text;
     expect(await read('/readyz?verbose')).toMatch(/"ready":true.*"certificate","ok":false/);
     const metrics = await read('/metrics');
     expect(metrics).toContain('rrmq_certificate_expiry_timestamp_seconds{depth="0"} 172800\n');
     expect(metrics).toContain('rrmq_certificate_lifetime_seconds{depth="0"} 86400\n');
 
     const summary = 'The TLS certificate of node 1 expired at 1970-01-03T00:00:00.000Z.';
-    const agent = { 'User-Agent': 'rrmq-client/4' };
-    for (const [head, kind] of [
-      [{}, 'certificate-expiring'],
-      [{ ...agent, Prefer: 'problems=all, problem-kinds=2' }, 'certificate-expiring'],
-      [{ ...agent, Prefer: 'problems=all' }, 'disk-low'],
-      [agent, 'disk-low'],
-    ] as const) {
-      expect(JSON.parse(await read('/v1/problems', head))).toMatchObject({
-        problems: [{ kind, summary, severity: 'critical', node: 1 }],
-      });
-    }
+    expect(JSON.parse(await read('/v1/problems'))).toMatchObject({
+      problems: [{ kind: 'certificate-expiring', summary, severity: 'critical', node: 1 }],
+    });
   });
 });

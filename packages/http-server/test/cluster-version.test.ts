@@ -29,7 +29,12 @@ describe('the cluster version', () => {
     const { group } = node;
     group.awaitUpgrade(undefined);
     group.behaviour = state === 'has no leader' ? 'not-leader' : 'hang';
-    const response = node.call('POST', '/v1/topics/none/messages/1-1/signals', { name: 'a' });
+    const response = node.call(
+      'POST',
+      '/v1/topics/none/messages',
+      { body: 1 },
+      { 'RRMQ-Max-Crashes': '1' },
+    );
     await until(() => group.reads > 0 && (group.held > 0 || group.behaviour !== 'hang'));
     if (state === 'catches up') Reflect.deleteProperty(group.machine, 'version');
     group.behaviour = 'commit';
@@ -56,20 +61,5 @@ describe('the cluster version', () => {
     const headers = { 'Content-Type': type };
     const { text } = await node.call('POST', '/v1/cluster/finalize', body, headers);
     expect([json(text)['code'], node.group.batches]).toEqual([code, []]);
-  });
-
-  it("delays a new cluster's first request until the version is recorded", async () => {
-    await using node = await startNode();
-    node.group.awaitUpgrade(undefined);
-    const created = node.call('PUT', '/v1/topics/limited', { concurrency: 1 });
-    const { gaugeOverrides } = node.group;
-    // The version is recorded right after the handler has found it missing.
-    Object.defineProperty(node.group, 'gaugeOverrides', {
-      get() {
-        setImmediate(() => Reflect.deleteProperty(node.group.machine, 'version'));
-        return gaugeOverrides;
-      },
-    });
-    expect((await created).status).toBe(201);
   });
 });

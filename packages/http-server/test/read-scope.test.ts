@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import { type V1Endpoint, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
-import { FEATURES } from '@rrmq/contract/features';
 import { JOB, JobCalls, RUN } from './support/job-calls.ts';
 import type { NodeUnderTest } from './support/node-under-test.ts';
 import { sampleRequests } from './support/sample-requests.ts';
@@ -96,12 +95,5 @@ describe('a token with the read scope', () => {
     const path = `flows/${String((await t.ok('POST', 'flows', { messages }))['id'])}`;
     expect(await t.state(path, await bearerOf(t.node, 'read:orders'))).toBe('forbidden');
     expect(await t.state(path, await bearerOf(t.node, 'read:*'))).toBe('running');
-  });
-
-  it('cannot be created while a member might not know the scope', async () => {
-    await using t = await JobCalls.start({}, {}, FEATURES.readScope - 1);
-    const create = (scope: string) => t.send('POST', 'tokens', { name: 'n', scopes: [scope] });
-    expect(await create('read:orders')).toMatchObject({ code: 'member-outdated' });
-    expect(await create('receive:orders')).toHaveProperty('token');
   });
 });

@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { FEATURES } from '@rrmq/contract/features';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { JobCalls } from './support/job-calls.ts';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
@@ -219,10 +218,14 @@ describe('two tokens that use the same idempotency key', () => {
   });
 });
 
-it('recognizes a retry after the upgrade that gives each token its own keys', async () => {
-  await using t = await JobCalls.start({}, {}, FEATURES.keysPerClient - 1);
-  const publish = () => t.ok('POST', 'topics/orders/messages', { body: 1 }, KEY);
-  const first = await publish();
-  await t.node.group.run({ kind: 'raise-version', version: FEATURES.keysPerClient });
-  expect(await publish()).toEqual(first);
+it('recognizes a retry whose result was stored before each token had its own keys', async () => {
+  await using t = await JobCalls.start();
+  await t.publish();
+  const command = { kind: 'purge', topic: 'orders', state: 'all' } as const;
+  await t.node.group.run({ kind: 'once', key: KEY['Idempotency-Key'], command });
+  await t.publish();
+  expect(await t.ok('POST', 'topics/orders/purge', { state: 'all' }, KEY)).toMatchObject({
+    purged: 1,
+  });
+  expect(await t.state('topics/orders/messages/1-2')).toBe('ready');
 });

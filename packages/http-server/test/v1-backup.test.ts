@@ -35,19 +35,6 @@ function codeOf({ status, text }: Answer): string {
   return problem.code;
 }
 
-describe('POST /v1/backup?paused=true', () => {
-  it('is not forwarded below cluster version 10', async () => {
-    await using node = await startNode();
-    const backup = await backupOf(node);
-    node.group.awaitUpgrade({ supported: 9 });
-    node.group.follow();
-    node.group.behaviour = 'commit';
-    const response = await node.call('POST', '/v1/backup?paused=true', backup, type);
-    expect(codeOf(response)).toBe('member-outdated');
-    expect(node.group.restored).toEqual([]);
-  });
-});
-
 const kinds = (node: NodeUnderTest): string[] =>
   node.group.restored.map((command) => (JSON.parse(command) as { kind: string }).kind);
 

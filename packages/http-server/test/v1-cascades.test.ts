@@ -150,15 +150,6 @@ it('does not redrive a job that has failed since the first attempt of the reques
   expect(await redrive()).toEqual({ moved: 0, remaining: 0 });
 });
 
-it('responds to a redrive of unknown IDs in a cluster that cannot store responses', async () => {
-  await using t = await JobCalls.start({}, {}, 10);
-  const head = { 'Idempotency-Key': 'k' };
-  expect(await t.ok('POST', 'topics/orders/dead/redrive', { ids: ['9-1'] }, head)).toEqual({
-    moved: 0,
-    remaining: 0,
-  });
-});
-
 it('does not delete a job that has failed since the preview', async () => {
   await using t = await JobCalls.start();
   await t.publish();

@@ -300,21 +300,4 @@ describe('a cluster that has not been upgraded', () => {
     ];
     expect(responses.map(({ code }) => code)).toEqual(responses.map(() => 'member-outdated'));
   });
-
-  it('serves dedup IDs, waits and cancellations, with its own rules for redrives and flows', async () => {
-    await using t = await startOlder();
-    await t.publish({ dedupId });
-    using stream = await t.waitForMany([{ topic: 'orders', id: `dedup:${dedupId}` }]);
-    await t.fail();
-    expect(await stream.next()).toMatchObject({ job: { state: 'dead' } });
-    await t.redrive();
-    expect(await t.state(`${JOB}?waitMs=0`)).toBe('unknown-message');
-    for (let count = 0; count < 2; count += 1)
-      expect(await t.ok('DELETE', 'topics/orders/messages/1-2', undefined, KEY)).toEqual({
-        id: '1-2',
-      });
-    await t.ok('POST', 'flows', PAIR);
-    await t.ok('DELETE', 'flows/flow-1');
-    expect(await t.state('flows/flow-1')).toBe('failed');
-  });
 });

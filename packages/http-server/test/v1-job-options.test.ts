@@ -283,11 +283,6 @@ describe('the settings for failed jobs', () => {
         everyMs: 1000,
         message: { body: 1, maxCrashes: 1 },
       }),
-      t.send('PUT', 'schedules/tick', {
-        topic: 'orders',
-        cron: '*/5 * * * * *',
-        message: { body: 1 },
-      }),
       t.record(token, [{ ...CALL, message }]),
       t.send('POST', `${ORDERS}/update`, { token, priority: 1 }),
     ]);

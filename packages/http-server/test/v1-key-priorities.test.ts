@@ -40,13 +40,6 @@ describe('keys.byPriority', () => {
     expect((await patch(OFF)).status).toBe(200);
   });
 
-  it('survives a PUT from a release that cannot see it', async () => {
-    await using t = await TopicCalls.start(ON);
-    const head = { 'User-Agent': 'rrmq-client/2' };
-    const { text } = await t.node.call('PUT', PATH, { leaseMs: 5000 }, head);
-    expect(topicSchema.parse(json(text)).settings).toMatchObject({ leaseMs: 5000, ...ON });
-  });
-
   it.each([
     [ON, '1-1', '1-2', 'has priority 0, but a job of its key with priority 9 starts first.'],
     [OFF, '1-2', '1-1', 'older job of its key with priority 0, because keys.byPriority is off.'],

@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import { LARGE_RESULT_BYTES_MAX } from '@rrmq/contract';
-import { FEATURES } from '@rrmq/contract/features';
 import { CALL, JOB, JobCalls, RUN } from './support/job-calls.ts';
 import {
   LARGEST_RESULT as result,
@@ -10,16 +9,6 @@ import {
 } from './support/step-calls.ts';
 
 describe('large results', () => {
-  it('are refused by an older cluster with the error of its release', async () => {
-    await using t = await JobCalls.start({}, {}, FEATURES.largeResults - 1);
-    const token = await leaseNew(t);
-    const refusal = { code: 'invalid-body', detail: expect.stringContaining('limit is 65536') };
-    expect(await t.record(token, [{ ...RUN, result }])).toMatchObject(refusal);
-    expect(await t.send('POST', 'topics/orders/ack', { tokens: [token], result })).toMatchObject(
-      refusal,
-    );
-  });
-
   it('are listed in pages or by size, and are dropped from a child above the total', async () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);

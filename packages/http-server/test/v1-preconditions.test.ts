@@ -80,13 +80,10 @@ describe.each(RESOURCES)('the ETag of a $kind', ({ kind, path, bodyOf, list, use
     expect(await errorOf({ 'If-Match': etag.slice(1) })).toEqual([400, 'invalid-parameter']);
   });
 
-  it('is hidden below version 10, where a follower does not forward a condition', async () => {
+  it('makes a request conditional only in a cluster that has the feature', async () => {
     await using node = await withTopics();
     const etag = await create(node);
     node.group.awaitUpgrade({ supported: 9 });
-    expect((await node.call('GET', list[0])).text).not.toContain('etag');
-    node.group.follow();
-    node.group.behaviour = 'commit';
     const response = await put(node, 'b', { 'If-Match': etag });
     expect(json(response.text)).toMatchObject({
       code: 'member-outdated',

@@ -673,9 +673,8 @@ describe('the list of problems', () => {
     await observe(t, 20_000, () => publish(t, 5).then(() => failAll(t)));
     await setGauges({ hasRoom: false, slowSyncMs: 5000 })(t);
     await t.advance(STEP_MS);
-    const kinds = async (head?: object) => (await listProblems(t, head)).map(({ kind }) => kind);
-    expect(await kinds()).toEqual(['disk-full', 'disk-slow', 'jobs-failing', 'jobs-dying']);
-    expect(await kinds({ 'User-Agent': 'rrmq-client/4' })).not.toContain('disk-slow');
+    const kinds = (await listProblems(t)).map(({ kind }) => kind);
+    expect(kinds).toEqual(['disk-full', 'disk-slow', 'jobs-failing', 'jobs-dying']);
   });
 
   it('does not show an outage again after a restart', async () => {
@@ -686,13 +685,11 @@ describe('the list of problems', () => {
     expect((await observe(next, MINUTE_MS)).flat()).toEqual([]);
   });
 
-  it('gives the first SDK with this list only the filters that it can read', async () => {
+  it('offers to run the jobs whose steps wait for a retry', async () => {
     await using t = await JobCalls.start();
     await publish(t, 3).then(() => suspendAll(t, () => [charge({ retryInMs: 600_000 })]));
     await t.advance(MINUTE_MS);
-    const agent = { 'User-Agent': 'rrmq-client/4' };
-    expect(await listProblems(t, agent)).toMatchObject([{ jobs: { state: 'all' } }]);
-    expect(await listProblems(t, { ...agent, Prefer: 'problems=all' })).toMatchObject([
+    expect(await listProblems(t)).toMatchObject([
       { jobs: { state: 'step-retrying' }, action: 'run-now' },
     ]);
   });
@@ -756,8 +753,6 @@ describe('the setting alerts', () => {
       maxSkippedMs: HOUR_MS,
     };
     expect(await setAlerts(t, { maxWaitMs: null })).toMatchObject({ settings: { alerts } });
-    const byEarlierCli = await t.ok('PUT', 'topics/orders', {}, { 'User-Agent': 'rrmq-client/2' });
-    expect(byEarlierCli).toMatchObject({ settings: { alerts } });
     expect(await setAlerts(t, null)).not.toHaveProperty('settings.alerts');
   });
 
@@ -858,13 +853,11 @@ describe('jobs-dying', () => {
     },
   );
 
-  it('survives a failover, and is jobs-failing to a released SDK', async () => {
+  it('survives a failover', async () => {
     await using t = await JobCalls.start({ maxFailures: 1 });
     await run(t, 5, 10);
     await using next = await failOver(t);
     expect(await counts(next)).toBe('5 of the last 10');
-    const released = { 'User-Agent': 'rrmq-client/4', Prefer: 'problems=all' };
-    expect(await listProblems(next, released)).toMatchObject([{ kind: 'jobs-failing' }]);
   });
 });
 
@@ -1148,19 +1141,5 @@ describe.each(['jobs-dying', 'jobs-failing'] as const)('the redrive of %s', (kin
     expect(problems).toMatchObject([{ error: 'New today' }]);
     for (const problem of problems) await follow(t, problem);
     expect(await listAfter(t, kind)).toEqual([]);
-  });
-
-  it('is offered to a released SDK only while it needs no time range', async () => {
-    await using t = await JobCalls.start({ maxFailures: 1 });
-    const head = { 'User-Agent': 'rrmq-client/4', Prefer: 'problems=all, problem-kinds=2' };
-    for (const expected of [
-      ['redrive', 'dead'],
-      [undefined, undefined],
-    ]) {
-      await kill(t, 5).then(() => t.advance(MINUTE_MS));
-      const problem = (await listProblems(t, head)).find((each) => each.kind === kind);
-      expect([problem?.action, problem?.jobs?.state]).toEqual(expected);
-      await t.advance(72 * HOUR_MS);
-    }
   });
 });

@@ -91,12 +91,9 @@ describe('schedules', () => {
     expect((await call(t, 'PUT', PATH, once)).nextAt).toBeNull();
   });
 
-  it('store @midnight as @daily until every member can parse it', async () => {
+  it('keep @midnight as it was written', async () => {
     await using t = await TopicCalls.start();
-    const put = async () => (await call(t, 'PUT', PATH, { ...untimed, cron: '@midnight' })).cron;
-    expect(await put()).toBe('@midnight');
-    t.node.group.awaitUpgrade({ supported: 5 });
-    expect(await put()).toBe('@daily');
+    expect((await call(t, 'PUT', PATH, { ...untimed, cron: '@midnight' })).cron).toBe('@midnight');
   });
 
   it('support a dry run, which shows the run times and writes nothing', async () => {

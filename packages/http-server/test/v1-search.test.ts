@@ -206,7 +206,9 @@ describe('a bulk operation', () => {
     await node.call('DELETE', ORDERS);
     await node.call('PUT', ORDERS, {});
     await publishNumbers(node, 3);
-    expect(await step(node, { action: 'delete', state: 'all', cursor: '1-0-5' })).toMatchObject({
+    expect(
+      await step(node, { action: 'delete', state: 'all', cursor: '1-0-5-1-0-0' }),
+    ).toMatchObject({
       code: 'unknown-topic',
     });
   });

@@ -165,9 +165,9 @@ describe('a signal', () => {
   });
 });
 
-describe.each([13, 14])('at cluster version %d', (version) => {
-  it('a delivery says whether the job has steps or signals', async () => {
-    await using t = await JobCalls.start({}, {}, version);
+describe('a job with steps', () => {
+  it('is marked in its delivery, like a job with signals', async () => {
+    await using t = await JobCalls.start();
     for (let count = 0; count < 3; count += 1) await t.publish();
     const token = await t.lease();
     await t.record(token, [RUN]);
@@ -182,8 +182,8 @@ describe.each([13, 14])('at cluster version %d', (version) => {
     ]);
   });
 
-  it('a worker that sends only the fields of version 13 finishes a job', async () => {
-    await using t = await JobCalls.start({}, {}, version);
+  it('can be finished by a worker that sends no revisions or attempts', async () => {
+    await using t = await JobCalls.start();
     await t.publish();
     await signal(t, 'yes');
     const first = await t.lease();
@@ -221,12 +221,11 @@ describe.each([13, 14])('at cluster version %d', (version) => {
   });
 });
 
-it('a cluster that is held at version 13 refuses every new field and endpoint', async () => {
+it('a cluster that is held at version 13 refuses every command with a newer field', async () => {
   await using t = await JobCalls.start({}, {}, 13);
   const members = [{ id: t.node.group.status().id, offer: { supported: 14, held: 13 } }];
   t.node.group.gaugeOverrides = { versions: { current: 13, members } };
   const token = await leaseNew(t);
-  const rerun = { ids: ['1-1'], fromStep: 'total' };
   const steps = [
     { ...RUN, after: 0 },
     { ...RUN, within: 'other' },
@@ -236,7 +235,7 @@ it('a cluster that is held at version 13 refuses every new field and endpoint', 
     { ...FAILED, exhausted: true },
     { ...SIGNAL, invalid: { order: 1, reason: 'no' } },
   ];
-  const fields = [{ afterRevision: 0 }, ORDERED, { resetFailures: false }, { optional: [SHIP] }];
+  const fields = [ORDERED, { resetFailures: false }, { optional: [SHIP] }];
   const jobs = [
     ...steps.map((step) => ({ token, steps: [step] })),
     ...fields.map((each) => ({ token, steps: [RUN], ...each })),
@@ -246,15 +245,9 @@ it('a cluster that is held at version 13 refuses every new field and endpoint', 
     ...jobs.map((job) =>
       t.send('POST', 'topics/orders/steps/batch', { jobs: [{ token, steps: [RUN] }, job] }),
     ),
-    t.get(`${JOB}/steps?afterRevision=0`),
-    getChanges(t, { jobs: [{ id: '1-1', afterRevision: 0 }] }),
     resume(t, { token }),
-    ...['', '?dryRun=true'].flatMap((query) => [
-      t.send('POST', `topics/orders/dead/redrive${query}`, rerun),
-      t.send('POST', `topics/orders/bulk${query}`, { action: 'redrive', state: 'dead', ...rerun }),
-    ]),
   ]);
   expect(responses.map(({ code }) => code)).toEqual(responses.map(() => 'member-outdated'));
   expect(responses[0]?.['detail']).toContain('rrmq cluster finalize');
-  expect(await listSteps(t)).toEqual({ steps: [], lastOrder: 0, nextCursor: null });
+  expect(await listSteps(t)).toMatchObject({ steps: [], lastOrder: 0, nextCursor: null });
 });

@@ -22,8 +22,6 @@ describe('the settings of cluster version 9', () => {
     const deadLetterTo = { topic: 'failed', restartTtl: true };
     expect(settings).toEqual({ ...plain, ...on, onCopied: 'remove-all', deadLetterTo });
     expect(await change(t, 'PUT', settings)).toEqual(settings);
-    const released = await change(t, 'GET', undefined, { 'User-Agent': 'rrmq-client' });
-    expect(released.onCopied).toBe('remove');
     const off = { lateAcks: false, dedupStrict: null, delayMs: 0, tags: null };
     expect(await change(t, 'PATCH', { ...off, onCopied: null, deadLetterTo: null })).toEqual(plain);
   });

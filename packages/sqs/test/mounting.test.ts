@@ -1,5 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { VERSION_MAX } from '@rrmq/queue';
+import { RaftNode } from '@rrmq/raft';
 import { awsDialect } from '@rrmq/sqs';
 import { FORM_TYPE, type TestNode, startNode, until } from './support/test-node.ts';
 
@@ -67,12 +69,34 @@ describe('the client port', () => {
     expect(await node.send('GET', '/queue')).toMatchObject({ status: 308 });
   });
 
-  it('explains that a cluster below version 9 must be upgraded', async () => {
+  it('explains that the cluster lacks a feature that an action needs', async () => {
     await using node = await withQueue({ heldVersion: 8 });
-    const { status, code, text } = await node.json('GetQueueUrl', { QueueName: 'orders' });
+    const input = { QueueUrl: 'orders', Tags: { team: 'shop' } };
+    const { status, code, text } = await node.json('TagQueue', input);
     expect([status, code]).toEqual([400, 'AWS.SimpleQueueService.UnsupportedOperation']);
     expect(text).toMatch(/needs cluster version 9.*rrmq cluster finalize/);
   });
+
+  it.each([
+    ['CreateQueue', { QueueName: 'orders' }, 200],
+    ['CreateTopic', { Name: 'orders' }, 200],
+    ['CreateQueue', { QueueName: 'orders' }, 403],
+  ])(
+    'holds %s %j in a new cluster until the version has risen, and responds with %d',
+    async (action, fields, status) => {
+      await using node = await startNode({ isBelowFloor: true, adminToken: 'secret' });
+      const { appliedIndex } = node.queue;
+      // A waiting request watches the group again after each retry.
+      const waits = jest.spyOn(RaftNode.prototype, 'watchProgress');
+      const response = node.query(action, fields);
+      await until(() => waits.mock.calls.length > 1);
+      waits.mockRestore();
+      expect(node.queue.appliedIndex).toBe(appliedIndex);
+      if (status === 403) await node.propose({ kind: 'require-tokens', required: true });
+      await node.propose({ kind: 'raise-version', version: VERSION_MAX });
+      expect(await response).toMatchObject({ status });
+    },
+  );
 
   it('ends a long poll as empty when the cluster starts requiring tokens', async () => {
     await using node = await withQueue({ adminToken: 'secret' });

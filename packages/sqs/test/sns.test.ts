@@ -377,28 +377,33 @@ describe('subscriptions', () => {
     expect(JSON.parse((await wrapped.one()).Body)).toMatchObject({ MessageId });
   });
 
-  it('work with exact filters until all nodes are upgraded', async () => {
-    await using old = await startNode({ heldVersion: 11 });
-    const [client, raw, wrapped] = [
-      clientOf(old),
-      await TestQueue.create(old),
-      await TestQueue.create(old),
+  it('deliver a message that an earlier release stored with its envelope', async () => {
+    const [raw, wrapped] = [await TestQueue.create(node), await TestQueue.create(node)];
+    const header = {
+      MessageId: '0b9c2c6e-5a0f-4c53-9d0b-3f6f0d5a1e77',
+      TopicArn: 'arn:aws:sns:us-east-1:000000000000:old',
+      Subject: 'Order',
+      Timestamp: '2026-01-01T00:00:00.000Z',
+    };
+    const stored = JSON.stringify({ ...header, rawFor: [node.queue.topic(raw.name)?.number] });
+    const typedAttributes = [
+      { name: 'AWS.Notification', type: 'Metadata', value: Buffer.from(stored) },
     ];
-    const { TopicArn } = await client.createTopic({ Name: 'old' });
-    const add = ({ arn }: TestQueue, Attributes = {}) =>
-      client.subscribe({ TopicArn, Protocol: 'sqs', Endpoint: arn, Attributes });
-    expect(await failureOf(add(raw, { FilterPolicy: '{"a":[1]}' }))).toMatch(/Upgrade all nodes/);
-    expect(await failureOf(add(raw, onBody('{"a.b":[1]}')))).toMatch(/needs cluster version 13/);
-    await add(raw, { ...RAW, FilterPolicy: '{"a":["b"]}' });
-    await add(wrapped);
-    const { MessageId } = await client.publish({
-      TopicArn,
-      Message: 'x',
-      MessageAttributes: { a: { DataType: 'String', StringValue: 'b' } },
-    });
-    client.destroy();
+    const messages = [
+      {
+        contentType: 'text/plain; charset=utf-8',
+        body: Buffer.from('x'),
+        job: { typedAttributes },
+      },
+    ];
+    for (const { name: topic } of [raw, wrapped])
+      await node.propose({ kind: 'publish', topic, producer: undefined, messages });
     expect(bodies(await raw.receive())).toEqual(['x']);
-    expect(JSON.parse((await wrapped.one()).Body)).toMatchObject({ MessageId });
+    expect(JSON.parse((await wrapped.one()).Body)).toEqual({
+      Type: 'Notification',
+      Message: 'x',
+      ...header,
+    });
   });
 
   it('of a FIFO topic get one envelope per group and ID, with the IDs of the first publish', async () => {

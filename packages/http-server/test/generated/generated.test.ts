@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
+import { VERSION_MIN } from '@rrmq/contract/features';
 import { VERSION_MAX } from '@rrmq/queue';
 import { stopClock } from '@rrmq/test-support/stopped-clock';
 import * as fc from 'fast-check';
@@ -17,6 +18,8 @@ const CAMPAIGN_MS_MAX = 2 ** 31 - 1;
 const firstSeed = Number(process.env['RRMQ_GENERATED_SEED'] ?? 1);
 const runs = Number(process.env['RRMQ_GENERATED_RUNS'] ?? RUNS_DEFAULT);
 const version = Number(process.env['RRMQ_GENERATED_VERSION'] ?? VERSION_MAX);
+if (version < VERSION_MIN)
+  throw new RangeError(`RRMQ_GENERATED_VERSION must be at least ${VERSION_MIN}.`);
 
 /** Older cluster versions keep their original rules, including faults that later versions have corrected. */
 const rules: readonly Rule[] =

@@ -453,7 +453,6 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   createToken: {
-    'member-outdated': { body: { name: 'support', scopes: ['read:*'] }, prepare: outdated },
     restoring: { withoutTopic: true, prepare: restoring },
     'too-many-tokens': {
       prepare: async ({ group }) => {

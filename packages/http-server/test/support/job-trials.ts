@@ -146,7 +146,13 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   release: outdated({ tokens: [token], delayMs: 1 }),
   getMessage: { 'no-retention': { query: 'waitMs=1' } },
-  redrive: { ...outdated(rerun), 'unknown-step': { body: rerun, prepare: withDeadLetter } },
+  redrive: {
+    'member-outdated': {
+      headers: { 'Idempotency-Key': 'k' },
+      prepare: ({ group }) => group.awaitUpgrade({ supported: 3 }),
+    },
+    'unknown-step': { body: rerun, prepare: withDeadLetter },
+  },
   changeMessages: {
     ...refusals({ body: { action: 'replay', state: 'completed' } }, withCompleted),
     'unknown-step': {
@@ -197,13 +203,7 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       body: { steps: [{ ...RUN, result: LARGEST_RESULT }] },
     },
   },
-  listSteps: {
-    ...unknownMessage,
-    'member-outdated': {
-      query: 'afterRevision=0',
-      prepare: ({ group }) => group.awaitUpgrade({ supported: 3 }),
-    },
-  },
+  listSteps: unknownMessage,
   sendSignal: {
     ...unknownMessage,
     'signal-too-late': { prepare: completeAll },

@@ -7,6 +7,8 @@ import {
   type HttpServerOptions,
   createHttpServer,
 } from '@rrmq/http-server';
+import { createServingGroup } from '@rrmq/queue/internal';
+import { NodeTimers } from '@rrmq/raft';
 import { pino } from 'pino';
 import { TestGroup } from './test-group.ts';
 
@@ -45,7 +47,7 @@ export async function startNode(
   const queue = group.machine;
   const node = { version: 'test', clusterId: 'c0ffee', clusterEpoch: 1 };
   const server = createHttpServer({
-    group,
+    group: createServingGroup(group, queue, new NodeTimers()),
     admin: group,
     queue,
     node,

@@ -1,3 +1,4 @@
+import { FEATURES, VERSION_MIN } from '@rrmq/contract/features';
 import {
   VERSION_MAX,
   type Command,
@@ -82,7 +83,7 @@ class CommandLog implements LoggedCommands {
 
 /** A scripted, in-memory group with one member. It commits in the event loop iteration after a proposal. */
 export class TestGroup implements Group<QueueResult>, GroupAdmin {
-  readonly machine = new QueueMachine({ host: new MemoryStoreHost() });
+  readonly machine: QueueMachine;
   readonly log = new CommandLog();
   behaviour: Behaviour = 'commit';
   commitMs = 0;
@@ -115,8 +116,13 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
   #offered: (() => void)[] = [];
   readonly #held: (() => void)[] = [];
 
+  constructor(servedVersionMin = VERSION_MIN) {
+    this.machine = new QueueMachine({ host: new MemoryStoreHost(), servedVersionMin });
+  }
+
+  /** The group serves at `version`, so an old version stands in for a cluster that lacks the newest features. */
   static async start(version = VERSION_MAX): Promise<TestGroup> {
-    const group = new TestGroup();
+    const group = new TestGroup(Math.min(version, VERSION_MIN));
     await group.machine.open(1, group.log);
     group.#committed(encodeCommand({ kind: 'raise-version', version }));
     if (version < VERSION_MAX)
@@ -157,7 +163,21 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
       { id: leaderElsewhere.id, offer },
     ];
     this.gaugeOverrides = { versions: { current, members } };
-    Object.defineProperty(this.machine, 'version', { value: 3, configurable: true });
+    for (const name of ['version', 'servedVersionMin'])
+      Object.defineProperty(this.machine, name, { value: FEATURES.base, configurable: true });
+  }
+
+  /** Starts a term at a version at which the node does not serve, until the returned function is called. */
+  replayOldLog(): () => void {
+    const { gaugeOverrides } = this;
+    this.overrides = { ...this.overrides, term: term(this.status().term + 1) };
+    this.gaugeOverrides = { versions: { current: FEATURES.base, members: [] } };
+    Object.defineProperty(this.machine, 'version', { value: FEATURES.base, configurable: true });
+    return () => {
+      this.gaugeOverrides = gaugeOverrides;
+      Reflect.deleteProperty(this.machine, 'version');
+      this.#progress();
+    };
   }
 
   /** Makes another node the leader. Pending proposals end according to `behaviour`. */

@@ -13,6 +13,7 @@ import {
   type Command,
   encodeCommand,
 } from '@rrmq/queue';
+import { createServingGroup } from '@rrmq/queue/internal';
 import {
   NodeDisk,
   NodeNetwork,
@@ -189,14 +190,25 @@ export function elements(xml: string, name: string): string[] {
   );
 }
 
-/** Starts a node. `heldVersion` keeps the cluster at an older version. */
+interface VersionOptions {
+  /** Serves at an older version, which stands in for a cluster that lacks the newest features. */
+  readonly heldVersion?: number;
+  /** Leaves the new cluster below the version floor, until the test raises the version. */
+  readonly isBelowFloor?: boolean;
+}
+
+/** Starts a node, and waits until it has reached its version. */
 export async function startNode(
-  options: Partial<HttpServerOptions> & { readonly heldVersion?: number } = {},
+  options: Partial<HttpServerOptions> & VersionOptions = {},
 ): Promise<TestNode> {
   const directory = await mkdtemp(join(tmpdir(), 'rrmq-sqs-'));
   const [clock, timers, random] = [new TestClock(), new NodeTimers(), new NodeRandom()];
   const [id, network] = [nodeId(1), new NodeNetwork()];
-  const queue = new QueueMachine({ host: new MemoryStoreHost() });
+  const { heldVersion, isBelowFloor = false } = options;
+  const queue = new QueueMachine({
+    host: new MemoryStoreHost(),
+    ...(heldVersion !== undefined && { servedVersionMin: heldVersion }),
+  });
   const address = { ip: '127.0.0.1', port: 1, internalPort: 1 };
   const node = await RaftNode.open({
     directory,
@@ -212,19 +224,20 @@ export async function startNode(
     ports: { disk: new NodeDisk(), network, clock, timers, random },
     ballastBytes: 0,
     segmentBytes: { first: 4_194_304, later: 4_194_304 },
-    heldVersion: options.heldVersion,
+    heldVersion,
     onEvent: () => undefined,
     onFailure: (error) => {
       throw error;
     },
   });
+  const group = createServingGroup(node, queue, timers);
   const tasks = [
-    new VersionRaiser({ group: node, admin: node.admin, queue, timers }),
-    new DueWorkRunner({ group: node, queue, timers: clock }),
+    ...(isBelowFloor ? [] : [new VersionRaiser({ group: node, admin: node.admin, queue, timers })]),
+    new DueWorkRunner({ group, queue, timers: clock }),
   ];
   for (const task of tasks) task.start();
   const server = createHttpServer({
-    group: node,
+    group,
     admin: node.admin,
     queue,
     node: { version: 'test', ...node.identity },
@@ -234,7 +247,9 @@ export async function startNode(
     limits: { farewellMs: 0, ...options.limits },
   });
   const { port } = await server.external.listen(0, '127.0.0.1');
-  await until(() => queue.version >= (options.heldVersion ?? queue.supportedVersion));
+  await until(() =>
+    isBelowFloor ? node.status().ready : queue.version >= (heldVersion ?? queue.supportedVersion),
+  );
   const stop = async (): Promise<void> => {
     await server.stop();
     for (const task of tasks) task.stop();
