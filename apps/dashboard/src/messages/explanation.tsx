@@ -96,7 +96,7 @@ function runningText(message: Loaded['message']): string {
 }
 
 function keyConcurrencyText({ keys }: TopicBody['settings'], key: string): string {
-  const { concurrency } = { concurrency: 1, ...keys, ...keys?.exceptions[key] };
+  const { concurrency } = { ...keys, ...keys.exceptions[key] };
   if (concurrency === null) return '';
   return `, ${concurrency === 1 ? 'one' : concurrency} at a time`;
 }
