@@ -38,7 +38,7 @@ const CHUNK_HEAD_BYTES = 8;
 const TRAILER_BYTES = 52;
 
 /** The JSON header at the start of a backup. */
-export const backupHeaderSchema = z.object({
+const backupHeaderSchema = z.object({
   format: z.literal(BACKUP_FORMAT),
   /** ID of the cluster that the backup was taken from. */
   clusterId: anyString,

@@ -16,7 +16,7 @@ const END_OF_LINE = 0x0a;
 const DIGITS_MAX = 9;
 
 /** The two sections of a payload in `BYTES_CODING`. */
-export interface BytesPayload {
+interface BytesPayload {
   readonly json: Buffer;
   /** The concatenated message bodies. */
   readonly bodies: Buffer;

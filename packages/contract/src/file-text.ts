@@ -1,5 +1,5 @@
 /** The decoded text of a file, or the reason why it cannot be decoded. */
-export type FileText =
+type FileText =
   | { readonly ok: true; readonly text: string }
   | ({ readonly ok: false } & TextProblem);
 

@@ -1,7 +1,7 @@
 import { type TextPosition, positionAtEnd } from './file-text.ts';
 
 /** The position and cause of a JSON syntax error. */
-export interface JsonError extends TextPosition {
+interface JsonError extends TextPosition {
   /** Human-readable cause. It quotes at most one word of the input. */
   readonly why: string;
 }

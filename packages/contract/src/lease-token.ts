@@ -16,7 +16,7 @@ export const tokenSchema = /* @__PURE__ */ (() => {
 })();
 
 /** An inclusive, zero-based range of messages within a batch. */
-export interface TokenPart {
+interface TokenPart {
   readonly first: number;
   readonly last: number;
 }

@@ -22,16 +22,16 @@ export const producerIdentitySchema = /* @__PURE__ */ (() =>
     sequence: z.number().int().min(1).max(PRODUCER_NUMBER_MAX),
   }))();
 
-export type ProducerIdentity = z.infer<typeof producerIdentitySchema>;
+type ProducerIdentity = z.infer<typeof producerIdentitySchema>;
 
 /** The result of parsing a request's `Producer-*` headers. */
-export type ProducerHeaders =
+type ProducerHeaders =
   | { readonly kind: 'absent' }
   | { readonly kind: 'invalid'; readonly reason: string }
   | { readonly kind: 'present'; readonly producer: ProducerIdentity };
 
 /** Request headers with lowercase names, as provided by `node:http`. */
-export type RequestHeaders = Readonly<Record<string, string | readonly string[] | undefined>>;
+type RequestHeaders = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 const names = /* @__PURE__ */ (() => ({
   producerId: headers.producerId.toLowerCase(),

@@ -213,7 +213,7 @@ export const configurationSchema = object({
 export type ConfigurationBody = z.infer<typeof configurationSchema>;
 
 /** The response to adding a member. */
-export const memberAddedSchema = object({
+const memberAddedSchema = object({
   id: [integer, 'ID of the new member.'],
   ...identityFields,
   members: z.array(memberViewSchema),
@@ -223,7 +223,7 @@ export const memberAddedSchema = object({
 export type MemberAdded = z.infer<typeof memberAddedSchema>;
 
 /** The response to a leadership transfer. */
-export const leadershipSchema = object({ leader: [integer, 'Member ID of the new leader.'] });
+const leadershipSchema = object({ leader: [integer, 'Member ID of the new leader.'] });
 
 const NEWEST_VERSION: number = Math.max(...Object.values(FEATURES));
 const exampleVersion = { current: NEWEST_VERSION, newest: NEWEST_VERSION, state: 'complete' };

@@ -288,7 +288,7 @@ const { body, bodyBase64, contentType, priority, delayMs, deliverAt, ttlMs, attr
   requestFields('change');
 
 /** `PATCH /v1/topics/{topic}/messages/{id}` */
-export const patchMessageBodySchema = strictObject({
+const patchMessageBodySchema = strictObject({
   body: [
     body[0],
     'New message body. To change the body or the attributes, a client token also needs the `publish` scope.',

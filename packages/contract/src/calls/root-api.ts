@@ -9,19 +9,19 @@ import { anyString, object, topicNameSchema } from '../fields.ts';
  */
 
 /** A message can be any JSON string, including an empty one. The pop endpoint returns the string unchanged. */
-export const messageTextSchema = z.string('the message is missing or is not a string');
+const messageTextSchema = z.string('the message is missing or is not a string');
 
 /** `{"topic":"orders"}` */
-export const createTopicBodySchema = object({ topic: [topicNameSchema, 'Name of the topic.'] });
+const createTopicBodySchema = object({ topic: [topicNameSchema, 'Name of the topic.'] });
 
 /** `{"topic":"orders","message":"hello"}` */
-export const publishBodySchema = object({
+const publishBodySchema = object({
   topic: [topicNameSchema, 'Name of the topic.'],
   message: [messageTextSchema, 'Message text.'],
 });
 
 /** The path parameters of `/message/:topic` after percent-decoding. */
-export const topicParamsSchema = object({ topic: topicNameSchema });
+const topicParamsSchema = object({ topic: topicNameSchema });
 
 /** `{"success":true}` */
 export const successSchema = object({ success: z.literal(true) });
@@ -30,18 +30,18 @@ export const successSchema = object({ success: z.literal(true) });
 export const refusalSchema = object({ success: z.literal(false) });
 
 /** `{"success":true,"topics":["orders"]}`, with the topics in creation order. */
-export const topicsSchema = object({ success: z.literal(true), topics: z.array(anyString) });
+const topicsSchema = object({ success: z.literal(true), topics: z.array(anyString) });
 
 /** `{"success":true,"message":"hello"}`. A message published through `/v1` can be any JSON value. */
-export const poppedSchema = object({ success: z.literal(true), message: z.unknown() });
+const poppedSchema = object({ success: z.literal(true), message: z.unknown() });
 
 /** A node's role as reported by `GET /status`. A pre-candidate is reported as `Follower`. */
-export const roleSchema = z.enum(['Leader', 'Follower', 'Candidate']);
+const roleSchema = z.enum(['Leader', 'Follower', 'Candidate']);
 
 export type Role = z.infer<typeof roleSchema>;
 
 /** `{"role":"Leader","term":3}` */
-export const statusSchema = object({ role: roleSchema, term: z.number().int().min(0) });
+const statusSchema = object({ role: roleSchema, term: z.number().int().min(0) });
 
 export type NodeStatus = z.infer<typeof statusSchema>;
 

@@ -53,7 +53,7 @@ const CATCH_UP =
   'Whether to make up for missed runs with a single late run after an outage of more than five seconds. If `false`, the schedule waits for its next run time. Default: `true`.';
 
 /** `PUT /v1/schedules/{name}`. The body must have exactly one of `cron`, `everyMs` and `at`. */
-export const putScheduleBodySchema = strictObject({
+const putScheduleBodySchema = strictObject({
   topic: [topicNameSchema, 'Topic to publish to.'],
   message: [
     scheduledMessageSchema.exactOptional(),

@@ -198,16 +198,16 @@ export const progressBodySchema = strictObject({
 });
 
 /** `POST /v1/topics/{topic}/nack` */
-export const nackBodySchema = strictObject({ tokens, delayMs, reason });
+const nackBodySchema = strictObject({ tokens, delayMs, reason });
 
 /** `POST /v1/topics/{topic}/release` */
-export const releaseBodySchema = strictObject({ tokens, delayMs: releaseDelayMs });
+const releaseBodySchema = strictObject({ tokens, delayMs: releaseDelayMs });
 
 /** `POST /v1/topics/{topic}/reject` */
-export const rejectBodySchema = strictObject({ tokens, reason });
+const rejectBodySchema = strictObject({ tokens, reason });
 
 /** `POST /v1/topics/{topic}/extend` */
-export const extendBodySchema = strictObject({ tokens, leaseMs });
+const extendBodySchema = strictObject({ tokens, leaseMs });
 
 /** Number of consecutive messages in a batch that share this result. Omitted if it is 1. */
 const count = integer.exactOptional();

@@ -45,7 +45,7 @@ const matchSchema = partialObject({
 });
 
 /** `PUT /v1/topics/{topic}/subscriptions/{source}` */
-export const subscribeBodySchema = partialObject({
+const subscribeBodySchema = partialObject({
   filter: [
     filterSchema,
     'Copy only messages that match every listed attribute. Give one value or an array of accepted values, such as `{"country":["de","at"]}`.',
@@ -99,7 +99,7 @@ export const subscriptionSchema = object({
 
 export type SubscriptionBody = z.infer<typeof subscriptionSchema>;
 
-export const subscriptionsSchema = object({
+const subscriptionsSchema = object({
   sources: [z.array(subscriptionSchema), 'Subscriptions that copy messages into this topic.'],
   subscribers: [z.array(subscriptionSchema), 'Subscriptions that copy messages from this topic.'],
 });
