@@ -698,9 +698,6 @@ importers:
       '@aws-sdk/xml-builder':
         specifier: 'catalog:'
         version: 3.972.45
-      '@rrmq/contract':
-        specifier: workspace:*
-        version: link:../contract
       '@rrmq/http-server':
         specifier: workspace:*
         version: link:../http-server
