@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import { topicSchema } from '@rrmq/contract';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const PATH = '/v1/topics/orders';

@@ -3,7 +3,6 @@ import { CALL, JOB, JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts'
 import {
   FAILED,
   SUSPEND,
-  getChanges,
   leaseNew,
   listSteps,
   readField,

@@ -14,6 +14,8 @@ import { json } from './support/v1-topic-calls.ts';
 
 const LIMITS = { retryMs: 1 };
 const ORDERS = '/v1/topics/orders';
+const NDJSON = { 'Content-Type': 'application/x-ndjson' };
+const NEW_OPTION = { 'RRMQ-Max-Crashes': '1' };
 
 /**
  * Puts a node below the version floor. `raise` waits until a request has been retried, checks that
@@ -64,25 +66,19 @@ describe('a node below the version floor', () => {
     expect(Object.keys(v1Endpoints[name].replies)).toContain(String(status));
   });
 
-  it.each<[string, string, string, unknown, object]>([
-    ['a root publish', 'PUT', '/message', { topic: 'orders', message: 'second' }, {}],
-    ['a pop', 'GET', '/message/orders', undefined, {}],
-    ['the root list of topics', 'GET', '/topic', undefined, {}],
-    ['an option header', 'POST', `${ORDERS}/messages`, { body: 1 }, { 'RRMQ-Max-Crashes': '1' }],
-    [
-      'NDJSON',
-      'POST',
-      `${ORDERS}/messages`,
-      '{"body":1,"maxCrashes":1}',
-      { 'Content-Type': 'application/x-ndjson' },
-    ],
-    ['a waiting receive', 'POST', `${ORDERS}/receive`, { waitMs: 20_000, sameKey: true }, {}],
-    ['a dry run', 'PATCH', `${ORDERS}?dryRun=true`, { maxCrashes: 1 }, {}],
-    ['a read from the leader', 'GET', `${ORDERS}?consistency=leader`, undefined, {}],
-  ])('serves %s once the version has risen', async (_, method, path, body, head) => {
+  it.each<[string, Parameters<NodeUnderTest['call']>]>([
+    ['a root publish', ['PUT', '/message', { topic: 'orders', message: 'second' }]],
+    ['a pop', ['GET', '/message/orders']],
+    ['the root list of topics', ['GET', '/topic']],
+    ['an option header', ['POST', `${ORDERS}/messages`, { body: 1 }, NEW_OPTION]],
+    ['NDJSON', ['POST', `${ORDERS}/messages`, '{"body":1,"maxCrashes":1}', NDJSON]],
+    ['a waiting receive', ['POST', `${ORDERS}/receive`, { waitMs: 20_000, sameKey: true }]],
+    ['a dry run', ['PATCH', `${ORDERS}?dryRun=true`, { maxCrashes: 1 }]],
+    ['a read from the leader', ['GET', `${ORDERS}?consistency=leader`]],
+  ])('serves %s once the version has risen', async (_, request) => {
     await using node = await startWithOrders();
     const replaying = replay(node);
-    const response = node.call(method, path, body, head);
+    const response = node.call(...request);
     await replaying.raise();
     expect([200, 201]).toContain((await response).status);
   });
@@ -112,8 +108,7 @@ describe('a node below the version floor', () => {
     await using node = await startWithOrders();
     node.group.replayOldLog();
     node.group.follow();
-    const head = { 'RRMQ-Max-Crashes': '1' };
-    const { text } = await node.call('POST', `${ORDERS}/messages`, { body: 1 }, head);
+    const { text } = await node.call('POST', `${ORDERS}/messages`, { body: 1 }, NEW_OPTION);
     expect(json(text)['code']).toBe('not-leader');
   });
 
