@@ -39,6 +39,7 @@ describe('GET /v1/cluster', () => {
   it('reports what the leader knows', async () => {
     await using node = await startNode();
     node.group.gaugeOverrides = {
+      startedMembers: [nodeId(1)],
       freeBytes: 1e12,
       peers: [
         {
@@ -74,6 +75,7 @@ describe('GET /v1/cluster', () => {
           address: { ip: '127.0.0.1', port: 7001, internalPort: 8001 },
           role: 'voter',
           isLeader: true,
+          hasRun: true,
         },
         {
           id: 2,
@@ -81,6 +83,7 @@ describe('GET /v1/cluster', () => {
           address: leaderElsewhere.address,
           role: 'voter',
           isLeader: false,
+          hasRun: false,
           state: 'replicate',
           match: 5,
           lagEntries: 3,
