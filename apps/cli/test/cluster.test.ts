@@ -72,9 +72,9 @@ describe('rrmq cluster status', () => {
     const { code, out } = await onNode(['cluster', 'status']);
     expect(code).toBe(0);
     expect(out.split('\n')).toEqual([
-      '1\thttp://10.0.0.1:7001\tvoter, leader\t-\t9\t0\t2.0 KiB free',
-      '2\thttp://10.0.0.2:7002\tvoter\tsilent\t9\t0\tfull',
-      '3\thttp://10.0.0.3:7003\tlearner, to replace 2\tsnapshot\t0\t9\tok',
+      '1\thttp://10.0.0.1:7001\tvoter, leader\t-\t9\t0\t2.0 KiB free\t0.0',
+      '2\thttp://10.0.0.2:7002\tvoter\tsilent\t9\t0\tfull\t-',
+      '3\thttp://10.0.0.3:7003\tlearner, to replace 2\tsnapshot\t0\t9\tok\t-',
       '',
     ]);
   });
