@@ -83,18 +83,14 @@ it('An ack that makes the node refuse a request fails only its own message', asy
   expect(settled.flatMap(({ nack = [] }) => nack)).toMatchObject([{ token: 'token-1' }]);
 });
 
-it('Progress shares a request with acks once the cluster has accepted a report', async () => {
+it('Progress shares a request with acks', async () => {
   const { node, settled } = await nodeWith(4);
   await using only = node;
   await using client = connect(only.url);
   const deliveries = await client.topic('t').receive({ max: 4 });
-  const [a, b, c, d] = deliveries as [Delivery, Delivery, Delivery, Delivery];
+  const [a, b] = deliveries as [Delivery, Delivery];
   await Promise.all([a.progress(1), b.ack()]);
-  expect(settled.map((each) => Object.keys(each).join()).toSorted()).toEqual(['ack', 'progress']);
-  await Promise.all([c.progress(2), d.ack()]);
-  expect(settled.slice(2)).toEqual([
-    { progress: [{ token: 'token-2', progress: 2 }], ack: ['token-3'] },
-  ]);
+  expect(settled).toEqual([{ progress: [{ token: 'token-0', progress: 1 }], ack: ['token-1'] }]);
 });
 
 it('The delay of RetryLater is clamped to the allowed range', async () => {
@@ -117,10 +113,7 @@ it('The delay of RetryLater is clamped to the allowed range', async () => {
 });
 
 /** Runs two jobs that emit their bodies. `refuse` returns the error for a request with output, if any. */
-async function settleAfterOutput(
-  refuse: (body: string) => ProblemCode | undefined,
-  result?: string,
-) {
+async function settleAfterOutput(refuse: (body: string) => ProblemCode | undefined) {
   const { node, settled } = await nodeWith(2);
   await using only = node;
   const { script } = node;
@@ -136,7 +129,7 @@ async function settleAfterOutput(
   };
   await using client = connect(only.url, { timeoutMs: 500 });
   const errors: unknown[] = [];
-  client.topic('t').consume((job) => (job.emit(job.body), result), {
+  client.topic('t').consume((job) => job.emit(job.body), {
     concurrency: 2,
     leaseMs: 600_000,
     onError: (error) => errors.push(error),
@@ -183,12 +176,6 @@ it('Refused output fails only its own job', async () => {
     nack: [{ token: 'token-0' }],
     errors: [{ code: 'body-too-large' }],
   });
-});
-
-it('An older cluster gets acks without their output and their large results', async () => {
-  const { ack, errors } = await settleAfterOutput(() => 'member-outdated', 'x'.repeat(70_000));
-  expect(ack).toEqual(['token-0', 'token-1']);
-  expect(errors.map((error) => String(error).includes('64 KiB'))).toEqual([false, true, true]);
 });
 
 it('Progress and acks do not wait for a receive request that a paused topic refuses', async () => {

@@ -27,9 +27,8 @@ JobType = TypeVar("JobType", rrmq.Job, rrmq.AsyncJob)
 customer: ContextVar[str | None] = ContextVar("customer", default=None)
 
 logging.disable()
-# Only a lease check may detect a cancellation. Earlier releases define this limit in another module.
-leases = sys.modules.get("rrmq._consuming.leases") or sys.modules["rrmq._consumer"]
-vars(leases)["EXTEND_SECONDS_MAX"] = 3600
+# Only a lease check may detect a cancellation.
+vars(sys.modules["rrmq._consuming.leases"])["EXTEND_SECONDS_MAX"] = 3600
 
 
 def report(**line: object) -> None:
@@ -125,7 +124,7 @@ def convert(source: Json, **names: str) -> Json:
     }
 
 
-def to_policy(policy: Json) -> "rrmq.StepPolicy":  # The previous release lacks this class.
+def to_policy(policy: Json) -> rrmq.StepPolicy:
     return rrmq.StepPolicy(
         **convert(policy, max_failures="maxFailures", timeout="timeoutMs"),
         **convert(policy.get("backoff", {}), backoff_initial="initialMs", backoff_max="maxMs"),

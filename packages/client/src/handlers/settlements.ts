@@ -64,22 +64,17 @@ export interface LeaseOf<Owner> {
   recall: Ack<Owner>['recall'];
 }
 
-/** Returns the settlement that releases a delivery. Without a delay, it has the form that every release accepts. */
+/** Returns the settlement that releases a delivery. Without a delay, it has the short form. */
 export const releaseOf = (token: string, delayMs = 0): SettlementOf<never> => ({
   kind: 'release',
   item: roundDelay(delayMs) === 0 ? token : { token, delayMs: roundDelay(delayMs) },
 });
 
 /**
- * Names the feature of a settlement that can make a node refuse its whole request, for example because of a missing
- * scope or an old cluster version. Returns `undefined` for any other settlement.
+ * Returns whether a settlement can make a node or a proxy refuse its whole request. Follow-up
+ * messages can need a scope that the token lacks, and a large result can exceed a proxy's limit.
  */
-export function describeRiskyFeature(settlement: SettlementOf<unknown>): string | undefined {
-  if (settlement.kind === 'ack') {
-    if ((settlement.payload?.topics.length ?? 0) > 0) return 'follow-up messages';
-    return settlement.payload?.hasLargeResult === true ? 'a large result' : undefined;
-  }
-  if (settlement.kind === 'progress') return 'progress';
-  const isDelayed = settlement.kind === 'release' && typeof settlement.item !== 'string';
-  return isDelayed ? 'a delayed release' : undefined;
+export function isRisky(settlement: SettlementOf<unknown>): boolean {
+  const payload = settlement.kind === 'ack' ? settlement.payload : undefined;
+  return payload !== undefined && (payload.topics.length > 0 || payload.hasLargeResult);
 }

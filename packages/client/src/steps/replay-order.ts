@@ -50,7 +50,7 @@ interface Move {
   readonly isBehind: boolean;
 }
 
-/** Returns the rank of the result that preceded a step's call. Older clusters omit it, so the previous order is assumed. */
+/** Returns the rank of the result that preceded a step's call. A step that is stored without it follows the previous order. */
 const afterOf = ({ rank, after, order = Infinity }: RecordedStep): number =>
   rank?.call ?? (after ?? order - 1) * RANKS_PER_ORDER;
 
@@ -58,7 +58,7 @@ const afterOf = ({ rank, after, order = Infinity }: RecordedStep): number =>
 const rankOf = ({ rank, order = Infinity }: RecordedStep): number =>
   rank?.result ?? order * RANKS_PER_ORDER;
 
-/** Returns whether a step is a signal that arrived before its wait. An older cluster shows that only as a duration of zero. */
+/** Returns whether a step is a signal that arrived before its wait. A step that is stored without `after` shows that only as a duration of zero. */
 const isKept = ({ phase, kind, after, startedAt, finishedAt }: RecordedStep): boolean =>
   phase === 'kept' || (kind === 'signal' && after === undefined && startedAt === finishedAt);
 

@@ -9,7 +9,7 @@ import type { RunSlot } from './run-slot.ts';
 import type { Suspending, Suspension } from './run-state.ts';
 import { type StepCall, childOf } from './step-call.ts';
 import type { StepCalls, Survey } from './step-calls.ts';
-import type { StepJournal } from './step-journal.ts';
+import { type StepJournal, resumeJob } from './step-journal.ts';
 import { BLOCKED_DELAY_MS, type StepRecorder } from './step-recorder.ts';
 import type { TurnScheduler } from './turn-scheduler.ts';
 
@@ -200,7 +200,9 @@ export class RunSuspender {
     const neededMs = wasIdle ? 0 : quietMs;
     const state = this.#lifecycle.enter({ kind: 'resuming', suspension });
     this.#link.start(async () => {
-      const isResumed = await host.resume((leaseMs) => journal.resume(host.job, leaseMs));
+      const isResumed = await host.resume((leaseMs) =>
+        resumeJob(host.parts, host.job.token, leaseMs),
+      );
       if (this.#lifecycle.state !== state) return;
       if (isResumed) return this.#lifecycle.leaveSuspension(suspension);
       // The next run repeats the handler's slow work, and must not be suspended in the middle of it

@@ -300,7 +300,6 @@ describe('job.emit', () => {
     using proxy = await new RecordingProxy(queue.url).listen();
     await using proxied = connect(proxy.url, PATIENT);
     const events = new EventEmitter();
-    proxy.showsCluster = true;
     proxy.holds = { suffix: '/output', until: once(events, 'signaled') };
     const polling = until('the worker polls for the signal', async () =>
       proxy.bodiesOf('/steps/changes').at(0),

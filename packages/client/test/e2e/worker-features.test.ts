@@ -294,7 +294,7 @@ describe('on a full disk', () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const topic = await createTopic();
     using proxy = await new RecordingProxy(queue.url).listen();
-    Object.assign(proxy, { isDiskFull: true, showsCluster: true });
+    proxy.isDiskFull = true;
     await using worker = connect(proxy.url);
     const dead: unknown[] = [];
     worker.topic(topic.name).consume(({ body }) => (body === 'bad' ? new Reject('No.') : body), {
@@ -410,7 +410,7 @@ describe('topics.ensure', () => {
   });
 });
 
-describe('in cluster version 15', () => {
+describe('changes to jobs and dead letters', () => {
   it('the last of many concurrent replacements runs', async () => {
     const topic = await createTopic();
     const options = { dedupId: 'a', dedupUntil: 'started', onDuplicate: 'replace' } as const;
@@ -523,7 +523,7 @@ describe('onDead', () => {
     await expect(done).rejects.toThrow('a token that may receive from it');
   });
 
-  it('unblocks a key in the target of an earlier release, and only warns about another target', async () => {
+  it('unblocks a key in its own target if that limits keys, and only warns about another target', async () => {
     const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     const dead: unknown[] = [];
     const start = async (suffix: string) => {

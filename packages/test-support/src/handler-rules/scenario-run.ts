@@ -40,7 +40,6 @@ export interface Observed {
   readonly steps: readonly {
     readonly name: string;
     readonly phase?: string | undefined;
-    readonly state?: string;
     readonly difference?: string | undefined;
     readonly attempts?: readonly unknown[] | undefined;
   }[];
@@ -56,11 +55,7 @@ export function project(status: Observed, wanted: Status): Record<string, unknow
     topic: status.topic.slice(status.topic.indexOf('-') + 1),
     reason: status.reason?.includes(reason) === true ? reason : status.reason,
     dropped: status.droppedResult && (status.droppedResult.incidental ? 'incidental' : 'data'),
-    // The nodes of earlier releases report only a state.
-    steps: mapKeys(
-      wanted.steps ?? {},
-      (name) => find(name)?.phase ?? find(name)?.state ?? 'absent',
-    ),
+    steps: mapKeys(wanted.steps ?? {}, (name) => find(name)?.phase ?? 'absent'),
     attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),
     differences: Object.fromEntries(
       status.steps.flatMap(({ name, difference }) => (difference ? [[name, difference]] : [])),

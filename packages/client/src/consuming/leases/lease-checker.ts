@@ -8,7 +8,7 @@ import type { LeaseExtender } from './lease-extender.ts';
 /** The pause between checks, and the age at which a job is first checked. Twice this time is well under a second. */
 const CHECK_MS = 300;
 
-/** The pause after a node has refused the request, as earlier releases do. Extensions still detect a cancellation. */
+/** The pause after a proxy has refused the request. Extensions still detect a cancellation. */
 const REFUSED_PAUSE_MS = 60_000;
 
 interface LeaseCheckerOptions extends Pick<JobParts, 'api' | 'topic'> {

@@ -24,7 +24,7 @@ import { type Receive, type Received, Receiver, type ReceiverOptions } from './r
  */
 const LIMITED_WAIT_MS = 500;
 
-/** How often the topic's settings are fetched from nodes that do not report them in receive responses. */
+/** How often the topic's settings are fetched if responses lack them, because a proxy removes the `Prefer` header. */
 const SETTINGS_REFRESH_MS = 30_000;
 
 /** Delay before the next receive request when the previous request has exhausted its retries. */
@@ -512,7 +512,7 @@ export class Prefetcher<Body> {
     if (prepare !== undefined) await this.#receiver.fetchSettings().then(prepare);
     if (leaseMs !== undefined) return this.leases.start(leaseMs, undefined);
     const settings = await this.#receiver.fetchSettings();
-    // Newer nodes report the current value in every response, but older nodes do not.
+    // The first request must already respect the limits. Each response then updates this value.
     this.#isLimited = hasDeliveryLimits(settings);
     return this.leases.start(settings.leaseMs, settings.leaseMs);
   }

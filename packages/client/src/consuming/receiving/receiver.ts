@@ -97,7 +97,7 @@ export function sendReceive<Value>(
 
 /**
  * Sends one more request in a lane, which tells the leader that the previous response did not arrive. The leader then
- * releases the messages of that response. Older nodes ignore `lease=none`, so any message that they lease is released here.
+ * releases the messages of that response. A proxy can remove `lease=none`, so any message that the request leases is released here.
  */
 function giveBack(api: ApiCaller, topic: string, lane: ReceiveLane): Promise<void> {
   const common = {

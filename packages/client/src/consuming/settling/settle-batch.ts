@@ -119,11 +119,6 @@ export class SettleBatch {
     return `{${filled.map((kind) => `"${kind}":${this.#listText(kind)}`).join(',')}}`;
   }
 
-  /** All settlements, in the order of the request. */
-  get items(): SettleItem[] {
-    return KINDS.flatMap((kind) => this.#items[kind]);
-  }
-
   /** Divides the settlements between two batches. */
   halves(): [SettleBatch, SettleBatch] {
     const halves: [SettleBatch, SettleBatch] = [new SettleBatch(), new SettleBatch()];

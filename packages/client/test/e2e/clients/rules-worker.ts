@@ -196,7 +196,6 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
     run(program, { worker, job, branches: new Map(), ...extra });
   const toHandler = (program: Program) => (job: Delivery<Program | null>) =>
     start(job.body ?? program, job);
-  // The SDK of the previous release refuses the options that it lacks.
   const options: HandleOptions<Program | null> = {
     ...setup.options,
     ...(middleware && {

@@ -18,10 +18,11 @@ from .slots import Slots
 # The age at which a job's lease is first checked. Later checks follow at the first tick after a pause.
 CHECK_SECONDS = 0.3
 CHECK_PAUSE_SECONDS = 0.25
-# Earlier releases have no lease checks, and do not report the topic's lease in receive responses.
+# The pause after a proxy has refused a lease check.
 REFUSED_PAUSE_SECONDS = 60
+# Responses lack the topic's lease if a proxy removes the `Prefer` header.
 SETTINGS_REFRESH_SECONDS = 30
-# With those releases, only an extension detects a cancellation, so even a long lease is extended this often.
+# Without checks, only an extension detects a cancellation, so even a long lease is extended this often.
 EXTEND_SECONDS_MAX = 5
 # A message that has been lost this often may be crashing its workers.
 UNEXPLAINED_MAX = 2

@@ -92,13 +92,12 @@ class OutputBuffer:
         # These positions count every event that has been queued.
         self._added = self._taken = self._confirmed = 0
         self._held_from = math.inf
-        self._is_closed = False
         self._error: RrmqError | None = None
         self._changed = asyncio.Event()
 
     @property
     def is_due(self) -> bool:
-        return not self._is_closed and self._confirmed < min(self._added, self._held_from)
+        return not self._error and self._confirmed < min(self._added, self._held_from)
 
     @property
     def needs_filter(self) -> bool:
@@ -116,7 +115,7 @@ class OutputBuffer:
 
     def end_early(self) -> None:
         """Treats the values after the last durable call as new, because the handler has ended early."""
-        if self._is_closed:
+        if self._error:
             return
         held = self.filter.release(self.calls) if self.filter else []
         self._queue.extendleft(reversed(held))
@@ -146,7 +145,7 @@ class OutputBuffer:
     async def flush(self) -> None:
         """Returns when the cluster has the events so far, apart from held ones. Raises if it never will."""
         target = min(self._added, self._held_from)
-        while self._confirmed < target and not self._is_closed:
+        while self._confirmed < target and not self._error:
             self._changed.clear()
             await self._changed.wait()
         if self._error:
@@ -170,14 +169,14 @@ class OutputBuffer:
         self._changed.set()
         self._on_due(self)
 
-    def close(self, error: RrmqError | None) -> None:
-        """Discards the remaining and all later events. With an error, every flush fails."""
-        self._is_closed, self._error, self.sending, self.size_bytes = True, error, [], 0
+    def close(self, error: RrmqError) -> None:
+        """Discards the remaining and all later events, and makes every flush fail."""
+        self._error, self.sending, self.size_bytes = error, [], 0
         self._queue.clear()
         self._changed.set()
 
     def _append(self, event: Event) -> None:
-        if not self._is_closed:
+        if not self._error:
             self._queue.append(event)
             self._added += 1
             self.size_bytes += event.size_bytes

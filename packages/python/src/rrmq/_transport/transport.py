@@ -26,7 +26,6 @@ from .setups import is_behind_setup
 
 T = TypeVar("T")
 
-# Nodes can adapt their responses to earlier SDKs, which have a lower number or none.
 USER_AGENT = "rrmq-python/2"
 BLOCKED_CODES = ("paused", "topic-full")
 # A connection that is silent for this long is presumed dead. Each further attempt waits twice as long.
