@@ -7,7 +7,7 @@ import { json, problem, V1Node } from './support/v1-node.ts';
 const at = '2026-01-01T00:00:00.000Z';
 
 /** Starts a node with the given number of messages. It records settlements, and refuses to ack the token `refused`. */
-async function nodeWith(count: number, refused = '') {
+async function nodeWith(count: number, refused = '', code: ProblemCode = 'invalid-body') {
   const settled: SettleBody[] = [];
   let left = count;
   const node = await V1Node.startAlone(({ call, body }, response) => {
@@ -16,7 +16,7 @@ async function nodeWith(count: number, refused = '') {
       readonly max?: number;
     };
     const given = call.endsWith('/settle') ? other : (settle ?? {});
-    if (given.ack?.includes(refused) === true) return problem(response, 'invalid-body');
+    if (given.ack?.includes(refused) === true) return problem(response, code);
     if (Object.keys(given).length > 0) settled.push(given);
     const alike = { contentType: 'application/json', priority: 4, attributes: {}, failures: 0 };
     const messages = Array.from({ length: max === undefined ? 0 : left }, (_, index) => ({
@@ -83,6 +83,21 @@ it('An ack that makes the node refuse a request fails only its own message', asy
   expect(settled.flatMap(({ nack = [] }) => nack)).toMatchObject([{ token: 'token-1' }]);
 });
 
+it('An ack that needs a higher cluster version postpones only its own message', async () => {
+  const { node, settled } = await nodeWith(4, 'token-1', 'member-outdated');
+  await using only = node;
+  await using client = connect(only.url);
+  const failed: unknown[] = [];
+  const consumer = client
+    .topic('t')
+    .consume(() => undefined, { leaseMs: 30_000, onError: (_, { body }) => failed.push(body) });
+  await until(() => settled.flatMap(({ ack = [] }) => ack).length === 3 && failed.length > 0);
+  await Promise.all([consumer.stop(), consumer.done]);
+  expect(failed).toEqual([1]);
+  const others = settled.flatMap(({ nack = [], release = [] }) => [...nack, ...release]);
+  expect(others).toEqual([{ token: 'token-1', delayMs: 5000 }]);
+});
+
 it('Progress shares a request with acks', async () => {
   const { node, settled } = await nodeWith(4);
   await using only = node;
@@ -134,11 +149,17 @@ async function settleAfterOutput(refuse: (body: string) => ProblemCode | undefin
     leaseMs: 600_000,
     onError: (error) => errors.push(error),
   });
-  const list = (kind: 'ack' | 'nack'): unknown[] => [
+  const list = (kind: 'ack' | 'nack' | 'release'): unknown[] => [
     ...new Set(settled.flatMap((each): unknown[] => each[kind] ?? [])),
   ];
-  await until(() => list('ack').length + list('nack').length >= 2);
-  return { stored: [...new Set(stored)].toSorted(), ack: list('ack'), nack: list('nack'), errors };
+  await until(() => list('ack').length + list('nack').length + list('release').length >= 2);
+  return {
+    stored: [...new Set(stored)].toSorted(),
+    ack: list('ack'),
+    nack: list('nack'),
+    release: list('release'),
+    errors,
+  };
 }
 
 it('An ack waits for its output through an outage that outlasts the timeout', async () => {
@@ -175,6 +196,18 @@ it('Refused output fails only its own job', async () => {
     ack: ['token-1'],
     nack: [{ token: 'token-0' }],
     errors: [{ code: 'body-too-large' }],
+  });
+});
+
+it('Output that needs a higher cluster version postpones only its own job', async () => {
+  const outcome = await settleAfterOutput((body) =>
+    body.includes('token-0') ? 'member-outdated' : undefined,
+  );
+  expect(outcome).toMatchObject({
+    ack: ['token-1'],
+    nack: [],
+    release: [{ token: 'token-0', delayMs: 5000 }],
+    errors: [{ code: 'member-outdated' }],
   });
 });
 

@@ -26,7 +26,10 @@ JobType = TypeVar("JobType", rrmq.Job, rrmq.AsyncJob)
 
 customer: ContextVar[str | None] = ContextVar("customer", default=None)
 
-logging.disable()
+# The scenarios check only one kind of log record.
+printer = logging.StreamHandler()
+printer.addFilter(lambda record: "needs a higher cluster version" in record.getMessage())
+logging.basicConfig(handlers=[printer])
 # Only a lease check may detect a cancellation.
 vars(sys.modules["rrmq._consuming.leases"])["EXTEND_SECONDS_MAX"] = 3600
 

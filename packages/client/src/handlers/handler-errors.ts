@@ -1,6 +1,6 @@
 import { DELAY_MS_MAX } from '@rrmq/contract';
 import { isInstance } from '../common/error.ts';
-import { describeFailure, propertyOf } from './failure-text.ts';
+import { describeFailure, propertyOf, withCauses } from './failure-text.ts';
 import { type SettlementOf, releaseOf } from './settlements.ts';
 
 /**
@@ -80,6 +80,20 @@ export const isExpected = (thrown: unknown): boolean =>
 
 export const isSnooze = (thrown: unknown): boolean => propertyOf(thrown, KIND) === 'snooze';
 
+/** How long a job is postponed if it needs a higher cluster version. */
+export const OUTDATED_DELAY_MS = 5000;
+
+/**
+ * Returns whether an error is or wraps `member-outdated`, which is not the job's fault and never
+ * counts as a failure. A handler that throws `Reject`, `RetryLater` or `Snooze` decides for itself.
+ */
+export const isOutdated = (thrown: unknown): boolean =>
+  propertyOf(thrown, KIND) === undefined &&
+  withCauses(thrown).some(
+    (each) =>
+      propertyOf(each, 'name') === 'RrmqError' && propertyOf(each, 'code') === 'member-outdated',
+  );
+
 /** Returns which of the two failures above a value is or extends, whatever its `name` says. */
 export function classNameOf(thrown: unknown): 'Reject' | 'RetryLater' | undefined {
   const kind = propertyOf(thrown, KIND);
@@ -95,6 +109,7 @@ export const retryDelayOf = (thrown: unknown): number | undefined =>
 export function settlementOf(thrown: unknown, token: string): SettlementOf<never> {
   const kind = propertyOf(thrown, KIND);
   if (kind === 'snooze') return releaseOf(token, delayOf(propertyOf(thrown, 'delayMs')).delayMs);
+  if (isOutdated(thrown)) return releaseOf(token, OUTDATED_DELAY_MS);
   const reason = describeFailure(thrown, typeof kind === 'string');
   if (kind === 'reject') return { kind: 'reject', item: { token, reason } };
   const delayMs = retryDelayOf(thrown);

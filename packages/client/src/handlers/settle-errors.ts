@@ -36,9 +36,14 @@ export const asOutage = (error: unknown): unknown =>
     ? amended(error, error.reason, { retryable: true })
     : error;
 
-/** Returns whether a node or a proxy refused a request because of the content or size of its body. */
-export const isBodyRefusal = (error: unknown): boolean =>
-  error instanceof RrmqError && !error.retryable && (error.status === 400 || error.status === 413);
+/**
+ * Returns whether a node or a proxy refused a request because of the content or size of its body.
+ * One job can cause that for a whole batch.
+ */
+export function isBodyRefusal(error: unknown): boolean {
+  if (!(error instanceof RrmqError) || error.retryable) return false;
+  return error.status === 400 || error.status === 413 || error.code === 'member-outdated';
+}
 
 /** Converts a settlement's failure code to an `RrmqError`. */
 export function settleError(code: string, item?: SettlementOf<unknown>): RrmqError {

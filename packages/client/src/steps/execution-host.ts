@@ -14,7 +14,7 @@ export type Ending =
   /** The lease has run out, or the job was canceled. */
   | { readonly kind: 'lost' };
 
-/** Why a run ends before its handler does. `outdated` means that the cluster version is too low for a step. */
+/** Why a run ends before its handler does. `outdated` means that a request needs a higher cluster version. */
 export type Interruption =
   | Exclude<Ending, { kind: 'returned' }>
   | { readonly kind: 'outdated'; readonly error: RrmqError };

@@ -1,12 +1,10 @@
 import { JOB_STEPS_MAX } from '@rrmq/contract';
+import { OUTDATED_DELAY_MS } from '../handlers/handler-errors.ts';
 import { performance } from '../platform/timers.ts';
 import type { Ending, ExecutionHost, Interruption } from './execution-host.ts';
 import type { Ended, Idle, RunState, Suspension } from './run-state.ts';
 import type { Disposal, StepCalls } from './step-calls.ts';
 import type { TurnScheduler } from './turn-scheduler.ts';
-
-/** How long a job is postponed if the cluster version is too low for one of its steps. */
-const OUTDATED_DELAY_MS = 5000;
 
 export const KEEP_PENDING: Disposal = { errorOf: () => undefined };
 

@@ -66,6 +66,8 @@ const RULES = {
     'With `keys.holdWhileWaiting`, a waiting job blocks its key for all jobs but its own children.',
   context: 'Every handler and hook starts in the async context in which its worker was started.',
   'permanent-errors': 'A permanent error stops one consumer, and nothing else in its process.',
+  outdated:
+    'A job that meets `member-outdated` is released with a delay and without a failure, and the worker reports why.',
   control:
     'A paused worker finishes its running jobs and starts no other, and its concurrency can change.',
 };
@@ -106,6 +108,7 @@ describe('the table of scenarios', () => {
       'held-keys',
       'context',
       'permanent-errors',
+      'outdated',
       'control',
     ];
     expect(Object.keys(RULES).filter((rule) => !covered.has(rule))).toEqual(missing);

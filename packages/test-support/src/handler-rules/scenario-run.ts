@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type JobStatus, type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
 import { PATIENCE_MS, until } from '../until.ts';
 import type { Host } from './host.ts';
+import { OUTDATED_DETAIL } from './outdated-cluster.ts';
 import {
   type OutputEntry,
   describeEntry,
@@ -243,6 +244,9 @@ export class ScenarioRun {
     if ('deliveries' in action) return (workers.deliveries.isSlow = action.deliveries === 'slow');
     if ('untilSlowDelivery' in action)
       return until('a delivery begins', () => workers.deliveries.hasBegun);
+    if ('outdated' in action) return (workers.outdated.lacks = action.outdated);
+    if ('untilOutdatedReport' in action)
+      return until('the worker reports', () => workers.errorOutput.includes(OUTDATED_DETAIL));
     if ('open' in action) return workers.setGate(action.open, 'open');
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);

@@ -2,6 +2,7 @@ import { TestProxy } from '../test-proxy.ts';
 import { FullDisk } from './full-disk.ts';
 import type { Host } from './host.ts';
 import { createLimiter } from './limiter.ts';
+import { OutdatedCluster } from './outdated-cluster.ts';
 import type { Scenario, WorkerSpec } from './scenario.ts';
 import { SlowDeliveries } from './slow-deliveries.ts';
 import type { Command, WorkerProcess, WorkerSetup } from './worker-process.ts';
@@ -24,6 +25,7 @@ export class ScenarioWorkers implements Disposable {
   readonly proxy: TestProxy;
   readonly disk = new FullDisk();
   readonly deliveries = new SlowDeliveries();
+  readonly outdated = new OutdatedCluster();
   readonly #host: Host;
   readonly #scenario: Scenario;
   readonly #prefix: string;
@@ -51,7 +53,9 @@ export class ScenarioWorkers implements Disposable {
     this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
     if (spec.process === 'proxied')
       this.proxy.intercept = (each) =>
-        (this.deliveries.appliesTo(each) ? this.deliveries : this.disk).intercept(each);
+        (
+          [this.outdated, this.deliveries].find((fault) => fault.appliesTo(each)) ?? this.disk
+        ).intercept(each);
     const isDirect = spec.process === undefined || spec.process === 'own';
     const target = (isDirect ? this.#host : await this.proxy.listen()).url;
     await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));

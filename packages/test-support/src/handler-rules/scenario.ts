@@ -154,6 +154,10 @@ const action = z.union([
   /** Makes that proxy pass on deliveries very slowly, or ends that. */
   z.strictObject({ deliveries: z.enum(['slow', 'fast']) }),
   z.strictObject({ untilSlowDelivery: yes }),
+  /** Makes that proxy answer `member-outdated` if this pattern matches a request's path and body, or ends that. */
+  z.strictObject({ outdated: z.string().nullable() }),
+  /** Waits until a worker has passed that error to `onError`, or has logged it in Python. */
+  z.strictObject({ untilOutdatedReport: yes }),
 
   z.strictObject({ open: name }),
   z.strictObject({ close: name }),

@@ -204,7 +204,9 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
     ...(onCompleted && { onCompleted: (job, result) => start(onCompleted, job, { result }) }),
     ...(onFailed && { onFailed: (job, caught) => start(onFailed, job, { caught }) }),
     ...(onDead && { onDead: (dead) => start(onDead, dead) }),
-    onError: () => undefined,
+    onError: (error) => {
+      if (String(error).includes('needs a higher cluster version')) console.error(String(error));
+    },
     onReceiveError: () => undefined,
   };
   const topic = client.topic<Program | null>(

@@ -10,7 +10,8 @@ from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.json import Json
 from .._common.log import log
 from .._errors import RrmqError
-from .._handlers.settlements import LOST_CODES, Kind, Settlement, fail_attempt
+from .._handlers.failures import Outdated
+from .._handlers.settlements import LOST_CODES, Kind, Settlement, fail_attempt, postpone
 from .._messages.codec import BATCH_BYTES_MAX, encode, to_array
 from .._messages.delivery import Delivery
 from .._transport.transport import BLOCKED_CODES, Transport, is_outage, topic_path
@@ -207,6 +208,9 @@ class Settler:
         reason = f"The cluster refused the {settlement.kind}: {detail}"
         if settlement.targets:
             reason = f"The follow-ups to {sorted(set(settlement.targets))} were not published: {detail}"
+        if code == "member-outdated" and settlement.kind in ("ack", "nack", "reject"):
+            self._blocked.pop(settlement, None)
+            return self.unsent.append(postpone(delivery, self._topic, Outdated(reason)))
         is_blocked = code in BLOCKED_CODES or code == "disk-full"
         is_expected = code == "cancelled" or (code in LOST_CODES and delivery.is_revocable)
         is_failure = settlement.kind == "ack" and not (is_blocked or code in LOST_CODES)

@@ -6,7 +6,7 @@ import traceback
 from contextlib import suppress
 
 from .._common.contract import FAILURE_REASON_BYTES_MAX
-from .._errors import Reject, RetryLater, Snooze
+from .._errors import Reject, RetryLater, RrmqError, Snooze
 from .._messages.codec import encode
 
 # These sizes keep a reason within 4 KiB and the error of a step within 8 KiB.
@@ -22,7 +22,18 @@ TITLE_START_CHARS = 100
 # PostgreSQL drivers call their code `sqlstate` or `pgcode`.
 CODE_NAMES = ("code", "sqlstate", "pgcode")
 
+# The delay of a job that needs a higher cluster version.
+OUTDATED_SECONDS = 5.0
+
 _SDK_FOLDER = os.path.dirname(os.path.dirname(__file__)) + os.sep
+
+
+class Outdated(Snooze):
+    """Stands for the error `member-outdated`, which is not the job's fault and never counts as a failure."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(OUTDATED_SECONDS)
+        self.reason = reason
 
 
 def shorten(text: str, bytes_max: int) -> str:
@@ -106,7 +117,13 @@ def flatten(error: BaseException) -> list[BaseException]:
 
 def find_decider(error: BaseException) -> BaseException:
     """Returns the exception that decides a job, which a task group may have wrapped."""
-    return next((each for each in flatten(error) if isinstance(each, Snooze | Reject | RetryLater)), error)
+    for each in flatten(error):
+        if isinstance(each, Snooze | Reject | RetryLater):
+            return each
+    for each in (error, *list_causes(error)):
+        if isinstance(each, RrmqError) and each.code == "member-outdated":
+            return Outdated(str(each))
+    return error
 
 
 def is_rejection(error: BaseException, retry_on: tuple[type[BaseException], ...] | None) -> bool:

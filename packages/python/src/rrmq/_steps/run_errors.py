@@ -2,14 +2,12 @@
 
 from .._common.log import log
 from .._errors import Reject, RrmqError, Snooze
+from .._handlers.failures import OUTDATED_SECONDS
 from .._handlers.settlements import CANCELED_CODES, LOST_CODES
 from .._transport.transport import is_outage
 from .run_context import RunContext
 from .run_finisher import RunFinisher
 from .run_state import RunState
-
-# The delay of a job that needs a higher cluster version.
-OUTDATED_SECONDS = 5.0
 
 
 def handle_error(run: RunContext, finisher: RunFinisher, error: Exception) -> None:
