@@ -132,7 +132,6 @@ describe("a handler's return value", () => {
     ['too deep', JSON.parse(nested(509)) as unknown, 'invalid-body'],
     ['raw JSON that is too deep', new RawJson(nested(600)), 'invalid-body'],
   ])('is reported and left out if it is %s', async (_, value, code) => {
-    proxy.showsCluster = true;
     const topic = await topicWith(KEEP);
     const { id } = await topic.publish(1);
     const errors = await drain(topic, () => value);
@@ -150,7 +149,6 @@ describe("a handler's return value", () => {
   });
 
   it('fails publishAndWait if it is dropped, although the job and its follow-up message complete once', async () => {
-    proxy.showsCluster = true;
     const [topic, next] = [await topicWith(KEEP), await topicWith()];
     let runs = 0;
     const handler: Handler<unknown> = (job) => {
@@ -170,20 +168,12 @@ describe("a handler's return value", () => {
     ['a logger', () => ({ level: Infinity, info: () => undefined })],
     ['a timer', () => setTimeout(() => undefined)],
   ])('does not fail a caller if it is %s', async (_title, handler) => {
-    proxy.showsCluster = true;
     const topic = await topicWith(KEEP);
     await using _ = topic.consume(handler, { onError: () => undefined });
     expect(await topic.publishAndWait(1)).toBeUndefined();
     expect(await listed(topic, 'completed')).toMatchObject([
       { droppedResult: { incidental: true } },
     ]);
-  });
-
-  it('is dropped without an explanation if the cluster version is unknown', async () => {
-    const topic = await topicWith(KEEP, 1);
-    await drain(topic, () => Number.NaN);
-    expect(JSON.stringify(sent())).not.toContain('droppedResult');
-    expect(await listed(topic, 'completed')).toHaveLength(1);
   });
 
   it('fails the call of a parent if it is dropped, with a reason that says that the work is done', async () => {
