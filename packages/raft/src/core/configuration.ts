@@ -57,9 +57,9 @@ export interface Configuration {
   readonly promoting: readonly Promotion[];
   /** ID for the next new member. It is higher than every ID assigned so far, because IDs are never reused. */
   readonly nextId: NodeId;
-  /** Missing before the first election, and in clusters founded by older releases. Those releases ignore this field. */
+  /** Missing before the first election, and in clusters that were founded without an identity. */
   readonly founding?: Founding | undefined;
-  /** The latest members that were removed with `mayRejoin`. Older releases discard this field. */
+  /** The latest members that were removed with `mayRejoin`. */
   readonly dropped?: readonly NodeId[];
 }
 

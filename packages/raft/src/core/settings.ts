@@ -1,5 +1,5 @@
 import type { NodeId } from './numbers.ts';
-import { RECORDED_VERSION_MIN, type VersionOffer } from './versions.ts';
+import { DEFAULT_VERSION, type VersionOffer } from './versions.ts';
 
 /** The core's settings, with all defaults filled in. */
 export interface Settings {
@@ -72,5 +72,5 @@ export const DEFAULT_SETTINGS = {
   windowBytes: 16_777_216,
   unappliedBytesMax: 33_554_432,
   knowsClockSteps: true,
-  offer: { supported: RECORDED_VERSION_MIN },
+  offer: { supported: DEFAULT_VERSION },
 } as const satisfies Omit<Settings, 'id' | 'groupId'>;

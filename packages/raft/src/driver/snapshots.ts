@@ -143,12 +143,11 @@ export class Snapshots {
     return (this.#attempts.get(peer)?.attempt ?? 0) + 1;
   }
 
-  /** Returns a learner's larger window. A peer on an older release gets none, because it would drop the extra chunks. */
+  /** Returns the larger window of a learner, or `undefined` for a voter. */
   #windowBytesOf(peer: NodeId): number | undefined {
-    const { core, settings, transport } = this.#node;
-    const isCurrent = (transport.offerOf(peer)?.supported ?? 0) >= settings.offer.supported;
+    const { core, settings } = this.#node;
     const isLearner = core.configuration.learners.includes(peer);
-    return isCurrent && isLearner ? settings.learnerWindow?.inflightBytesMax : undefined;
+    return isLearner ? settings.learnerWindow?.inflightBytesMax : undefined;
   }
 
   #newTransfer(peer: NodeId, view: MachineSnapshot, attempt: number): SnapshotTransfer {

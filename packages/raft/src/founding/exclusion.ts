@@ -25,7 +25,7 @@ export function findExclusionInRefusal(
 /**
  * Returns the exclusion that a peer's standing proves, if any. This works even if every peer that
  * the node knows has been replaced, in which case no handshake gets far enough to reject the node.
- * `refusal` is the peer's latest refusal, which is the only proof of a removal that older releases give.
+ * `refusal` is the peer's latest refusal, which is the only proof of a removal during a membership change.
  */
 export function findExclusion(
   self: Standing,

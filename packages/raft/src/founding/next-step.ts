@@ -15,7 +15,7 @@ interface ProbedCluster {
     readonly id: number;
     readonly address: NodeAddress;
     readonly role: string;
-    /** Whether the responding node knows a data directory of the member. Older releases omit it. */
+    /** Whether the responding node knows a data directory of the member. Omitted if that is unknown. */
     readonly hasRun?: boolean | undefined;
   }[];
   readonly indexes: { readonly last: number };
@@ -129,7 +129,7 @@ function enter(
   const ofCluster = probes.filter((each) => each.view.clusterId === view.clusterId);
   // One witness is enough, because a member may have run without meeting all of its peers.
   if (ofCluster.some((each) => hasRun(each.view, id) === true)) return join;
-  // An older release cannot tell. The node then relies on being rejected if it has run before.
+  // A node that is not known to be late relies on being rejected if it has run before.
   const isLate = hasRun(view, id) === false && view.indexes.last > FIRST_ENTRY;
   return isLate || !hasOutgrown(first, view) ? { kind: 'found', first } : join;
 }

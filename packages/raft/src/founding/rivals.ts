@@ -1,7 +1,6 @@
 // Decides whether a node must stop because an older cluster exists at its addresses. The rules are explained in
 // docs/internals/cluster-protocol.md#detecting-a-second-cluster.
 import type { Founding, Member } from '../core/configuration.ts';
-import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { PeerAddress } from '../ports.ts';
 import type { OlderCluster, Standing } from '../transport/standing.ts';
 
@@ -20,19 +19,6 @@ export function findOlderCluster(self: Standing, peer: Standing): OlderCluster |
   return { founding: peer.founding, seenAt: peer.address, members };
 }
 
-/**
- * Handles a peer that runs a release without standings and knows another data directory under this node's ID. That
- * rejection is the only evidence that such a peer can give.
- */
-export function findOlderRelease(
-  self: Standing,
-  peer: Pick<Standing, 'instanceId' | 'address'>,
-): OlderCluster | undefined {
-  if (self.founding === undefined || self.founding.isRestored || lists(self, peer))
-    return undefined;
-  return { seenAt: peer.address, members: [] };
-}
-
 /** Checks whether the peer speaks for a different cluster that competes for this cluster's addresses. */
 function isRival(self: Standing, peer: Standing): boolean {
   if (peer.supersededBy !== undefined || !lists(peer, peer)) return false;
@@ -43,7 +29,7 @@ function isRival(self: Standing, peer: Standing): boolean {
   if (!isSameList && !(peer.isServing && displaces(self, peer))) return false;
   // An unconfirmed identity can still be overwritten by the leader of this very cluster.
   if (peer.founding !== undefined) return peer.founding.isConfirmed;
-  // Older releases record no identity, and drop it when they change the members. Only data directories can tell.
+  // The peer's cluster was founded without an identity, so only the data directories can tell the clusters apart.
   if (peer.isBlank || lists(peer, self) || lists(self, peer)) return false;
   return (
     peer.clusterEpoch > self.clusterEpoch ||
@@ -76,7 +62,7 @@ function isYounger(self: Standing, founding: Founding, peer: Standing): boolean 
 }
 
 /** Checks whether the data directory of `node` belongs to a member of `cluster`. */
-const lists = (cluster: Standing, node: Pick<DirectoryIdentity, 'instanceId'>): boolean =>
+const lists = (cluster: Standing, node: Standing): boolean =>
   cluster.members.some(({ instanceId }) => instanceId === node.instanceId);
 
 /** Checks whether `node` runs at an address where `cluster` expects a different data directory. */

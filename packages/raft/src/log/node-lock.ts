@@ -22,7 +22,7 @@ interface Holder {
   readonly startedAt: string;
   /** The kernel's boot ID. Empty if the operating system does not provide it. */
   readonly bootId: string;
-  /** Name of the socket that the holder listens on. Absent for older releases, and on file systems without sockets. */
+  /** Name of the socket that the holder listens on. Absent on file systems without sockets, and in old lock files. */
   readonly socket?: string | undefined;
 }
 

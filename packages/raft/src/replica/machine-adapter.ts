@@ -29,7 +29,7 @@ export type BatchId = readonly [sender: string, boot: number, sequence: number];
 export const encodeBatch = (id: BatchId, commands: readonly string[]): string =>
   `[${JSON.stringify(id)},[${commands.join()}]]`;
 
-/** The entry at which all nodes restart their outcome hashes and `logBytes`. Older releases skip the entry. */
+/** The entry at which all nodes restart their outcome hashes and `logBytes`. */
 export const RESTART_ENTRY = '"restart-outcome-hash"';
 
 function decodeBatch(text: string): { id: BatchId; commands: readonly unknown[] } | undefined {
@@ -69,7 +69,7 @@ interface Position {
 /** The first line of a snapshot's body. The second line is the machine's state. */
 interface Metadata extends Position {
   readonly batches: readonly BatchId[];
-  // Older releases neither write nor read these fields.
+  // Snapshots from older releases lack these fields.
   readonly outcomes?: OutcomeHash | undefined;
   readonly logBytes?: number;
 }

@@ -56,7 +56,7 @@ export class ReplicaComparer {
     const { outcomes } = adapter;
     if (this.#isRestarting) return;
     const peers = this.#livePeers();
-    // A peer that runs the older release reports index 0. A peer that is before `since` has yet to apply that restart.
+    // A peer that has not reported yet is at index 0. A peer that is before `since` has yet to apply that restart.
     const since = Math.max(1, outcomes.current?.since ?? 0);
     const isNeeded =
       outcomes.current === undefined ||

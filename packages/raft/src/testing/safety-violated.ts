@@ -1,7 +1,7 @@
 import type { NodeId } from '../core/numbers.ts';
 
 /** Thrown when a simulation violates a Raft safety property. */
-export class SafetyViolated extends Error {
+class SafetyViolated extends Error {
   override readonly name = 'SafetyViolated';
 }
 

@@ -22,9 +22,9 @@ import { type Standing, parseStanding } from './standing.ts';
  *   standing   | length u32 | v1 u8 | type u8 | JSON |
  *   refuse     | length u32 | v1 u8 | type u8 | code u16 | text UTF-8 |
  *
- * The last two fields of a welcome are optional, and are sent only to a dialer that supports version 6. A hello that is
- * addressed to node 0 starts an inquiry (`inquiries.ts`). The dialer then sends a standing after its proof, and the
- * acceptor responds with its own standing instead of a welcome.
+ * The last two fields of a welcome are optional. A hello that is addressed to node 0 starts an inquiry
+ * (`inquiries.ts`). The dialer then sends a standing after its proof, and the acceptor responds with its own standing
+ * instead of a welcome.
  *
  * The `hello` and `refuse` layouts never change, so that any two versions can report why they are incompatible.
  *

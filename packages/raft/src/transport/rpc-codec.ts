@@ -36,8 +36,8 @@ import { LENGTH_BYTES } from './frame-reader.ts';
  *   install-reply    snapshotId, next, status
  *   read-index       read
  *   read-reply       read, index, refusal
- *   clock-request    –                                  since version 6
- *   clock-reply      wallMs                             since version 6
+ *   clock-request    –
+ *   clock-reply      wallMs
  */
 const VERSION = 1;
 const BODY = 20;

@@ -20,7 +20,7 @@ export interface Standing extends DirectoryIdentity {
   /** The latest configuration's members, with every instance ID that the node knows. */
   readonly members: readonly Member[];
   readonly founding?: Founding | undefined;
-  /** The next member ID. Missing during a membership change, and from older releases. */
+  /** The next member ID. Missing during a membership change. */
   readonly nextId?: NodeId | undefined;
   /** The members that were removed only because they were unreachable. */
   readonly dropped?: readonly NodeId[] | undefined;
@@ -28,7 +28,7 @@ export interface Standing extends DirectoryIdentity {
   readonly isFounder: boolean;
   /** Whether the node's log has no history. */
   readonly isBlank: boolean;
-  /** Whether the node is a voter and has a leader. Older releases also set it on a learner. */
+  /** Whether the node is a voter and has a leader. */
   readonly isServing: boolean;
   /** Set if the node has stopped because of an older cluster. */
   readonly supersededBy?: OlderCluster | undefined;

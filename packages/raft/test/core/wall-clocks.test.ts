@@ -155,16 +155,13 @@ describe('wall clocks', () => {
     expect(later - network.wallMs(0)).toEqual(about(8 * HOUR_MS));
   });
 
-  it.each([
-    [6, 'clock-request'],
-    [5, 'request-vote'],
-  ] as const)('the clock of a member with version %i is read with a %s', (supported, kind) => {
+  it.each([5, 6])('the leader reads the clock of a member with version %i', (supported) => {
     const network = new ClockNetwork();
     const tick = withOffer(network, { supported });
-    const before = network.sentOf(kind, 1).length;
+    const before = network.sentOf('clock-request', 1).length;
     network.setClocks(HOUR_MS, 3);
     tick(10_000);
-    expect(network.sentOf(kind, 1).slice(before)).toContainEqual(
+    expect(network.sentOf('clock-request', 1).slice(before)).toContainEqual(
       expect.objectContaining({ to: 3 }),
     );
     expect(network.node(1).differingClocks).toEqual([[{ id: 3, aheadMs: about(HOUR_MS) }]]);
@@ -187,7 +184,7 @@ describe('wall clocks', () => {
     },
   );
 
-  it('a member that restarts with an older release also receives only gaps', () => {
+  it('a member that restarts with a lower version also receives only gaps', () => {
     const network = new ClockNetwork();
     network.tick(3_000);
     const tick = withOffer(network, { supported: 3 });

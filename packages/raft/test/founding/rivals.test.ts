@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { Member } from '../../src/core/configuration.ts';
 import { nodeId } from '../../src/core/numbers.ts';
 import { findExclusion, findExclusionInRefusal } from '../../src/founding/exclusion.ts';
-import { findOlderCluster, findOlderRelease } from '../../src/founding/rivals.ts';
+import { findOlderCluster } from '../../src/founding/rivals.ts';
 import { type Standing, parseStanding } from '../../src/transport/standing.ts';
 
 /** Creates a member at host `ip`. An instance ID such as `a2` stands for the second disk of host `a`. */
@@ -116,12 +116,6 @@ describe('a healthy cluster', () => {
   it('stops when a current member reports an older cluster', () => {
     expect(findOlderCluster(healthy, { ...restored, supersededBy: older })).toBe(older);
   });
-
-  it('is stopped by an older release only if the peer is not a member', () => {
-    expect(findOlderRelease(healthy, restored)).toBeUndefined();
-    expect(findOlderRelease(wiped(), survivor())).toBeDefined();
-    expect(findOlderRelease(wiped(unrecorded), survivor())).toBeUndefined();
-  });
 });
 
 const fromBackup = (id: string, atMs: number) => ({
@@ -132,7 +126,6 @@ describe('a cluster that was restored from a backup', () => {
   it('gives way only to a working majority', () => {
     const self = wiped({ ...fromBackup('second', 200), isFounder: true });
     expect(findOlderCluster(self, survivor())).toBeUndefined();
-    expect(findOlderRelease(self, survivor())).toBeUndefined();
     expect(findOlderCluster(self, survivor({ isServing: true }))).toBeDefined();
   });
 

@@ -31,6 +31,38 @@ function counter(gaps: number[]): StateMachine<number> {
   };
 }
 
+type Versions = Pick<StateMachine<number>, 'version' | 'supportedVersion' | 'servedVersionMin'>;
+
+describe('state machines with versions', () => {
+  const old = { version: 3, supportedVersion: 6 };
+  const current = { version: 3, supportedVersion: 7 };
+
+  it.each<[string, Versions, Versions, number]>([
+    ['the lowest version', { version: 3, supportedVersion: 3 }, {}, 3],
+    ['different supported versions', current, old, 3],
+    ['a recorded version that one lacks', { ...current, version: 7 }, old, 2],
+    ['a served version that one lacks', { ...current, servedVersionMin: 7 }, old, 2],
+  ])('replicate among the compatible nodes, given %s', async (_, majority, third, count) => {
+    const cluster = new SimCluster<number, StateMachine<number>>({
+      size: 3,
+      seed: 1,
+      machines: (_random, id) => ({
+        boot: () => ({ ...counter([]), ...(id === 3 ? third : majority) }),
+        crash: () => undefined,
+        kill: () => undefined,
+      }),
+      hashOf: () => 0,
+      drain: () => setImmediate(),
+    });
+    cluster.startAll();
+    await cluster.run(3_000);
+    const reached = cluster.ids.filter(
+      (id) => (cluster.bootOf(id)?.machine.reached.index ?? 0) > 0,
+    );
+    expect(reached).toEqual([1, 2, 3].slice(0, count));
+  });
+});
+
 describe('ports without their optional members', () => {
   it('a state machine without clocksSet receives commands, and clock steps as gaps', async () => {
     const gaps: number[] = [];
