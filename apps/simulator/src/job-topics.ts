@@ -14,7 +14,7 @@ export const JOB_SCHEDULE = 'poll';
 
 export const isJobTopic = (name: string): boolean => JOB_TOPICS.some((each) => each === name);
 
-/** Whether a node has seen the cluster reach the version that job features need. */
+/** Whether a node has applied the raise of the cluster version. A node that has just joined may not have. */
 export const supportsJobs = (view: QueueView): boolean => has(view, 'jobs');
 
 /** Returns random settings. The bounds are small, so that each one takes effect within a few seconds. */

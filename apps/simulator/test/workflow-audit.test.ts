@@ -4,6 +4,7 @@ import {
   MemoryStoreHost,
   QueueMachine,
   type TopicSettings,
+  VERSION_MAX,
   defaultKeySettings,
   defaultTopicSettings,
   encodeCommand,
@@ -27,7 +28,8 @@ async function audited(log: readonly Entry[]): Promise<void> {
   const audit = new Audit((error) => {
     throw error;
   }, new Coverage());
-  for (const [position, { command, reported = command, at = 0, step }] of log.entries()) {
+  const entries: Entry[] = [{ command: { kind: 'raise-version', version: VERSION_MAX } }, ...log];
+  for (const [position, { command, reported = command, at = 0, step }] of entries.entries()) {
     const [index, time] = [logIndex(2 * position + 2), logTime(at)];
     const before = { index: logIndex(index - 1), at: time };
     if (step === 'clocks') audit.clocksSet({ ...before, steppedMs: at, aheadMs: 0 });
@@ -112,7 +114,6 @@ describe('the workflow audit', () => {
     [
       'the topic had 3 deliveries in 50 ms',
       [
-        { command: { kind: 'raise-version', version: 6 } },
         {
           command: create('t', { keys: keys(3), rate: { limit: 4, periodMs: 100, burst: 2 } }),
           reported: create('t', { keys: keys(3), rate: { limit: 2, periodMs: 100, burst: 2 } }),

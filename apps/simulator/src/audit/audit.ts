@@ -144,7 +144,7 @@ export class Audit {
   }
 
   /**
-   * Records a term start entry. A leader that does not know its peers' versions also appends this kind of entry in the
+   * Records a term start entry. A leader that cannot write clock entries yet also appends this kind of entry in the
    * middle of a term to move log time forward. `isStep` is true in that case.
    */
   termStarted({ index, at, gapMs }: TermStart, isStep = false): void {

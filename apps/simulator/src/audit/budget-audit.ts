@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { has } from '@rrmq/contract/features';
 import type { DecodedPlainCommand, KeySettings, QueueResult } from '@rrmq/queue';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
@@ -80,9 +79,9 @@ export class BudgetAudit {
   }
 
   /** Checks that an entry leaves settlements over only if it may have used up its budget, and always makes progress. */
-  #checkStop(listed: number, settled: number, { index, view }: Step): void {
+  #checkStop(listed: number, settled: number, { index }: Step): void {
     if (settled >= listed) return;
-    if (settled === 0 || !this.isSmall || !has(view, 'finalOutcomes'))
+    if (settled === 0 || !this.isSmall)
       throw new InvariantViolated(`entry ${index} applied ${settled} of ${listed} settlements`);
     this.#shared.coverage.add('settlements-left-over');
   }

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import {
   type DecodedPlainCommand,
   type FlowStep,
@@ -153,7 +152,7 @@ export class DurableAudit {
     const ownsAllSteps = steps.every(
       ({ durable }) => (durable?.recordedIn ?? own.topic) === own.topic,
     );
-    if (ownedAll === true && !ownsAllSteps && has(view, 'portableSteps'))
+    if (ownedAll === true && !ownsAllSteps)
       this.#fail(`the job of flow ${flow} has left its steps in another topic`);
     for (const [key, outcome] of before) {
       if (outcomes.has(key)) {

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { has } from '@rrmq/contract/features';
 import type { KeyLimits, Rate, TopicSettings } from '@rrmq/queue';
 import type { Coverage } from '../coverage.ts';
 import type { Step } from './rules.ts';
@@ -22,22 +21,16 @@ const rateOf = (settings: TopicSettings, key: string | undefined): Rate | undefi
 const isStrict = ({ limit, periodMs, burst }: Rate): boolean =>
   burst <= Math.min(limit, Math.ceil((limit * 100) / periodMs));
 
-interface CountedDelivery {
-  readonly at: number;
-  /** The cluster version at the time of the delivery. */
-  readonly version: number;
-}
-
 /**
  * Checks a topic's deliveries against its rate limits. Instead of modeling a token bucket, this class checks the number
  * of deliveries in the interval between every pair of deliveries.
  */
 export class RateAudit {
   /**
-   * The deliveries for each message key since its rate limit was set. Those for the whole topic are stored under
+   * The delivery times for each message key since its rate limit was set. Those for the whole topic are stored under
    * `undefined`.
    */
-  readonly #times = new Map<string | undefined, CountedDelivery[]>();
+  readonly #times = new Map<string | undefined, number[]>();
   readonly #coverage: Coverage;
 
   constructor(coverage: Coverage) {
@@ -59,21 +52,17 @@ export class RateAudit {
     return ofKey ?? this.#record(settings, undefined, now);
   }
 
-  #record(
-    settings: TopicSettings,
-    key: string | undefined,
-    { at, view }: Step,
-  ): string | undefined {
+  #record(settings: TopicSettings, key: string | undefined, { at }: Step): string | undefined {
     const rate = rateOf(settings, key);
     if (rate === undefined) return undefined;
     const { limit, periodMs, burst } = rate;
-    const times = [...(this.#times.get(key) ?? []), { at, version: view.version }];
+    const times = [...(this.#times.get(key) ?? []), at];
     this.#times.set(key, times);
     let isAtLimit = false;
-    for (const [index, { at: since, version }] of times.entries()) {
+    for (const [index, since] of times.entries()) {
       const count = times.length - index;
       const tokens = burst + Math.floor((limit * (at - since)) / periodMs);
-      const isCapped = has(version, 'strictRates') && isStrict(rate) && at - since < periodMs;
+      const isCapped = isStrict(rate) && at - since < periodMs;
       const allowed = isCapped ? Math.min(tokens, limit) : tokens;
       isAtLimit ||= count === allowed;
       if (count <= allowed) continue;

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import {
   type DecodedMessage,
   type DecodedPlainCommand,
@@ -93,10 +92,7 @@ export class MoveAudit {
       ({ topic, state }) => topic === deadLetterTo && state !== 'dead',
     );
     const room = (view.topic(deadLetterTo)?.settings.limits.maxMessages ?? 0) - live.length;
-    const matching = messages.filter(
-      ({ job, body }) =>
-        job?.typedAttributes !== undefined && (has(view, 'patternPaths') || body.includes('pay.n')),
-    );
+    const matching = messages.filter(({ job }) => job?.typedAttributes !== undefined);
     for (const { body } of matching.slice(0, Math.max(room, 0))) {
       this.#expected.push(body.toString());
       this.#coverage.add('copy-diverted');

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { has } from '@rrmq/contract/features';
 import {
   type DecodedMessage,
   type DecodedPlainCommand,
@@ -114,7 +113,7 @@ export class ScheduleAudit {
   #changed(command: Extract<ScheduleCommand, { name: string }>, now: Step): void {
     const { name } = command;
     const known = this.#known.get(name);
-    if (command.kind === 'put-schedule') return this.#put(command, known, now);
+    if (command.kind === 'put-schedule') return this.#put(command, known);
     if (known === undefined) fail(now, name, `does not exist, but ${command.kind} succeeded`);
     if (command.kind === 'delete-schedule') this.#known.delete(name);
     else if (command.kind === 'run-schedule') {
@@ -122,20 +121,19 @@ export class ScheduleAudit {
       this.#coverage.add('run-by-hand');
     } else if (command.paused !== known.paused) {
       known.paused = command.paused;
-      if (!command.paused) known.nextAt = command.nextAt;
-      else if (!has(now.view, 'pausedScheduleTimes')) known.nextAt = undefined;
-      if (!command.paused) this.#coverage.add('schedule-resumed');
+      if (command.paused) return;
+      known.nextAt = command.nextAt;
+      this.#coverage.add('schedule-resumed');
     }
   }
 
-  #put(put: Put, known: TrackedSchedule | undefined, now: Step): void {
+  #put(put: Put, known: TrackedSchedule | undefined): void {
     if (known === undefined) {
       this.#known.set(put.name, { put, paused: false, nextAt: put.nextAt, lastAt: 0, runs: 0 });
       return;
     }
     const kept = isDeepStrictEqual(put.timing, known.put.timing) ? known.nextAt : undefined;
-    known.nextAt =
-      known.paused && !has(now.view, 'pausedScheduleTimes') ? undefined : (kept ?? put.nextAt);
+    known.nextAt = kept ?? put.nextAt;
     known.put = put;
     this.#coverage.add('schedule-replaced');
   }

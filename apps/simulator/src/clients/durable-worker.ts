@@ -16,7 +16,7 @@ interface Run {
   readonly topic: string;
   readonly token: Buffer;
   readonly stages: readonly Stage[];
-  /** Whether the worker uses `stepProtocol`. Otherwise, it behaves like a worker of an earlier release. */
+  /** Whether the worker uses `stepProtocol`. Otherwise, it records steps without their order. */
   readonly isOrdered: boolean;
 }
 

@@ -4,7 +4,7 @@ import { NEW, type Release } from '../releases.ts';
 import { type Family, type Nemesis, fault } from './nemesis.ts';
 
 /**
- * Starts the cluster on an earlier release, and then upgrades and rolls back nodes while the version is held. At some
+ * Starts the cluster on the previous release, and then upgrades and rolls back nodes while the version is held. At some
  * point the operator lifts the hold, after which nodes are only upgraded.
  */
 export const UPGRADES: Family = {

@@ -110,24 +110,4 @@ export const KEY_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
-  {
-    name: 'keys-packed-below-version-7',
-    what: 'a node packs key rows that the previous release cannot read (decision 0030)',
-    families: ['upgrades', 'processes'],
-    patches: [
-      { file: KEY_TABLE, find: 'this.mayPack = mayPack;', replace: 'this.mayPack = () => true;' },
-    ],
-  },
-  {
-    name: 'dedup-ids-packed-below-version-7',
-    what: 'a node packs dedup rows that the previous release cannot read (decision 0030)',
-    families: ['upgrades', 'processes'],
-    patches: [
-      {
-        file: 'queue/src/state/dedup/dedup.ts',
-        find: 'this.#mayPack = mayPack;',
-        replace: 'this.#mayPack = () => true;',
-      },
-    ],
-  },
 ];

@@ -5,10 +5,6 @@ export { /** @internal */ commandOf } from './decoded-command.ts';
 export { /** @internal */ listFlows, /** @internal */ listOutput } from './flows-view.ts';
 export { /** @internal */ withoutLocalFields } from './local-fields.ts';
 export {
-  /** @internal */ type PackedRows,
-  /** @internal */ findPackedRows,
-} from './packed-rows.ts';
-export {
   /** @internal */ type Recording,
   /** @internal */ differencesFrom,
 } from './recorded-logs.ts';

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import { type DecodedSettlement, messageId } from '@rrmq/queue';
 import type { Coverage } from '../../coverage.ts';
 import {
@@ -26,8 +25,8 @@ const FOLLOW_UP_ERRORS = new Set(['unknown-target', 'paused', 'topic-full']);
 export class CompletionAudit {
   readonly #coverage: Coverage;
   readonly #acks = new Map<string, Ack>();
-  /** The acks whose messages have not completed yet, because an entry below version 11 used up its budget. */
-  readonly #pending = new Set<Ack>();
+  /** The acks of the entry that is being checked. */
+  #completions: Ack[] = [];
   readonly #progress = new Map<string, string | undefined>();
 
   constructor(coverage: Coverage) {
@@ -37,12 +36,13 @@ export class CompletionAudit {
   /** Returns the acks whose messages completed in this entry. */
   applied(entry: JobEntry): Ack[] {
     const { result, now } = entry;
+    this.#completions = [];
     for (const settling of entry.settlings) this.#settled(entry, settling);
     if (result.ok && result.kind === 'popped') {
       const id = messageId(result.topicNumber, result.message.sequence);
       this.#acked(entry, id, { leasedAt: now.at });
     }
-    const completions = this.#resolve(entry);
+    const completions = this.#checkCounters(entry);
     for (const seen of entry.after.messages.values()) this.#checkMessage(entry, seen);
     return completions;
   }
@@ -67,29 +67,22 @@ export class CompletionAudit {
     if (this.#acks.has(id) || !isUnfinished(seen)) fail(entry, `${id} was acked after it finished`);
     const ack = { ...details, seen, at: entry.now.at };
     this.#acks.set(id, ack);
-    this.#pending.add(ack);
-    if (has(entry.now.view, 'finalOutcomes') && isUnfinished(entry.after.messages.get(id)))
+    this.#completions.push(ack);
+    if (isUnfinished(entry.after.messages.get(id)))
       fail(entry, `${id} is unfinished, although its ack was confirmed`);
   }
 
-  /**
-   * Finds the pending acks that have completed. A purge or a cancel can remove a message first, so the `acked` counter
-   * shows how many of the missing messages completed. Deferred acks complete in sequence order.
-   */
-  #resolve(entry: JobEntry): Ack[] {
-    const { after } = entry;
-    const ended = [...this.#pending]
-      .filter(({ seen }) => after.messages.get(seen.id)?.state !== 'leased')
-      .toSorted((a, b) => a.seen.message.sequence - b.seen.message.sequence);
-    for (const ack of ended) this.#pending.delete(ack);
+  /** Checks that each topic's `acked` counter matches the acks of the entry, and returns those acks. */
+  #checkCounters(entry: JobEntry): Ack[] {
+    const acks = this.#completions.toSorted(
+      (a, b) => a.seen.message.sequence - b.seen.message.sequence,
+    );
     return lastingTopics(entry).flatMap(([was, is]) => {
-      const own = ended.filter(({ seen }) => seen.topic.number === is.number);
+      const own = acks.filter(({ seen }) => seen.topic.number === is.number);
       const count = is.stats.acked - was.stats.acked;
-      const mayDiscard = is.stats.discarded.purged > was.stats.discarded.purged;
-      const isRemoval = mayDiscard || entry.command.kind === 'remove';
-      if (count > own.length || (count < own.length && !isRemoval))
+      if (count !== own.length)
         fail(entry, `${is.name} counted ${count} acks, but ${own.length} acked messages ended`);
-      return own.slice(0, count);
+      return own;
     });
   }
 

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import type { StepRef } from '@rrmq/queue';
 import type { Coverage } from '../../coverage.ts';
 import type { Ack } from './completion-audit.ts';
@@ -138,8 +137,7 @@ export class FlowAudit {
         fail(entry, `${which} was not resumed after its dependencies completed`);
       if (was?.state === 'waiting') this.#countFailure(dependencies, blamed);
     } else if (seen.state === 'waiting') {
-      const isHeld =
-        step.runAnyway && has(entry.now.view, 'flowOutcomes') && hasUnfinishedAncestor(flow, step);
+      const isHeld = step.runAnyway && hasUnfinishedAncestor(flow, step);
       const isStuck =
         (blockers.length === 0 && !isHeld) || blockers.some(({ hasFailed }) => hasFailed);
       if (entry.after.isIdle && (isStuck || seen.waitingFor !== blockers.length))

@@ -1,6 +1,6 @@
 import { type DecodedPlainCommand, type QueueResult, messageId, tokenWords } from '@rrmq/queue';
 import type { Coverage } from '../../coverage.ts';
-import { isJobTopic, supportsJobs } from '../../job-topics.ts';
+import { isJobTopic } from '../../job-topics.ts';
 import { type Step, balanceViolation } from '../rules.ts';
 import { ArrivalAudit } from './arrival-audit.ts';
 import { CompletionAudit } from './completion-audit.ts';
@@ -72,8 +72,6 @@ function checkCounters(entry: JobEntry): void {
     const { name, stats } = topic;
     const wrong = balanceViolation(stats);
     if (wrong !== undefined) fail(entry, `${name}: ${wrong}`);
-    if (stats.completed !== undefined && !supportsJobs(entry.now.view))
-      fail(entry, `${name} has job counters, which the previous release cannot read`);
     const messages = messagesIn(entry.after, topic);
     for (const state of STATES) {
       const { length } = messages.filter((each) => each.state === state);

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import type { Coverage } from '../../coverage.ts';
 import { type JobEntry, type SeenMessage, type Settling, fail, tookEffect } from './job-entry.ts';
 
@@ -33,7 +32,7 @@ function checkDelay(entry: JobEntry, { id, item }: Settling, coverage: Coverage)
   if ((is.message.expiresAt ?? Infinity) <= entry.now.at) return;
   const delayMs = is.state === 'delayed' ? (is.until ?? 0) - entry.now.at : 0;
   const asked = item.delayMs ?? 0;
-  const [minMs, maxMs] = item.action === 'release' ? [asked, asked] : backoffOf(entry, is);
+  const [minMs, maxMs] = item.action === 'release' ? [asked, asked] : backoffOf(is);
   if (delayMs < minMs || delayMs > maxMs)
     fail(entry, `${id} is delayed by ${delayMs} ms instead of ${minMs} to ${maxMs} ms`);
   if (item.action === 'release' && delayMs > 0) coverage.add('snoozed');
@@ -41,14 +40,10 @@ function checkDelay(entry: JobEntry, { id, item }: Settling, coverage: Coverage)
 }
 
 /** Returns the shortest and the longest delay after a message's latest failure. */
-function backoffOf(
-  entry: JobEntry,
-  { message, topic, failures }: SeenMessage,
-): readonly [number, number] {
+function backoffOf({ message, topic, failures }: SeenMessage): readonly [number, number] {
   const { backoff } = topic.settings;
   const { initialMs = backoff.initialMs, jitter = backoff.jitter ?? 0 } = message.job ?? {};
-  const isUncapped =
-    has(entry.now.view, 'doublingBackoff') && (message.job?.initialMs ?? -1) >= backoff.maxMs;
+  const isUncapped = (message.job?.initialMs ?? -1) >= backoff.maxMs;
   const { maxMs = isUncapped ? Infinity : Math.max(backoff.maxMs, initialMs) } = message.job ?? {};
   const delayMs = Math.min(initialMs * 2 ** (failures - 1), maxMs);
   return [Math.floor(delayMs * (1 - jitter)), delayMs];
