@@ -18,18 +18,19 @@ const OTHER_COMPARISONS = [
   'raise-version.ts: version > state.version;',
   'store-map.ts: version <= supported)',
   'version-raiser.ts: version >= queue.supportedVersion)',
-  'version-raiser.ts: version <= queue.version',
+  'version-raiser.ts: version <= queue.version)',
   // These are versions of a topic's settings.
   'rules.ts: version <= 1',
   'rules.ts: version > 1',
 ];
 
-/** Returns the suspects of a file that do not overlap a rule. */
+/** Returns the suspects of a file that neither overlap a rule nor decide whether the cluster serves. */
 function listUnknownSuspects([file, source]: readonly [string, string]): string[] {
   const isInRule = (offset: number): boolean =>
     rules.some((rule) => rule.file === file && rule.start <= offset && offset < rule.end);
   return [...source.matchAll(SUSPECT)]
     .filter(({ index }) => !isInRule(Buffer.byteLength(source.slice(0, index))))
+    .filter(([text]) => !text.includes('.servedVersionMin'))
     .map(([text]) => `${basename(file)}: ${text}`);
 }
 

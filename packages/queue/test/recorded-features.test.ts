@@ -11,12 +11,12 @@ const EXCEPTIONS: Readonly<Partial<Record<Feature, string>>> = {
   base: 'Every cluster has it.',
   recordedVersion: 'Its rule stops the node at an unknown command, so no log can continue.',
   packedDedupIds: 'It selects the layout of local rows, which a snapshot unpacks.',
-  midnightCron: 'The HTTP server checks it before it proposes a schedule.',
-  cronSeconds: 'The HTTP server checks it before it proposes a schedule.',
-  awsApi: 'It decides whether the HTTP server serves the SQS and SNS APIs.',
-  cancelPreviews: 'It decides whether the HTTP server offers a dry run, which is not logged.',
-  keysPerClient: 'The HTTP server uses it to derive the idempotency key of a command.',
-  readScope: 'The HTTP server checks it before it proposes a token.',
+  midnightCron: 'Only the leader evaluates cron expressions.',
+  cronSeconds: 'Only the leader evaluates cron expressions.',
+  awsApi: 'It adds HTTP APIs, and no rule of the state machine.',
+  cancelPreviews: 'It adds a dry run, which is not logged.',
+  keysPerClient: 'It changes how the HTTP server derives an idempotency key.',
+  readScope: 'Only the HTTP server interprets the scopes of a token.',
 };
 
 const UNREACHED_VERSION = 10_000;

@@ -42,7 +42,7 @@ export interface MessageStream {
   close(unsent?: readonly Delivery[]): void;
 }
 
-export interface MessageStreamsOptions {
+interface MessageStreamsOptions {
   readonly group: Pick<Group<unknown>, 'watchProgress'> & {
     status(): Pick<GroupStatus, 'role' | 'term'>;
   };

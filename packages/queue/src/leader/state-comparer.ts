@@ -15,7 +15,7 @@ import type { QueueResult } from '../results/result.ts';
 /** Interval between state comparisons while new entries are being applied. */
 const PERIOD_MS = 1_000;
 
-export interface StateComparerOptions {
+interface StateComparerOptions {
   readonly group: Pick<Group<QueueResult>, 'propose' | 'logTime' | 'watchProgress'> & {
     status(): Pick<GroupStatus, 'id' | 'configuration'>;
   };

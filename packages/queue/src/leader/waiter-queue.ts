@@ -16,14 +16,14 @@ export interface ReceiveRequest {
   readonly leaseMs?: number;
   /** See `Receive.sameKey`. */
   readonly sameKey?: boolean;
-  /** See `Receive.retryInBatch`. It is ignored if the cluster version lacks the feature. */
+  /** See `Receive.retryInBatch`. */
   readonly retryInBatch?: boolean;
   /**
    * Whether the consumer is prefetching. If it does not start processing a prefetched message in time, the message is
    * released without counting a failure.
    */
   readonly isAhead?: boolean;
-  /** See `Receive.lane`. It is ignored if the cluster version lacks the feature. */
+  /** See `Receive.lane`. */
   readonly lane?: LanePosition | undefined;
   /** Settlements to apply immediately, even if the request then has to wait for messages. */
   readonly settle: readonly Settlement[];
@@ -201,7 +201,7 @@ export class WaiterQueue {
     // A command in flight may lease nothing, so its waiter's slots also come before any buffer.
     let unserved = this.#slots;
     for (const waiter of shares.keys()) unserved -= waiter.slots;
-    // Older SDKs do not report new slots, so a consumer that reported none may be idle by now.
+    // Not every client reports new slots, so a consumer that reported none may be idle by now.
     const spare = this.#dealUpTo(() => 1, left - unserved, shares);
     this.#dealUpTo(countWanted, spare, shares);
     return shares;

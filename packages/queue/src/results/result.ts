@@ -42,19 +42,19 @@ interface DoneInTopic<Kind> extends Done<Kind> {
   readonly topicNumber: number;
 }
 
-export type TopicCreated = DoneInTopic<'topic-created'>;
+type TopicCreated = DoneInTopic<'topic-created'>;
 
-export interface TopicUpdated extends DoneInTopic<'topic-updated'> {
+interface TopicUpdated extends DoneInTopic<'topic-updated'> {
   /** Version of the settings, starting at 1. The version does not increase if the update changed nothing. */
   readonly version: number;
 }
 
-export interface TopicDeleted extends DoneInTopic<'topic-deleted'> {
+interface TopicDeleted extends DoneInTopic<'topic-deleted'> {
   /** Number of messages that the topic contained, including dead letters. */
   readonly messages: number;
 }
 
-export type TopicPaused = DoneInTopic<'topic-paused'>;
+type TopicPaused = DoneInTopic<'topic-paused'>;
 
 export interface Published extends DoneInTopic<'published'> {
   /**
@@ -222,14 +222,14 @@ export interface Delivery {
   readonly readyAt?: number;
 }
 
-export interface Redriven extends DoneInTopic<'redriven'> {
+interface Redriven extends DoneInTopic<'redriven'> {
   /** Number of dead letters that this command republished. For `cancel-redrive`, the total that the redrive had moved. */
   readonly moved: number;
   /** Number of dead letters that the redrive will move in the background. For `cancel-redrive`, the number left unmoved. */
   readonly remaining: number;
 }
 
-export interface Purged extends DoneInTopic<'purged'> {
+interface Purged extends DoneInTopic<'purged'> {
   /** Number of messages that this command discarded. */
   readonly purged: number;
   /** Whether the purge continues in the background. */
@@ -237,12 +237,12 @@ export interface Purged extends DoneInTopic<'purged'> {
 }
 
 /** The result of creating, changing or removing a message, subscription or schedule. */
-export interface Changed extends Done<'changed'> {
+interface Changed extends Done<'changed'> {
   /** Whether the command created a new subscription or schedule. */
   readonly created: boolean;
 }
 
-export interface Advanced extends Done<'advanced'> {
+interface Advanced extends Done<'advanced'> {
   /** Number of work items completed. Examples are ending a delay, discarding a message and expiring a dedup ID. */
   readonly steps: number;
 }
@@ -260,14 +260,14 @@ interface AccessChanged extends Done<'token-created' | 'token-deleted' | 'tokens
   readonly tokens: number;
 }
 
-export type RestoreBegun = Done<'restore-begun'>;
+type RestoreBegun = Done<'restore-begun'>;
 
-export interface RestoreChunkTaken extends Done<'restore-chunk-taken'> {
+interface RestoreChunkTaken extends Done<'restore-chunk-taken'> {
   /** Number of the next expected chunk. */
   readonly next: number;
 }
 
-export interface Restored extends Done<'restored'> {
+interface Restored extends Done<'restored'> {
   /** Number of topics after the restore. */
   readonly topics: number;
   readonly messages: number;

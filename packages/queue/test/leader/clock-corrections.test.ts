@@ -11,11 +11,11 @@ const TIMINGS: [ScheduleTiming, number][] = [
 ];
 
 async function start(version = VERSION_MAX) {
-  const world = await MachineWorld.start();
+  const world = await MachineWorld.start({ version });
   const { machine } = world;
-  world.run({ kind: 'raise-version', version });
   world.moveClocks(Date.UTC(2027, 3) - world.nowMs);
-  new ScheduleRunner({ group: world, queue: machine, timers: world.timers }).start();
+  const runner = new ScheduleRunner({ group: world, queue: machine, timers: world.timers });
+  runner.start();
   const now = (): number => world.nowMs - machine.aheadMs;
   const published = (): number => machine.stats('t')?.published ?? 0;
   function put(timing: ScheduleTiming, catchUp = true): void {
@@ -33,7 +33,7 @@ async function start(version = VERSION_MAX) {
     }
     return published() - before;
   }
-  return { world, now, published, put, live };
+  return { world, runner, now, published, put, live };
 }
 
 describe.each(TIMINGS)('after a clock error, the schedule %j', (timing, periodMs) => {
@@ -93,12 +93,16 @@ describe('after a clock error', () => {
   });
 
   it('an upgrade restarts a schedule that has stopped', async () => {
-    const { world, put, live } = await start(12);
+    const { world, runner, put, live } = await start(12);
     put({ everyMs: 1000 });
     world.moveClocks(30 * DAY);
+    // A leader of version 12 did not move the run back after the clocks were corrected.
+    runner.stop();
     world.moveClocks(-30 * DAY);
-    expect(live(3000)).toBe(0);
+    expect(world.machine.schedules.nextAt).toBeGreaterThan(Date.UTC(2027, 3) + 29 * DAY);
+    live(3000);
     world.run({ kind: 'raise-version', version: VERSION_MAX });
+    runner.start();
     world.settle();
     expect(live(3000)).toBe(3);
   });

@@ -60,8 +60,7 @@ class Disk {
     counts: Readonly<Record<string, number>>,
     version = VERSION_MAX,
   ): Promise<Disk> {
-    const world = await MachineWorld.start();
-    world.run({ kind: 'raise-version', version });
+    const world = await MachineWorld.start({ version });
     const disk = new Disk(world);
     for (const [topic, count] of Object.entries(counts)) disk.completeJobs(topic, count, MIB);
     return disk;
@@ -147,15 +146,14 @@ describe('HistoryPurger', () => {
   });
 
   describe.each([
-    ['the newest version', VERSION_MAX, VERSION_MAX],
-    ['an upgraded cluster', UNCOUNTED, VERSION_MAX],
-    ['a cluster that does not count them yet', UNCOUNTED, UNCOUNTED],
-  ])('with steps and output in %s', (_, written, running) => {
+    ['the newest version', VERSION_MAX],
+    ['an upgraded cluster', UNCOUNTED],
+  ])('with steps and output in %s', (_, written) => {
     async function fill(unrelatedBytes: number): Promise<Disk> {
       const disk = await Disk.with({}, written);
       disk.completeJobs('unrelated', 1, unrelatedBytes);
       disk.completeJobs('agents', 30, 10, MIB / 2);
-      disk.world.run({ kind: 'raise-version', version: running });
+      disk.world.run({ kind: 'raise-version', version: VERSION_MAX });
       disk.check();
       return disk;
     }

@@ -247,7 +247,7 @@ describe('Waiting', () => {
   });
 
   test('is bounded', async () => {
-    const world = await MachineWorld.start(2);
+    const world = await MachineWorld.start({ waitersMax: 2 });
     const [first] = [world.receive(), world.receive()];
     const third = world.receive();
     expect(third.outcome).toEqual({ kind: 'too-many' });

@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { VERSION_MIN } from '@rrmq/contract/features';
 import { describeRules, receiveOf } from '../support/script.ts';
 
 const MALFORMED = { ok: false, code: 'malformed-command' };
@@ -23,6 +24,24 @@ describeRules('prefetching', (start) => {
     script.pass(1000).advance();
     expect(script.states()).toEqual({ started: 'dead', waiting: 'ready' });
   });
+
+  // Below version 6, the leader marked a prefetched message with a longer lease of an odd duration.
+  it.each([
+    [2, 'ready'],
+    [1, 'dead'],
+  ])(
+    'keeps a message that was prefetched at version 5, with %i failures allowed, as %s',
+    async (maxFailures, state) => {
+      const script = await start({ maxFailures }, 5);
+      script.publish('acked', 'abandoned');
+      script.receive(2, { leaseMs: 6001 });
+      script.run({ kind: 'raise-version', version: VERSION_MIN });
+      script.ack('acked');
+      script.pass(6001).advance();
+      expect(script.states()).toEqual({ abandoned: state });
+      expect(script.stats()).toMatchObject({ acked: 1, failed: 1 });
+    },
+  );
 
   it('rejects the flag and long reasons below version 6, as the older releases do', async () => {
     const script = await start({}, 5);

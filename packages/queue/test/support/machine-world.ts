@@ -7,6 +7,7 @@ import {
   type ReceiveOutcome,
   type ReceiveRequest,
   type Settlement,
+  VERSION_MAX,
   WaitingReceives,
   encodeCommand,
 } from '@rrmq/queue';
@@ -17,6 +18,11 @@ import { LeaderWorld } from './leader-world.ts';
 export interface OpenReceive {
   outcome: ReceiveOutcome | undefined;
   leave: () => void;
+}
+
+interface WorldOptions {
+  readonly waitersMax?: number;
+  readonly version?: number;
 }
 
 /** A fake leader with a real queue. Each turn applies the proposed commands as one batch. */
@@ -38,10 +44,14 @@ export class MachineWorld extends LeaderWorld {
     });
   }
 
-  /** Creates a leader that has topic `t`. */
-  static async start(waitersMax?: number): Promise<MachineWorld> {
+  /** Creates a leader that has topic `t`. A test of old data can start below the newest `version`. */
+  static async start({
+    waitersMax,
+    version = VERSION_MAX,
+  }: WorldOptions = {}): Promise<MachineWorld> {
     const world = new MachineWorld(waitersMax);
     await world.machine.open(1);
+    world.run({ kind: 'raise-version', version });
     world.run({ kind: 'create-topic', topic: 't' });
     world.batches.length = 0;
     return world;

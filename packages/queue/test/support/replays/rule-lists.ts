@@ -9,31 +9,13 @@ export const readCatchingLogs = (): Record<string, string> =>
 
 /** The rules that can be disabled without changing the outcome of a log. */
 export const EXCEPTIONS: Readonly<Record<string, string>> = {
-  // These checks decide what the leader proposes, and a log already contains its commands.
-  'ScheduleRunner.#canReplan: replannedSchedules':
-    'It decides whether the leader proposes a `replan-schedules` command.',
-  'VersionRaiser.#check: recordedVersion':
-    'It decides whether the leader proposes a `raise-version` command.',
-  'WaitingReceives.#propose: batchRetries':
-    'It decides whether the leader sets `retryInBatch` in a `receive` command.',
-  'WaitingReceives.#propose: laneLeases':
-    'It decides whether the leader sets `lane` in a `receive` command.',
-  'leaseTerms: prefetchFlag': 'It decides how a new command asks for a prefetched lease.',
-  'prefetchReserveMs: prefetchFlag':
-    'It tells the code that proposes commands how much longer a prefetched lease lasts.',
-  'nextFormerRelease: prefetchFlag':
-    'It decides when the leader proposes the release of prefetched messages.',
-  'reasonBytesMax: longReasons': 'It limits a reason before the reason becomes part of a command.',
-  'findPathProblem: patternPaths':
-    'It refuses a pattern before the pattern becomes part of a command.',
+  // These checks only affect what the leader proposes, and a log already contains its commands.
   'freeCapacity: chargedCopies':
     'It changes only `advances`, a local field of the result that estimates how many `advance` commands must follow.',
   'deliversDuringReview: deliveryDuringKeyReview':
     'The check in `deliverableIn` already prevents these deliveries. This one only changes how soon the leader proposes an `advance` command.',
 
   // These checks do not change the replicated state.
-  'QueueMachine.protocolUsed: version comparison':
-    'It belongs to a getter of the read-only view, which no command uses.',
   'emptyState: packedDedupIds':
     'It selects the layout of local rows. Packed dedup IDs behave like others, and a snapshot unpacks them.',
   'decodeMeta: version comparison':
