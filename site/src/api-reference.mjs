@@ -1,5 +1,5 @@
 // Generates the TypeScript API reference from the types and docstrings of the packages that applications use.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Comment, Converter, ReflectionKind } from 'typedoc';
 import { PAGES, ROOT, SITE } from './folders.mjs';
@@ -38,8 +38,12 @@ function keepSupportedExports(project, name, folder) {
   const module = project.children?.find((each) => each.name === folder);
   if (module === undefined) throw new Error(`TypeDoc found no module in ${folder}.`);
   module.name = name;
-  const entry = readFileSync(join(ROOT, folder, 'index.ts'), 'utf8');
-  const tagged = /@internal\b[^]*?\*\/\s*(?:type )?(?:\w+ as )?(\w+)/g;
+  const entry = ['index.ts', 'compat/exports.ts']
+    .map((file) => join(ROOT, folder, file))
+    .filter((file) => existsSync(file))
+    .map((file) => readFileSync(file, 'utf8'))
+    .join('');
+  const tagged = /@(?:internal|deprecated)\b[^]*?\*\/\s*(?:type )?(?:\w+ as )?(\w+)/g;
   const unsupported = Array.from(entry.matchAll(tagged), ([, each]) => each);
   const removed = (module.children ?? []).flatMap((child) =>
     unsupported.includes(child.name)
