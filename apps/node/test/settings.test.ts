@@ -76,9 +76,20 @@ describe('settings', () => {
     expect(resolve(sources).holdVersion).toBe('current');
   });
 
-  it.each(['latest', '2', '999'])('the held version %s is rejected', (holdVersion) => {
+  it.each(['latest', '-1', '999'])('the held version %s is rejected', (holdVersion) => {
     const { message } = failureOf({ flags: { holdVersion } });
-    expect(message).toMatch(/--hold-version: expected "current" or a version from 3 to \d+\.$/);
+    expect(message).toMatch(/--hold-version: expected "current" or a version from 24 to \d+\.$/);
+  });
+
+  it.each<Partial<SettingSources>>([
+    { flags: { holdVersion: '23' } },
+    { environment: { RRMQ_HOLD_VERSION: '3' } },
+    { file: { holdVersion: 21 } },
+  ])('a hold below version 24 is rejected with advice in %j', (sources) => {
+    expect(failureOf(sources)).toMatchObject({
+      message: expect.stringMatching(/below cluster version 24\. Run "rrmq cluster finalize"/),
+      exitCode: 2,
+    });
   });
 
   it('the log format defaults to pretty on a terminal', () => {

@@ -1,6 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { type GroupGauges, type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
-import { startNode } from './support/node-under-test.ts';
+import { encodeCommand } from '@rrmq/queue';
+import { createServingGroup } from '@rrmq/queue/internal';
+import { type GroupGauges, NodeTimers, type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
+import { startNode, until } from './support/node-under-test.ts';
+import { TestGroup } from './support/test-group.ts';
 
 const peer = (id: number, more: Partial<PeerGauges> = {}): PeerGauges => ({
   id: nodeId(id),
@@ -77,5 +80,76 @@ describe('/readyz?verbose', () => {
     node.group.gaugeOverrides = { peers: [peer(2), peer(3), peer(4), peer(5, silent)] };
     const { text } = await node.call('GET', '/readyz?verbose');
     expect(text).toContain('Node 5 is not responding. The cluster can tolerate one more failure.');
+  });
+});
+
+describe('a node below the lowest served version', () => {
+  const ADVICE =
+    'This node does not serve until it reaches cluster version 24. If "rrmq cluster status" shows a lower version, run "rrmq cluster finalize".';
+
+  async function startAt21() {
+    const group = await TestGroup.start(21);
+    const queue = group.machine;
+    const serving = createServingGroup(group, queue, new NodeTimers());
+    const node = await startNode({}, { group: serving, admin: group, queue });
+    return {
+      node,
+      group,
+      raise: () =>
+        new Promise((resolve) => {
+          group.propose(encodeCommand({ kind: 'raise-version', version: 24 }), resolve);
+        }),
+      /** Makes node 2 the leader, with an optional hold. */
+      follow(held?: number) {
+        group.overrides = { role: 'follower', leader: group.status().members[1] };
+        const members = [{ id: nodeId(2), offer: { supported: 24, held } }];
+        group.gaugeOverrides = { versions: { current: 21, members } };
+      },
+      [Symbol.asyncDispose]: () => node[Symbol.asyncDispose](),
+    };
+  }
+
+  it('tells probes and clients to finalize while its leader holds the version', async () => {
+    await using run = await startAt21();
+    const { node } = run;
+    run.follow(21);
+    for (const path of ['/readyz', '/readyz?for=rollout'])
+      expect(JSON.parse((await node.call('GET', path)).text)).toEqual({
+        ready: false,
+        reason: ADVICE,
+      });
+    const { text } = await node.call('GET', '/v1/topics');
+    expect(JSON.parse(text)).toMatchObject({ code: 'member-outdated', detail: ADVICE });
+
+    await run.raise();
+    for (const path of ['/readyz', '/v1/topics'])
+      expect(await node.call('GET', path)).toMatchObject({ status: 200 });
+  });
+
+  it('sends a read to a leader that does not hold the version', async () => {
+    await using run = await startAt21();
+    run.follow();
+    expect(await run.node.call('GET', '/v1/topics')).toMatchObject({ status: 307 });
+  });
+
+  it('does not blame the version before it has received any entry', async () => {
+    await using run = await startAt21();
+    run.follow();
+    run.group.overrides = { ...run.group.overrides, applied: logIndex(0) };
+    expect((await run.node.call('GET', '/readyz')).text).toContain('is not receiving the log');
+  });
+
+  it('makes requests wait on the leader until the version has risen', async () => {
+    await using run = await startAt21();
+    const { node, group } = run;
+    const responses = [
+      node.call('PUT', '/v1/topics/a', {}),
+      node.call('PUT', '/topic', { topic: 'b' }),
+      node.call('GET', '/v1/topics'),
+    ];
+    await until(() => node.arrived === responses.length && group.reads > 1);
+    expect(group.machine.topicsCreated).toBe(0);
+    await run.raise();
+    expect((await Promise.all(responses)).map(({ status }) => status)).toEqual([201, 200, 200]);
   });
 });

@@ -188,7 +188,7 @@ export class DevCluster {
     this.nodes = plan.addresses.map(({ ip, port }, index) => {
       const id = index + 1;
       const directory = dataDirectory(plan, index);
-      // Earlier releases reserved 64 MiB per node.
+      // Disposable data needs no reserve, but a stored directory can contain one of 64 MiB.
       rmSync(join(directory, 'ballast'), { force: true });
       // A node would otherwise keep using, or demand, the secrets of an earlier environment.
       rmSync(join(directory, SECRET_FILES_FILE), { force: true });

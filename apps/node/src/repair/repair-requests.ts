@@ -17,12 +17,7 @@ import {
 const permitSchema = z.union([
   z.object({ kind: z.literal('allowed') }),
   z.object({ kind: z.literal('pending'), why: z.string() }),
-  // Earlier releases do not say whether an obstacle can pass.
-  z.object({
-    kind: z.literal('refused'),
-    why: z.string(),
-    needsOperator: z.boolean().default(false),
-  }),
+  z.object({ kind: z.literal('refused'), why: z.string(), needsOperator: z.boolean() }),
 ]);
 const referralSchema = z.object({ leader: nodeAddressSchema });
 const votersSchema = z.object({ voters: z.array(nodeAddressSchema).min(1) });
@@ -35,10 +30,7 @@ const CHECK_TIMEOUT_MS = 3_000;
 
 export const NO_LEADER: Refusal = refusedForNow('no leader is responding');
 
-const REFUSALS_BY_STATUS: ReadonlyMap<number, Refusal> = new Map([
-  [403, refused('joining the cluster requires the admin token')],
-  [404, refused('another node runs an earlier release')],
-]);
+const FORBIDDEN: Refusal = refused('joining the cluster requires the admin token');
 
 /**
  * Asks the peers for permission to give up this node's data. A follower refers to its leader.
@@ -61,7 +53,7 @@ export async function askLeader(
     responses.push(first.body);
     const leader = referralSchema.safeParse(first.body).data?.leader;
     const { status, body } = leader === undefined ? first : await ask(leader);
-    refusal = REFUSALS_BY_STATUS.get(status) ?? refusal;
+    if (status === 403) refusal = FORBIDDEN;
     return permitSchema.parse(body);
   };
   return Promise.any(peers.map(askThrough)).catch(() =>
@@ -95,7 +87,7 @@ export async function askVoter(
   const path = round === undefined ? '/repair/check' : `/repair/check?round=${round}`;
   const options = { method: 'POST', timeoutMs: CHECK_TIMEOUT_MS } as const;
   const { status, body } = await queryPeer(address, path, secrets, options);
-  if (REFUSALS_BY_STATUS.has(status)) return 'failed';
+  if (status === 403) return 'failed';
   return checkSchema.safeParse(body).data?.state ?? 'silent';
 }
 

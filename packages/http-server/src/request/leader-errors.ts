@@ -1,5 +1,6 @@
 import { headers } from '@rrmq/contract';
 import type { RefusalReason } from '@rrmq/raft';
+import { checkLeaderHold } from '../node/cluster-version.ts';
 import { foundingHead } from '../node/founding.ts';
 import { type ServingNode, baseUrl } from '../node/serving-node.ts';
 import { NO_LEADER, groupErrors } from '../replies/errors.ts';
@@ -7,7 +8,7 @@ import { ErrorReply } from '../replies/reply.ts';
 import type { Call } from './call.ts';
 
 export const groupError = (call: Call, reason: RefusalReason): ErrorReply =>
-  reason === 'not-leader' ? notLeader(call) : groupErrors[reason];
+  reason === 'not-leader' ? (checkLeaderHold(call.node) ?? notLeader(call)) : groupErrors[reason];
 
 /** Returns a 307 redirect to the same path and query on the leader, or 503 if no leader is known. */
 export function notLeader({ node, target }: Call): ErrorReply {

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from '../calls/root.ts';
+import { describeUnservedVersion } from '../node/cluster-version.ts';
 import type { NodeInfo, ServingNode } from '../node/serving-node.ts';
 import { findExpiry } from '../observations/certificates.ts';
 import { describeDamage } from '../observations/data-reports.ts';
@@ -39,7 +40,7 @@ function greeting({ group, info: { version } }: ServingNode): Reply {
 
 function serveReadiness(node: ServingNode, query: URLSearchParams, response: ServerResponse): void {
   const purpose = query.get('for');
-  if (purpose === null) send(response, readiness(node, checksOf(node), query));
+  if (purpose === null) send(response, readiness(node, readinessChecks(node), query));
   else if (purpose !== 'rollout' && purpose !== 'ordered') send(response, UNKNOWN_PURPOSE);
   else {
     void rolloutChecks(node, purpose).then((checks) =>
@@ -69,7 +70,10 @@ async function rolloutChecks(node: ServingNode, purpose: 'rollout' | 'ordered'):
   const { group, info } = node;
   if (!group.status().ready) {
     const isAlone = purpose === 'ordered' && (await isAnotherMemberReady(info)) === false;
-    const checks = checksOf(node).map((each) => ({ ...each, blocks: each.blocks && !isAlone }));
+    const checks = readinessChecks(node).map((each) => ({
+      ...each,
+      blocks: each.blocks && !isAlone,
+    }));
     return [
       ...checks,
       check('caught-up', !isAlone, 'This node has not caught up with the leader.'),
@@ -83,7 +87,7 @@ async function rolloutChecks(node: ServingNode, purpose: 'rollout' | 'ordered'):
     });
   });
   return [
-    ...checksOf(node),
+    ...readinessChecks(node),
     check(
       'caught-up',
       true,
@@ -104,9 +108,6 @@ async function isAnotherMemberReady(info: NodeInfo): Promise<boolean | undefined
   if (query !== undefined) pendingQueries.set(info, query);
   return query;
 }
-
-const checksOf = ({ group, admin, info }: ServingNode): Check[] =>
-  readinessChecks(group.status(), admin.gauges(), info);
 
 function readiness(
   { info, reports, guard }: ServingNode,
@@ -152,13 +153,16 @@ const LAG_ENTRIES_MAX = 1_000;
  * why the node is not ready. A full or slow disk is only a warning, because the other nodes probably have the same
  * problem, and requests that free up space must still get through. No write gets through a disk that hangs.
  */
-function readinessChecks(status: GroupStatus, gauges: GroupGauges, info: NodeInfo): Check[] {
+function readinessChecks(node: ServingNode): Check[] {
+  const { info } = node;
+  const status = node.group.status();
+  const gauges = node.admin.gauges();
   const expiry = findExpiry(status.id, info.certificates?.() ?? [], Date.now());
   const damage = describeDamage(status.id, info.data?.());
   return [
     ...(info.isRestoring?.() === true ? [check('restore', true, RESTORING.detail)] : []),
     checkPeers(status, info),
-    check('leader', true, leaderProblem(status)),
+    check('leader', true, leaderProblem(node, status)),
     check('quorum', false, quorumProblem(status, gauges)),
     check('log', (gauges.unfinishedSyncMs ?? 0) >= DISK_HUNG_MS, logProblem(gauges)),
     check('disk', false, diskProblem(gauges)),
@@ -182,13 +186,19 @@ function checkPeers({ ready }: GroupStatus, info: NodeInfo): Check {
   return check('peers', true, problem);
 }
 
-function leaderProblem({ ready, role, leader }: GroupStatus): string | undefined {
+function leaderProblem(
+  node: ServingNode,
+  { ready, role, leader, applied }: GroupStatus,
+): string | undefined {
   if (ready) return undefined;
-  if (role !== 'leader' && leader !== undefined)
-    return `This node is not receiving the log from its last known leader, node ${leader.id}.`;
-  return role === 'leader'
-    ? 'This node is the leader, but a majority of nodes have not confirmed its leadership.'
-    : 'No leader is known.';
+  if (role === 'leader')
+    return 'This node is the leader, but a majority of nodes have not confirmed its leadership.';
+  if (leader === undefined) return 'No leader is known.';
+  const versionProblem = applied > 0 ? describeUnservedVersion(node) : undefined;
+  return (
+    versionProblem ??
+    `This node is not receiving the log from its last known leader, node ${leader.id}.`
+  );
 }
 
 /** Only the leader can detect this problem. */
