@@ -25,7 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The upgrade test builds an earlier release from the history.
+          # The upgrade test builds the latest release from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-go@v6

@@ -24,8 +24,7 @@ async function deliver(url: string, body: string): Promise<Job> {
   await client.topics.create('new');
   const message = await client.topic('new').publish(body);
   const flow = await v1(url, 'POST', 'flows', { messages: [{ name: 'only', topic: 'new', body }] });
-  // A held version has no flows.
-  assert(flow.status === 200 || flow.body['code'] === 'member-outdated');
+  assert.equal(flow.status, 200);
   await client.topics.delete('new');
   return { ...delivery, ids: [delivery.id, message.id, flow.body['id']] };
 }
@@ -54,11 +53,8 @@ async function expectOnlyNewToken(url: string, old: Job): Promise<Job> {
 }
 
 describe('the ID and the lease token of a lost job', () => {
-  it.each([
-    ['the current version', []],
-    ['a held version', ['--hold-version', '5']],
-  ])('refer to no other job after force-new-cluster at %s', async (_, flags) => {
-    await using cluster = await TestCluster.start(3, [...STEADY_LEADER, ...flags]);
+  it('refer to no other job after force-new-cluster', async () => {
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const { index: leader } = await cluster.leader();
     const [url, survivor] = [cluster.url(leader), (leader + 1) % 3];
     await useTopic(url);

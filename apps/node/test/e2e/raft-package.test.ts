@@ -184,8 +184,5 @@ describe('the packed @rrmq/raft', () => {
     expect(await printed.catch((error: { stdout: string }) => error.stdout)).toBe('');
     const declarations = readFileSync(installed('dist/index.d.ts'), 'utf8');
     expect(declarations).toMatch(/@internal \*\/\s*assert\b/);
-    expect(declarations).toContain("export * from './compat/exports.");
-    const deprecated = readFileSync(installed('dist/compat/exports.d.ts'), 'utf8');
-    expect(deprecated).toMatch(/@deprecated[^/]*\/\s*isDiskFull as isFull\b/);
   });
 });

@@ -11,6 +11,14 @@ const CALL_MS_MAX = 30_000;
  */
 const REST_MS = 20;
 
+/** The SDK of this checkout or of a release. */
+export interface Sdk {
+  readonly connect: typeof connect;
+  readonly RrmqError: typeof RrmqError;
+}
+
+export const THIS_SDK: Sdk = { connect, RrmqError };
+
 /** One publish, from the caller's point of view. */
 export interface Sent {
   readonly message: string;
@@ -30,10 +38,12 @@ export class Load {
   #acked = 0;
 
   readonly #padding: string;
+  readonly #sdk: Sdk;
 
-  private constructor(urls: readonly string[], padding: string) {
+  private constructor(urls: readonly string[], padding: string, sdk: Sdk) {
     this.#padding = padding;
-    this.client = connect(urls, { timeoutMs: CALL_MS_MAX });
+    this.#sdk = sdk;
+    this.client = sdk.connect(urls, { timeoutMs: CALL_MS_MAX });
   }
 
   /** `padding` makes each message larger. */
@@ -41,8 +51,9 @@ export class Load {
     urls: readonly string[],
     topics: readonly string[],
     padding = '',
+    sdk = THIS_SDK,
   ): Promise<Load> {
-    const load = new Load(urls, padding);
+    const load = new Load(urls, padding, sdk);
     for (const topic of topics) await load.client.topics.create(topic, {}, { ifNotExists: true });
     load.#lanes = topics.map((topic) => load.#publish(topic, topics.length * REST_MS));
     return load;
@@ -96,7 +107,7 @@ export class Load {
         one.ackedAtMs = performance.now();
         this.#acked += 1;
       } catch (error) {
-        one.refused = error instanceof RrmqError && error.outcome === 'none';
+        one.refused = error instanceof this.#sdk.RrmqError && error.outcome === 'none';
       }
       await setTimeout(restMs);
     }

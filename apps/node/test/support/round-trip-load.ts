@@ -1,6 +1,6 @@
-import { type HandlerConsumer, type RrmqClient, connect } from '@rrmq/client';
+import type { HandlerConsumer, RrmqClient } from '@rrmq/client';
 import { until } from '@rrmq/test-support/until';
-import { Load } from './load.ts';
+import { Load, type Sdk, THIS_SDK } from './load.ts';
 
 /** Publishes to and consumes from one topic through the SDK. Disposing of it stops the load. */
 export class RoundTripLoad {
@@ -12,10 +12,10 @@ export class RoundTripLoad {
   readonly #idsByBody = new Map<string, Set<string>>();
   readonly #errors: string[] = [];
 
-  private constructor(load: Load, urls: readonly string[], topic: string) {
+  private constructor(load: Load, urls: readonly string[], topic: string, sdk: Sdk) {
     this.#load = load;
     this.#topic = topic;
-    this.#client = connect(urls, { timeoutMs: 30_000 });
+    this.#client = sdk.connect(urls, { timeoutMs: 30_000 });
     this.#consumer = this.#client.topic<string>(topic).consume(
       ({ body, id }) => {
         this.#idsByBody.set(body, (this.#idsByBody.get(body) ?? new Set<string>()).add(id));
@@ -25,8 +25,12 @@ export class RoundTripLoad {
     );
   }
 
-  static async start(urls: readonly string[], topic: string): Promise<RoundTripLoad> {
-    return new RoundTripLoad(await Load.start(urls, [topic]), urls, topic);
+  static async start(
+    urls: readonly string[],
+    topic: string,
+    sdk = THIS_SDK,
+  ): Promise<RoundTripLoad> {
+    return new RoundTripLoad(await Load.start(urls, [topic], '', sdk), urls, topic, sdk);
   }
 
   /** Resolves once `count` more messages have been published and handled. */
