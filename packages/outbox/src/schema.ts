@@ -1,6 +1,6 @@
 /**
  * The `retry_at` of a row that waits for an earlier row of its key. Such a row has no retry time of its own, so polls
- * do not read it. A relay of an earlier release treats it as due, and checks the earlier rows itself.
+ * do not read it.
  */
 export const WAITING = `'-infinity'`;
 

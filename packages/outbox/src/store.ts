@@ -115,11 +115,8 @@ export class Store {
     }));
   }
 
-  /**
-   * Leases rows and marks them as sent. Rows that must wait for an earlier row are set aside. Returns `undefined` while a
-   * relay of an earlier release is active, which holds an exclusive lock on the table's OID and takes no leases.
-   */
-  async claim(topic: string, selection: Selection): Promise<Claim | undefined> {
+  /** Leases rows and marks them as sent. Rows that must wait for an earlier row are set aside. */
+  async claim(topic: string, selection: Selection): Promise<Claim> {
     const { name } = this.#table;
     const ofTopic = `${name} WHERE topic = ${escapeLiteral(topic)}`;
     const isUnpicked = 'id NOT IN (SELECT id FROM picked)';
@@ -128,10 +125,10 @@ export class Store {
       Record<'at' | 'ids' | 'examined' | 'skipped', string>
     >(`
       ${this.#lockTopic(topic)}
-      WITH turn AS MATERIALIZED (
-        SELECT clock_timestamp() AS at WHERE pg_try_advisory_xact_lock_shared(${LOCK_SPACE}, ${escapeLiteral(name)}::regclass::oid::int)
+      WITH claim AS MATERIALIZED (
+        SELECT clock_timestamp() AS at
       ), picked AS MATERIALIZED (
-        SELECT id, key, octet_length(message) AS bytes FROM ${ofTopic} AND EXISTS (SELECT FROM turn)
+        SELECT id, key, octet_length(message) AS bytes FROM ${ofTopic}
         AND ${this.#select(selection)} LIMIT ${selection.limit} FOR UPDATE SKIP LOCKED
       ), blockers AS MATERIALIZED (
         SELECT key, (
@@ -148,15 +145,15 @@ export class Store {
       ), waiting AS (
         UPDATE ${name} SET retry_at = ${WAITING} WHERE id = ANY (ARRAY(SELECT id FROM judged WHERE must_wait AND bytes IS NOT NULL))
       ), leased AS (
-        UPDATE ${name} SET sent_at = coalesce(sent_at, (SELECT at FROM turn)), retry_at = (SELECT at FROM turn) + interval '${LEASE_MS} ms'
+        UPDATE ${name} SET sent_at = coalesce(sent_at, (SELECT at FROM claim)), retry_at = (SELECT at FROM claim) + interval '${LEASE_MS} ms'
         WHERE id = ANY (ARRAY(
           SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY id) - bytes AS before FROM judged WHERE NOT must_wait) sized
           WHERE before < ${BATCH_BYTES_MAX}))
         RETURNING id)
       SELECT to_json(at) #>> '{}' AS at, ARRAY(SELECT id FROM leased) AS ids, (SELECT count(*) FROM picked) AS examined,
         coalesce((SELECT id FROM ${ofTopic} AND retry_at IS NULL AND ${isUnpicked} ORDER BY ${this.#order('DESC')} LIMIT 1), 0) AS skipped
-      FROM turn`);
-    if (found === undefined) return undefined;
+      FROM claim`);
+    if (found === undefined) throw new Error('The claim query returned no row.');
     const { at, ids, examined, skipped } = found;
     const rows = ids === '{}' ? [] : await this.#read(ids, at);
     return { topic, claimedAt: at, rows, examined: Number(examined), skippedId: BigInt(skipped) };

@@ -84,7 +84,6 @@ export class TopicRelay {
     if (newestId <= afterId || limit === 0) return false;
     const kind = this.#chooseEnd(newestId);
     const claim = await this.#claim(this.#new, { kind, afterId, limit });
-    if (claim === undefined) return false;
     const batch = claim.rows.length > 0 ? this.#new.latest : undefined;
     if (kind === 'oldest')
       this.#front = { isFull: claim.examined === limit, examined: claim.examined, batch };
@@ -125,7 +124,6 @@ export class TopicRelay {
     );
     if (limit === 0) return false;
     const claim = await this.#claim(lane, { kind: 'due', limit });
-    if (claim === undefined) return false;
     if (claim.examined === 0) lane.restsUntilMs = scheduleRescan(startedMs);
     return claim.examined > 0;
   }
@@ -139,13 +137,12 @@ export class TopicRelay {
     return [...batches.keys()].reduce((room, { openCount }) => room - openCount, BATCH_ROWS_MAX);
   }
 
-  async #claim(lane: Lane, selection: Selection): Promise<Claim | undefined> {
-    const { store, pollMs } = this.#settings;
+  async #claim(lane: Lane, selection: Selection): Promise<Claim> {
+    const { store } = this.#settings;
     const claimedMs = Date.now();
     const claim = await store.claim(this.#topic, selection);
     lane.claimedMs = performance.now();
-    if (claim === undefined) lane.restsUntilMs = lane.claimedMs + pollMs;
-    else if (claim.rows.length > 0) {
+    if (claim.rows.length > 0) {
       lane.latest = new Batch(this.#topic, claim.rows, claimedMs, this.#settings);
       lane.batches.set(lane.latest, this.#run(lane, lane.latest, claim, selection));
     }

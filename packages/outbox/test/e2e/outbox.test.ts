@@ -511,18 +511,6 @@ async function publishWithoutDeleting(): Promise<void> {
       await pool.query(CREATE_TABLE_SQL);
       await untilRow(INDEXED);
     });
-
-    it('stands by while a relay of that release holds its lock', async () => {
-      const old = await hold(
-        `SELECT pg_advisory_xact_lock(x'72726d71'::int, 'rrmq_outbox'::regclass::oid::int)`,
-      );
-      await using _ = await relay({ stallMs: 300 });
-      await untilError('still unpublished');
-      const early = await listBodies();
-      await old[Symbol.asyncDispose]();
-      expect(early).toEqual([]);
-      await expectAllInOrder();
-    });
   });
 
   (hasPgBouncer ? describe : describe.skip)('behind PgBouncer in transaction mode', () => {
