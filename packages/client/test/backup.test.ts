@@ -55,7 +55,7 @@ describe('saving a backup', () => {
     expect(await saved(client)).toEqual(backup);
     expect(node.seen[0]).toMatchObject({
       call: 'GET /v1/backup',
-      headers: { authorization: 'Bearer secret', 'user-agent': 'rrmq-client/4' },
+      headers: { authorization: 'Bearer secret', 'user-agent': 'rrmq-client/5' },
     });
   });
 

@@ -46,7 +46,7 @@ describe('A binary body', () => {
     expect(waysOf(node)).toEqual(['JSON', 'JSON']);
   });
 
-  it('is resent as JSON when the request reaches an older node', async () => {
+  it('is resent as JSON when a proxy refuses the binary format', async () => {
     await using node = await V1Node.start(({ headers }, response) => {
       if (headers['content-encoding'] !== undefined) problem(response, 'unsupported-media-type');
       else published(response, node.seen.length, node.seen.length === 1);

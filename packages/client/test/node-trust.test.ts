@@ -3,10 +3,17 @@ import { connect } from '@rrmq/client';
 import { until } from '@rrmq/test-support/until';
 import { RrmqError } from '../src/common/error.ts';
 import { NodeTrust } from '../src/transport/node-trust.ts';
-import { failed } from '../src/transport/reply.ts';
+import { type RawReply, failed } from '../src/transport/reply.ts';
 import { V1Node, json, problem, viewOf } from './support/v1-node.ts';
 
 const REFUSAL = { code: 'unauthorized', outcome: 'none', retryable: false, status: 401 } as const;
+
+const createProbeReply = (url: string, founding: string | undefined): RawReply => ({
+  url,
+  status: 200,
+  headers: { 'rrmq-founding': founding },
+  body: '',
+});
 
 it('sends no token to an address that leads to another cluster', async () => {
   await using given = await V1Node.start();
@@ -26,25 +33,32 @@ it.each([
   ['a', undefined, false],
   [undefined, 'a', false],
   [undefined, undefined, true],
-])(
-  'compares the foundings %s and %s of older nodes that need a token',
-  async (own, its, isSame) => {
-    const trust = new NodeTrust(['http://given'], () => Promise.resolve());
-    const verified = trust.verify('http://learned', async (url, isAnonymous) => {
-      if (isAnonymous) return failed(new RrmqError('The token is missing.', REFUSAL));
-      const foundingId = url === 'http://given' ? own : its;
-      const body = { ...viewOf([url], 1, 1), ...(foundingId !== undefined && { foundingId }) };
-      return { kind: 'success', value: { status: 200, url, body } };
-    });
-    expect(
-      await verified.then(
-        () => true,
-        () => false,
-      ),
-    ).toBe(isSame);
-    expect(trust.has('http://learned')).toBe(isSame);
-  },
-);
+])('compares the foundings %s and %s', async (own, its, isSame) => {
+  const trust = new NodeTrust(['http://given'], () => Promise.resolve());
+  trust.observe(createProbeReply('http://learned', its ?? 'none'), true);
+  const asked: string[] = [];
+  const verified = trust.verify('http://learned', (url) => {
+    asked.push(url);
+    const body = { ...viewOf([url], 1, 1), ...(own !== undefined && { foundingId: own }) };
+    return Promise.resolve({ kind: 'success', value: { status: 200, url, body } });
+  });
+  expect(
+    await verified.then(
+      () => true,
+      () => false,
+    ),
+  ).toBe(isSame);
+  expect([trust.has('http://learned'), asked]).toEqual([isSame, ['http://given']]);
+});
+
+it('stops trusting a learned address whose status lacks the founding', () => {
+  const urls = ['http://given', 'http://learned'];
+  const trust = new NodeTrust(['http://given'], () => Promise.resolve());
+  for (const url of urls) trust.observe(createProbeReply(url, 'f00d'), true);
+  expect(urls.map((url) => trust.has(url))).toEqual([true, true]);
+  for (const url of urls) trust.observe(createProbeReply(url, undefined), true);
+  expect(urls.map((url) => trust.has(url))).toEqual([true, false]);
+});
 
 /** Starts the node that a client is given and a second member, both before their first election. */
 async function startNewCluster() {

@@ -73,6 +73,8 @@ const DANGEROUS: [keyof typeof calls, object, string][] = [
   ['schedules.put', { dryRun: 1 }, 'must be of type boolean'],
   ['cancelKey', { dry_run: true }, 'Did you mean "dryRun"?'],
   ['topics.create', { ttlMs: 5 }, 'second argument'],
+  ['topics.create', { ordering: 'fifo' }, 'second argument'],
+  ['topic', { tags: {} }, 'client.topics.ensure(name, settings)'],
   ['topics.update', { etag: '1-1' }, 'Did you mean "ifMatch"?'],
   ['topics.delete', { dryrun: true }, 'Did you mean "dryRun"?'],
   ['topics.pause', { publishing: true }, 'Did you mean "only"?'],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type RrmqClient, connect } from '@rrmq/client';
+import { connect } from '@rrmq/client';
 import { v1Endpoints } from '@rrmq/contract';
 import { errorOf } from './support/fixture.ts';
 import { V1Node, json, problem } from './support/v1-node.ts';
@@ -9,25 +9,6 @@ const schedule = v1Endpoints.getSchedule.examples[0].answer;
 const subscription = v1Endpoints.subscribe.examples[0].answer;
 const wanted = { topic: 't', everyMs: 1000, message: { body: 1 } };
 const ifMatch = { etag: '"old"' };
-
-const CALLS: Record<string, (client: RrmqClient) => Promise<unknown>> = {
-  'schedules.put': ({ schedules }) => schedules.put('s', wanted, { ifNoneMatch: '*' }),
-  'schedules.pause': ({ schedules }) => schedules.pause('s', { ifMatch }),
-  'schedules.delete': ({ schedules }) => schedules.delete('s', { ifMatch }),
-  'topics.subscribe': ({ topics }) => topics.subscribe('t', 'u', { ifMatch }),
-  'topics.unsubscribe': ({ topics }) => topics.unsubscribe('t', 'u', { ifMatch }),
-  'backup.restore': ({ backup }) => backup.restore([], { paused: true }),
-};
-
-describe('an option of cluster version 10', () => {
-  it.each(Object.entries(CALLS))('is not sent to an older node by %s', async (_, call) => {
-    const older = { ...cluster, clusterVersion: undefined };
-    await using node = await V1Node.start((_seen, response) => json(response, 200, older));
-    await using client = connect(node.url);
-    expect(await errorOf(call(client))).toMatchObject({ code: 'member-outdated' });
-    expect(node.seen.filter((seen) => seen.call !== 'GET /v1/cluster')).toEqual([]);
-  });
-});
 
 describe('a conditional change whose response was lost', () => {
   /** Drops the response to the first change and rejects the retry. A dry run returns `dryEtag`. */

@@ -16,15 +16,14 @@ const LATER = { ...KNOWN, id: 'b', kind: 'clock-skewed', action: 'restart-node' 
 
 const serve = (body: object) => V1Node.startAlone((_, response) => json(response, 200, body));
 
-it('problems() accepts the kinds and actions of a later release, and says so', async () => {
+it('problems() accepts the kinds and actions of a later release', async () => {
   const ended = { problems: [{ ...LATER, endedAt: since }], total: 1, completeSince: since };
   const list = { problems: [LATER, KNOWN], total: 2, ended };
   await using node = await serve(list);
   await using client = connect(node.url);
   expect(await client.problems({ ended: 1 })).toEqual(list);
-  expect(node.seen[0]?.headers['prefer']).toBe(
-    'problems=all, problem-kinds=2, problem-kinds=3, problem-kinds=4, problem-kinds=any',
-  );
+  // Nodes of build 94fefd5a would replace the newer kinds for the agent `rrmq-client/4`.
+  expect(node.seen[0]?.headers['user-agent']).toBe('rrmq-client/5');
 });
 
 it.each([{ kind: 7 }, { action: null }, { severity: 'unheard-of' }])(

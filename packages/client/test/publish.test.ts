@@ -203,6 +203,23 @@ describe('concurrent publishes', () => {
     expect(error).toMatchObject({ outcome, retryable: true });
   });
 
+  it('fail alone if only their option needs a newer cluster version', async () => {
+    await using node = await V1Node.start(({ body }, response) => {
+      if (body.includes('maxFailures')) problem(response, 'member-outdated');
+      else json(response, 201, { messages: [{ id: '1-1', sequence: 1, duplicate: false }] });
+    });
+    await using client = connect(node.url);
+    const topic = client.topic('t');
+    const results = await Promise.allSettled([
+      topic.publish(1),
+      topic.publish(2, { maxFailures: 3 }),
+    ]);
+    expect(results).toMatchObject([
+      { value: { id: '1-1' } },
+      { reason: { code: 'member-outdated', outcome: 'none' } },
+    ]);
+  });
+
   it('time out individually while others in their batch wait on a full topic', async () => {
     await using node = await V1Node.start((_, response) => problem(response, 'topic-full'));
     const client = connect(node.url);
@@ -323,7 +340,7 @@ describe('the response to a publish', () => {
 
   it.each([
     ['compact, as requested', { ranges }],
-    ['in the full format of older nodes', { messages: receipts }],
+    ['in the full format', { messages: receipts }],
   ])('yields the same receipts when it is %s', async (_name, answer) => {
     await using node = await V1Node.start((_, response) => json(response, 201, answer));
     await using client = connect(node.url);

@@ -7,6 +7,7 @@ import {
   endpoints,
   problemCodes as problems,
   problemSchema,
+  topicSettings,
   v1Endpoints,
 } from '@rrmq/contract';
 import { type OptionContext, type OptionIn, listOptions } from '@rrmq/contract/internal';
@@ -111,6 +112,10 @@ function listNames<Context extends OptionContext>(context: Context) {
 export const publishOptions = listNames('publish');
 export const childOptions = listNames('child');
 export const stepOptions = listNames('step');
+/** The top-level fields of a topic's settings. */
+export const settingNames: readonly string[] = [
+  ...new Set(topicSettings.map(({ path }) => path.replace(/\..*/, ''))),
+];
 export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toShape);
 export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);
 export const problemShape: Shape = toShape(problemSchema);

@@ -94,7 +94,7 @@ export class RrmqError extends Error {
   /** For a failed `publishAndWait` or `waitFor` call, the ID of the message. It is unset if no message was published. */
   declare readonly messageId: string | undefined;
 
-  /** The subscriber, or the topic of a flow's step, that rejected a publish. Older nodes do not always report it. */
+  /** The subscriber, or the topic of a flow's step, that rejected a publish. */
   declare readonly rejectedBy: string | undefined;
 
   /** The invalid field or parameter of the request, such as `backoff.maxMs`. Some validation errors do not report it. */
@@ -212,10 +212,7 @@ function withHint(reason: string, { code, cause, url = '' }: RrmqErrorDetails): 
   return hint === undefined ? reason : `${asSentence(reason)} ${hint}`;
 }
 
-/**
- * Appends a period unless `text` already ends a sentence. Error messages from Node.js and from older nodes have no
- * final period.
- */
+/** Appends a period unless `text` already ends a sentence. Error messages from Node.js have none. */
 export function asSentence(text: string): string {
   return /[.!?…]$/.test(text) ? text : `${text}.`;
 }

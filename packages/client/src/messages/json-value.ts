@@ -40,7 +40,7 @@ export class RawJson {
 export const encodeResult = (result: unknown): string =>
   encodeValue('result', result, LARGE_RESULT_BYTES_MAX);
 
-/** Returns whether a serialized result needs the `largeResults` feature. */
+/** Returns whether a serialized result exceeds `RESULT_BYTES_MAX`. */
 export const isLargeResult = (json: string): boolean => !fits(json, RESULT_BYTES_MAX);
 
 /** Serializes a value of a job's output, whose request has one more level of nesting. Throws like `encodeResult`. */

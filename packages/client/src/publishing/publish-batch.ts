@@ -195,7 +195,7 @@ export class PublishBatch {
     }
   }
 
-  /** Reads which publishes a subscriber blocks. Older nodes do not report this. */
+  /** Reads which publishes a subscriber blocks. */
   #blockedIn({ body }: ReplyBody): Blocked | undefined {
     const { subscriber, blocked = [], retryable } = parseProblem(parseJson(body)) ?? {};
     if (subscriber === undefined || retryable !== true || this.#part !== undefined)

@@ -4,7 +4,8 @@ import type { PublishBatch } from './publish-batch.ts';
 
 /**
  * After a pipelined request fails, the window shrinks to one request and grows by this much with each published batch.
- * Older nodes reject every request that arrives early, so this limits the wasted requests to about one in ten.
+ * Behind a proxy that removes the `Prefer` header, nodes reject every request that arrives early. The slow growth
+ * limits the wasted requests to about one in ten.
  */
 const WINDOW_GROWTH = 1 / 8;
 

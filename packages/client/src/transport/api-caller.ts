@@ -71,8 +71,6 @@ export interface V1Request<Name extends V1EndpointName> {
   readonly isNonIdempotent?: boolean;
   /** Ends the retries before the cluster forgets the request's idempotency key. */
   readonly repeatWindow?: RepeatWindow;
-  /** Sends the request without a token. */
-  readonly isAnonymous?: boolean;
 }
 
 /** A request that carries messages. The caller encodes and decodes the bodies. */
@@ -109,7 +107,7 @@ export interface DataRequest<Value> {
  */
 export const ACCEPT_BYTES = { [headers.acceptEncoding]: BYTES_CODING };
 
-/** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
+/** Header that marks leases as prefetched. If a proxy removes it, nodes grant ordinary leases. */
 export const FETCH_AHEAD = { [headers.prefer]: 'fetch=ahead' };
 
 /** One attempt of a request. */
@@ -245,8 +243,7 @@ export class ApiCaller {
       if (lateMs >= 0) this.#responseTimeout.record(lateMs);
       const reply = asked.value;
       if (HAS_SOCKETS && reply.status === 415 && typeof text !== 'string') {
-        // A proxy or another node forwarded the request to an older node that lacks the binary format. Resend the
-        // request as JSON.
+        // A proxy may refuse the content encoding of the binary format, so resend the request as JSON.
         this.#bytesNodes.delete(url);
         return attempt(url);
       }
@@ -310,9 +307,7 @@ export class ApiCaller {
   async probe(url: string, scope: CallScope): Promise<ReplyOf<'status'>> {
     const status = await this.askStatus(url, scope);
     if (status.kind === 'failure') throw status.error;
-    await this.#caller.trust.verify(url, (node, isAnonymous) =>
-      this.ask(node, { name: 'getCluster', isAnonymous }, scope),
-    );
+    await this.#caller.trust.verify(url, (node) => this.ask(node, { name: 'getCluster' }, scope));
     return status.value;
   }
 
@@ -434,13 +429,12 @@ export class ApiCaller {
       method,
       path: fillPath(path, params) + queryOf(query),
       headers: {
-        ...(request.isAnonymous === true ? {} : this.headersFor(name)),
+        ...this.headersFor(name),
         ...(method === 'GET' ? {} : { [headers.timeoutMs]: String(clientWaitMs) }),
         ...(text === undefined ? {} : { 'content-type': 'application/json' }),
         ...request.headers,
       },
       body: text,
-      isAnonymous: request.isAnonymous,
       responseTimeoutMs,
       // These requests are rare, and get no second attempt after a silent one.
       needsNewConnection: isNonIdempotent === true || changesCluster(name),

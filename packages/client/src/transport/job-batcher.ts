@@ -2,7 +2,7 @@ import { JOBS_PER_BATCH_MAX } from '@rrmq/contract';
 import { RrmqError } from '../common/error.ts';
 import { performance, setImmediate } from '../platform/timers.ts';
 
-/** How long to send no batches after a node or a proxy has refused one. Earlier releases lack the batch endpoints. */
+/** How long to send no batches after one was refused, as by a proxy that does not route the batch endpoints. */
 const REFUSED_MS = 60_000;
 
 /** Sends one request and returns a value for each item. An item without a value needs a request of its own. */

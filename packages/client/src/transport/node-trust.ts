@@ -26,15 +26,10 @@ const NODES_MAX = 256;
 const PAUSE = { firstMs: 100, growth: 1.05, maxMs: 10_000 } as const;
 
 /** Requests a node's view of its cluster, without retries. */
-type AskView = (
-  url: string,
-  isAnonymous: boolean,
-) => Promise<AttemptResult<V1Success<'getCluster'>>>;
+type AskView = (url: string) => Promise<AttemptResult<V1Success<'getCluster'>>>;
 
 interface Report {
   readonly founding: string;
-  /** Whether the node sends the header. A node of an earlier release must be asked. */
-  readonly hasHeader: boolean;
   /** Whether the node may still get a founding. A cluster that predates founding IDs never does. */
   readonly isPending: boolean;
 }
@@ -71,19 +66,17 @@ export class NodeTrust {
   }
 
   /** Reads the founding from a response. */
-  observe({ url, headers: fields }: RawReply, isProbe: boolean): void {
+  observe({ url, status, headers: fields }: RawReply, isProbe: boolean): void {
     const founding = fields[FOUNDING];
-    if (typeof founding === 'string')
-      return this.#note(url, { founding, hasHeader: true, isPending: founding === NONE });
-    const earlier = isProbe ? this.#reports.get(url) : undefined;
-    if (earlier !== undefined) this.#reports.set(url, { ...earlier, hasHeader: false });
+    if (typeof founding === 'string') this.#note(url, { founding, isPending: founding === NONE });
+    // Every node sends the header with its status, so the address now leads to something else.
+    else if (isProbe && status === 200 && !this.isConfigured(url)) this.#reports.delete(url);
   }
 
   /** Reads the founding from a node's view of its cluster. */
   observeView(url: string, { foundingId, ready }: Pick<ClusterView, 'foundingId' | 'ready'>): void {
     this.#note(url, {
       founding: foundingId ?? NONE,
-      hasHeader: this.#reports.get(url)?.hasHeader ?? false,
       isPending: foundingId === undefined && !ready,
     });
   }
@@ -108,18 +101,12 @@ export class NodeTrust {
 
   /** Rejects unless the node at `url` is trusted. That node must just have answered a probe. */
   async verify(url: string, askView: AskView): Promise<void> {
-    if (this.isConfigured(url)) {
-      // A restore may have replaced the cluster.
-      if (this.#current !== undefined) await this.#refresh(url, askView).catch(() => undefined);
-      return;
-    }
-    await this.#refresh(url, askView);
     if (this.has(url)) return;
     const text = `${url} does not lead to the same cluster as ${this.#configured.join(', ')}.`;
     const details = { code: 'unreachable', outcome: 'none', retryable: true, url } as const;
     const error = new RrmqError(text, details);
     const comparisons = this.#configured.map(async (each) => {
-      await (this.#isPending(each) ? this.#ask(each, askView) : this.#refresh(each, askView));
+      if (!this.#reports.has(each) || this.#isPending(each)) await this.#ask(each, askView);
       if (!this.has(url)) throw error;
     });
     await Promise.any(comparisons).catch(() => Promise.reject(error));
@@ -129,21 +116,13 @@ export class NodeTrust {
     return this.#reports.get(url)?.isPending === true;
   }
 
-  /** Asks a node for its founding, unless it reports that in a header. */
-  async #refresh(url: string, askView: AskView): Promise<void> {
-    if (this.#reports.get(url)?.hasHeader !== true) await this.#ask(url, askView);
-  }
-
-  /** Asks a node for its founding. A learned address gets the token only if it needs one. */
+  /** Asks a configured node for its founding. */
   async #ask(url: string, askView: AskView): Promise<void> {
-    const isAnonymous = !this.isConfigured(url);
-    let asked = await askView(url, isAnonymous);
-    if (isAnonymous && asked.kind === 'failure' && asked.error.code === 'unauthorized')
-      asked = await askView(url, false);
+    const asked = await askView(url);
     if (asked.kind === 'failure' && (asked.error.retryable || asked.error.status === undefined))
       throw asked.error;
     if (asked.kind === 'success') this.observeView(url, asked.value.body);
-    else this.#note(url, { founding: NONE, hasHeader: false, isPending: false });
+    else this.#note(url, { founding: NONE, isPending: false });
   }
 
   #note(url: string, report: Report): void {

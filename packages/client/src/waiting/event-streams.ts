@@ -14,7 +14,7 @@ import { untilAborted } from './wait-target.ts';
 /** A stream is broken if it misses this many keep-alives. */
 const MISSED_MAX = 3;
 
-/** The interval between the keep-alives of an earlier release, which does not announce it. */
+/** The interval between keep-alives that is assumed until the stream has announced its own. */
 const KEEP_ALIVE_MS = 2000;
 
 /** Time limit for opening a stream. It grows up to the maximum while attempts time out, because the node may be slow. */

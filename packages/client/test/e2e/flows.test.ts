@@ -104,7 +104,6 @@ describe('a flow', () => {
     const first = await publish();
     let second = first;
     using proxy = await new RecordingProxy(queue.url).listen();
-    proxy.showsCluster = true;
     const { intercept } = proxy;
     proxy.intercept = async (exchange) => {
       const isCancel = exchange.method === 'DELETE' && !exchange.path.includes('dryRun');
@@ -141,15 +140,11 @@ describe('a flow', () => {
     },
   );
 
-  it.each([
-    ['shows', true],
-    ['hides', false],
-  ])('is canceled by a closing client if a proxy %s the version', async (dedupId, showsCluster) => {
+  it('is canceled by dedup ID although the client closes during the lookup', async () => {
     await client.topics.create('closing', {}, { ifNotExists: true });
-    const ref = { dedupId };
+    const ref = { dedupId: 'closing' };
     const { id } = await client.flows.publish([{ name: 'a', topic: 'closing', body: 1 }], ref);
     using proxy = await new RecordingProxy(queue.url).listen();
-    proxy.showsCluster = showsCluster;
     await using closing = connect(proxy.url);
     const { intercept } = proxy;
     proxy.intercept = (exchange) => {
@@ -157,20 +152,6 @@ describe('a flow', () => {
       return intercept(exchange);
     };
     expect(await closing.flows.cancel(ref)).toEqual({ id, cancelled: 1 });
-  });
-
-  it('is canceled by dedup ID if a proxy has no backend for the version request', async () => {
-    const ref = { dedupId: 'unrouted' };
-    await client.topics.create('unrouted');
-    const { id } = await client.flows.publish([{ name: 'a', topic: 'unrouted', body: 1 }], ref);
-    using proxy = await new RecordingProxy(queue.url).listen();
-    const { intercept } = proxy;
-    proxy.intercept = async (exchange) => {
-      if (exchange.path === '/v1/cluster') exchange.response.writeHead(503).end();
-      else await intercept(exchange);
-    };
-    await using routed = connect(proxy.url, { timeoutMs: 8000 });
-    expect(await routed.flows.cancel(ref)).toEqual({ id, cancelled: 1 });
   });
 
   const schema = z.number().refine((body) => Promise.resolve(body > 0));

@@ -2,7 +2,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { headers } from '@rrmq/contract';
 import { THIS_RELEASE } from '@rrmq/test-support/program';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
@@ -41,7 +40,6 @@ class Network extends Transport {
   /** The addresses that lead to the other cluster. */
   readonly diverted = new Set<string>();
   readonly answered: (RawRequest & { url: string })[] = [];
-  hasHeader = true;
 
   override async exchange(
     url: string,
@@ -51,20 +49,18 @@ class Network extends Transport {
     const reply = await super.exchange(this.diverted.has(url) ? other.url(0) : url, request, scope);
     if (reply instanceof Error) return reply;
     this.answered.push({ ...request, url });
-    const hidden = this.hasHeader ? {} : { [headers.founding.toLowerCase()]: undefined };
-    return { ...reply, url, headers: { ...reply.headers, ...hidden } };
+    return { ...reply, url };
   }
 }
 
 /** Creates a topic in both clusters, and a client that is given only a follower. */
-async function start(hasHeader: boolean) {
+async function start() {
   const name = `topic-${topics++}`;
   for (const admin of admins) await admin.topics.create(name);
   const { index } = await own.leader();
   const leader = own.url(index);
   const follower = own.url(1 - index);
   const network = new Network({ ...parseOptions(OPTIONS), logins: new Map() });
-  network.hasHeader = hasHeader;
   const client = connectWith({ transport: network }, follower, OPTIONS);
   const topic = client.topic(name);
   return {
@@ -84,14 +80,11 @@ async function start(hasHeader: boolean) {
   };
 }
 
-describe.each([
-  ['in a header', true],
-  ['only in their view', false],
-])('with nodes that report their founding %s, a client', (_, hasHeader) => {
+describe('a client', () => {
   it.each(['a redirect', 'the member list', 'the cluster status'])(
     'ignores another cluster in %s',
     async (source) => {
-      await using setup = await start(hasHeader);
+      await using setup = await start();
       const { client, topic, network, leader } = setup;
       network.diverted.add(leader);
       if (source === 'the member list') topic.consume(() => undefined);
@@ -109,7 +102,7 @@ describe.each([
   );
 
   it('leaves an address that starts to lead to another cluster', async () => {
-    await using setup = await start(hasHeader);
+    await using setup = await start();
     await setup.reachLeader();
     setup.network.diverted.add(setup.leader);
     await setup.topic.publish(0);
@@ -117,7 +110,7 @@ describe.each([
   });
 
   it('follows its own URL to a new founding', async () => {
-    await using setup = await start(hasHeader);
+    await using setup = await start();
     await setup.reachLeader();
     setup.network.diverted.add(setup.leader).add(setup.follower);
     await setup.topic.publish(0);

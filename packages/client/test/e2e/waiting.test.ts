@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { JobFailed, type RrmqClient, RrmqError, type Topic, connect } from '@rrmq/client';
+import { JobFailed, type RrmqClient, type Topic, connect } from '@rrmq/client';
 import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
@@ -216,23 +216,5 @@ describe('in a cluster', () => {
     cluster.node(0).signal('SIGCONT');
     for (const name of ['jobs', 'plain']) admin.topic(name).consume(({ body }) => body);
     expect(await outcomes).toEqual([1, 2, 'completed', 'completed', 'completed']);
-  });
-
-  it('a held cluster version fails only the calls that need jobs', async () => {
-    await using cluster = await TestCluster.start(1, ['--hold-version', '7']);
-    await using client = connect(cluster.urls);
-    await client.topics.create('jobs');
-    const topic = client.topic('jobs');
-    const calls = [topic.publish(1), topic.publish(2, { maxFailures: 3 }), topic.publishAndWait(3)];
-    const codeOf = (each: unknown): unknown => (each instanceof RrmqError ? each.code : 'ok');
-    expect((await Promise.all(calls.map(errorOf))).map(codeOf)).toEqual([
-      'ok',
-      'member-outdated',
-      'member-outdated',
-    ]);
-    const errors: unknown[] = [];
-    topic.consume((job) => job.progress(1), { onError: (error) => errors.push(error) });
-    await until('the ack', async () => (await client.topics.get('jobs')).stats.acked || undefined);
-    expect(errors.map(codeOf)).toEqual(['member-outdated']);
   });
 });

@@ -11,7 +11,7 @@ export interface ProxyOptions {
   readonly seed: number;
   /** Probability that a publish request meets a fault. */
   readonly faultRate: number;
-  /** Whether to remove `sequence=wait`, which older nodes ignore. They reject a request that arrives early. */
+  /** Whether to remove `sequence=wait`. Nodes then reject a request that arrives early. */
   readonly dropsPreference?: boolean;
 }
 
