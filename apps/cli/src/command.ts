@@ -1,7 +1,6 @@
-import { type ConnectOptions, RrmqError, type RrmqErrorCode } from '@rrmq/client';
+import type { ConnectOptions } from '@rrmq/client';
 import { Command, Option, type ParseOptionsResult } from 'commander';
-import { Failure, exitCodes } from './failure.ts';
-import { type Invocation, hintFor } from './hints.ts';
+import type { Invocation } from './hints.ts';
 import type { Io } from './io.ts';
 import { EXACT_BODIES } from './message-content.ts';
 import {
@@ -91,8 +90,6 @@ export class RrmqCommand extends Command {
       try {
         await action({ io, output: new Output(io, globals().output), connect }, ...(args as Args));
         if (session === undefined && !io.stop.aborted) warnOfConnectionOptions(io, this);
-      } catch (error) {
-        throw withResourceName(this, error);
       } finally {
         await session?.client.close();
       }
@@ -125,26 +122,6 @@ export function warnOfConnectionOptions(io: Io, command: Command): void {
       io,
       `${flag} has no effect, because \`${pathOf(command)}\` does not use an existing cluster.`,
     );
-}
-
-/** For each "not found" error code, the argument that names the missing resource and the noun to use in the message. */
-const notFoundArguments: Partial<Record<RrmqErrorCode, readonly [argument: string, noun: string]>> =
-  {
-    'unknown-topic': ['topic', 'Topic'],
-    'unknown-source': ['source', 'Source topic'],
-    'unknown-schedule': ['schedule', 'Schedule'],
-  };
-
-/** Adds the resource name from the command line to a "not found" error, because older nodes omit the name. */
-function withResourceName(command: Command, error: unknown): unknown {
-  if (!(error instanceof RrmqError)) return error;
-  const [name, noun] = notFoundArguments[error.code] ?? [];
-  const index = command.registeredArguments.findIndex((each) => each.name() === name);
-  const argument = command.registeredArguments[index];
-  if (argument === undefined || (argument.variadic && command.args.length > index + 1))
-    return error;
-  const what = `${noun} "${command.args[index]}" does not exist. [${error.code}]`;
-  return new Failure(what, hintFor(error, invocationOf(command)), exitCodes.notFound);
 }
 
 /** Returns the command as the user types it, such as `rrmq topic create`. */

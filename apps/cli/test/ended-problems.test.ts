@@ -115,29 +115,6 @@ describe('rrmq problems --ended', () => {
   const run = (flags: string[], around = {}) =>
     rrmq(['problems', '--ended', ...flags], { url: node.url, ...around });
 
-  it('offers no redrive that would also select later outages', async () => {
-    const jobs = { topic: 't', state: 'dead', since };
-    const command = `rrmq dead redrive t --since ${since}`;
-    serve([
-      { ...base, kind: 'jobs-dying', advice: 'Redrive them.', action: 'redrive', jobs, command },
-    ]);
-    const screen = (await run([], TERMINAL)).out;
-    expect(screen).toMatch(/earlier release.*\$ rrmq dead causes t\n/s);
-    expect(screen).not.toContain('dead redrive');
-    expect((await run([])).out).toBe(
-      `warning\tjobs-dying\t${since}\tt\tIt failed.\t-\t${endedAt}\t-\n`,
-    );
-    expect(JSON.parse((await run(['-o', 'json'])).out)).toEqual([
-      {
-        ...base,
-        kind: 'jobs-dying',
-        endedAt,
-        advice: expect.stringContaining('earlier release'),
-        command: 'rrmq dead causes t',
-      },
-    ]);
-  });
-
   it('omits advice that applied only while the problem lasted', async () => {
     serve([paused]);
     const screen = (await run([], TERMINAL)).out;

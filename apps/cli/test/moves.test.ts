@@ -16,7 +16,7 @@ const run = (line: string) => real.run(line.split(' '));
 const settingsOf = async (topic: string) => (await real.client.topics.get(topic)).settings;
 
 describe('rrmq topic', () => {
-  it('sets, shows and removes the settings of cluster version 9', async () => {
+  it('sets, shows and removes tags, a delay, a dead-letter topic and switches', async () => {
     await run('topic create plain');
     const flags = '--late-acks on --dedup-strict on --delay 1m --tag a=1 --tag b=2';
     await run(`topic create all ${flags} --dead-letter-to plain --on-copied remove-all`);

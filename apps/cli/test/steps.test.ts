@@ -119,17 +119,6 @@ describe('rrmq dead redrive --from-step', () => {
     expect((await run(`dead redrive ${orders.name} ${id} --from-step ship`)).out).toBe('1\n');
     expect(await namesOf(orders, id)).toEqual(['reserve', 'charge']);
   });
-
-  it('names the cluster version that it needs', async () => {
-    await using old = await RealNodes.start(1, ['--hold-version', '13']);
-    await old.client.topics.create('orders');
-    const message = 'Cluster version 14 is required for a redrive from a step';
-    const { err } = await old.run('dead redrive orders 1-1 --from-step ship'.split(' '));
-    expect(err).toContain(message);
-    await expect(
-      old.client.topic('orders').deadLetters.redrive({ ids: ['1-1'], fromStep: 'ship' }),
-    ).rejects.toThrow(message);
-  });
 });
 
 describe('deadLetters.redrive() with fromStep', () => {

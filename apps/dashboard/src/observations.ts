@@ -1,5 +1,5 @@
 // Loads the problems, the workers, the chart history and diagnoses, which depend on the leader's memory.
-import { call, hasCode } from './api.ts';
+import { call } from './api.ts';
 
 /** The outcome of a request that a page can do without. */
 export interface Attempt<Value> {
@@ -7,7 +7,7 @@ export interface Attempt<Value> {
   readonly error?: unknown;
 }
 
-/** Returns an error instead of throwing it, so that the rest of a page works without a leader or with an older one. */
+/** Returns an error instead of throwing it, so that the rest of a page works without a leader. */
 export const attempt = <Value>(request: Promise<Value>): Promise<Attempt<Value>> =>
   request.then(
     (value) => ({ value }),
@@ -30,13 +30,12 @@ export const fetchWorkers = (topic: string | undefined, signal: AbortSignal) =>
 export const fetchProblems = (topic: string | undefined, signal: AbortSignal) =>
   attempt(call<'listProblems'>('problems', { query: { topic, timeoutMs: TIMEOUT_MS }, signal }));
 
-/** Loads all current problems, and up to `ended` of the last day if the leader's release has them. */
-export async function fetchProblemsWithEnded(
+/** Loads all current problems, and up to `ended` of those that have ended in the last day. */
+export function fetchProblemsWithEnded(
   topic: string | undefined,
   ended: number,
   signal: AbortSignal,
 ) {
   const query = { topic, ended, timeoutMs: TIMEOUT_MS };
-  const list = await attempt(call<'listProblems'>('problems', { query, signal }));
-  return hasCode(list.error, 'invalid-parameter') ? fetchProblems(topic, signal) : list;
+  return attempt(call<'listProblems'>('problems', { query, signal }));
 }

@@ -87,13 +87,8 @@ it('offers one redrive for overlapping periods', () => {
   expect(mergeFilters(problems)).toEqual([create('z', [1, 4]).jobs]);
 });
 
-it('offers only those redrives of ended problems that have an end', () => {
-  const ofEarlierRelease = create('y', [1], { endedAt: at(2) });
-  const problems = [
-    create('x', [1, 2]),
-    ofEarlierRelease,
-    create('z', [1, 3], { action: 'run-now' }),
-  ];
+it('offers a redrive only for the problems that advise one', () => {
+  const problems = [create('x', [1, 2]), create('z', [1, 3], { action: 'run-now' })];
   expect(listRedrives(problems)).toEqual([problems[0]?.jobs]);
 });
 

@@ -64,7 +64,7 @@ Examples:
         columns: ['cancelled'],
       });
       if (missing.length === 0) return;
-      // Released versions exit with 1 here instead of 3, and scripts may depend on that code.
+      // The documented exit code is 1 here instead of 3, and scripts may depend on it.
       throw new Failure(
         `Topic "${topic}" has no job with ID ${missing.join(' or ')}.`,
         `Acknowledged jobs cannot be canceled. Run \`rrmq peek ${topicArgument(topic)}\` to list current IDs.`,

@@ -256,8 +256,8 @@ async function show({ output }: Session, view: ClusterView & LastBackup): Promis
   for (const line of summaryOf(view)) await output.note(line);
   for (const line of versionLines(view)) await output.note(line);
   if (view.lastBackupAt !== undefined) await output.note(describeBackup(view.lastBackupAt));
-  // Only a leader reports the lag, and releases without a cluster version never do.
-  const reportsLag = view.role === 'leader' && view.clusterVersion !== undefined;
+  // Only a leader reports the lag.
+  const reportsLag = view.role === 'leader';
   const hasLearner = view.members.some(
     ({ role, lagMs }) => role === 'learner' && (reportsLag || lagMs !== undefined),
   );

@@ -3,7 +3,7 @@ import type { Io } from '../io.ts';
 import type { Facts } from '../output.ts';
 import { colorsOf, onOneLine, wrap } from '../terminal/text.ts';
 
-/** Resolves to `undefined` if the cluster cannot give a diagnosis, for example because it runs an earlier release. */
+/** Resolves to `undefined` if the cluster cannot give a diagnosis, for example because it has no leader. */
 export const tryDiagnosis = (request: Promise<Diagnosis>): Promise<Diagnosis | undefined> =>
   request.catch((error: unknown) => {
     if (error instanceof RrmqError && error.code !== 'aborted') return undefined;

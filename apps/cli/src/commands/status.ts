@@ -162,7 +162,7 @@ async function reportsOf({ client, call }: Session): Promise<NodeReport[]> {
   return first.every(({ reachable }) => reachable) ? client.status(call) : first;
 }
 
-/** Fetches a node's view of the cluster. Returns `undefined` on failure, for example if the node runs an older release. */
+/** Fetches a node's view of the cluster. Returns `undefined` on failure, for example if the node needs a token. */
 async function viewFrom({ client, call }: Session, url: string): Promise<ClusterView | undefined> {
   return client.cluster.status({ ...call, from: url }).catch(() => undefined);
 }

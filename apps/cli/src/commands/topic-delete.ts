@@ -1,4 +1,4 @@
-import type { Subscription, TopicInfo } from '@rrmq/client';
+import type { Subscription } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { tryWrite } from '../io.ts';
 import { formatContents } from '../message-content.ts';
@@ -35,7 +35,7 @@ async function deleteOne(session: Session, name: string, options: DestroyOptions
   const { yes, dryRun } = options;
   const found = await client.topics.get(name, call);
   const preview = await client.topics.delete(name, { ...call, ifMatch: found, dryRun: true });
-  const dependents = await dependentsOf(session, found);
+  const dependents = await dependentsOf(session, found.name);
   for (const line of dependentLines(name, dependents))
     await tryWrite(io.stderr, `${onOneLine(line)}\n`);
   const what = (count: number): string =>
@@ -59,10 +59,8 @@ interface Dependents {
   readonly subscriptions: readonly Subscription[];
 }
 
-async function dependentsOf(session: Session, { name, settings }: TopicInfo): Promise<Dependents> {
+async function dependentsOf(session: Session, name: string): Promise<Dependents> {
   const schedules: string[] = [];
-  // Nodes that do not report `onCopied` are too old to have schedules or subscriptions.
-  if (settings.onCopied === undefined) return { schedules, subscriptions: [] };
   for await (const each of session.client.schedules.list({ ...session.call, topic: name }))
     schedules.push(each.name);
   return { schedules, subscriptions: await subscriptionsOf(session, name) };

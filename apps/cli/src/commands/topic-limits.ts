@@ -76,16 +76,15 @@ function buildKeysPatch(options: LimitOptions, before: Settings['keys'] | undefi
   return {
     ...(forKey.length === 0 && limitsAfter(before?.rate)),
     ...defined({
-      holdWhileWaiting: buildSwitchPatch(options.keyHoldWhileWaiting, before?.holdWhileWaiting),
-      byPriority: buildSwitchPatch(options.keyByPriority, before?.byPriority),
+      holdWhileWaiting: buildSwitchPatch(options.keyHoldWhileWaiting),
+      byPriority: buildSwitchPatch(options.keyByPriority),
     }),
     ...(!isEmpty(exceptions) && { exceptions }),
   };
 }
 
-/** Turns a setting off only if it is on, because earlier releases reject its field. */
-const buildSwitchPatch = (given: 'on' | 'off' | undefined, isOn = false): boolean | undefined =>
-  given === 'on' || (given === 'off' && isOn) ? given === 'on' : undefined;
+const buildSwitchPatch = (given: 'on' | 'off' | undefined): boolean | undefined =>
+  given && given === 'on';
 
 function checkExceptions(options: LimitOptions, before: Settings['keys'] | undefined): void {
   const { keyConcurrency, keyRate, keyBurst, forKey = [], removeException = [] } = options;

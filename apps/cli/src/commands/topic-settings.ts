@@ -119,7 +119,7 @@ function describeDefault({ kind, default: value }: TopicSetting): string {
 
 /**
  * Converts the options to a patch, except for those that `buildLimitPatch` converts. A setting that is reset or turned
- * off becomes `null`, which earlier releases also accept. `before` is omitted for a new topic.
+ * off becomes `null`. `before` is omitted for a new topic.
  * @throws {Failure} if the options conflict, or if `--restart-ttl on` has no dead-letter topic to apply to.
  */
 export function buildPatch(options: SettingOptions, before?: Settings): TopicPatch {

@@ -138,9 +138,7 @@ Examples:
   $ rrmq topic show orders -o json | jq .settings`)
     .runConnected(async (session, name: string) => {
       const info = await session.client.topics.get(name, session.call);
-      // Nodes that do not report `onCopied` are too old to have the subscriptions endpoint.
-      const subscriptions =
-        info.settings.onCopied === undefined ? [] : await subscriptionsOf(session, name);
+      const subscriptions = await subscriptionsOf(session, name);
       const value = subscriptions.length === 0 ? info : { ...info, subscriptions };
       const { client, output, call } = session;
       const diagnosis = await tryDiagnosis(client.topics.diagnose(name, call));

@@ -41,7 +41,7 @@ export interface CauseCache {
 
 export type Overview = Awaited<ReturnType<typeof fetchOverview>>;
 
-/** Loads everything on the page. A part that fails, for example because the leader runs an older release, is left out. */
+/** Loads everything on the page. A part that fails, for example because the cluster has no leader, is left out. */
 export async function fetchOverview(cache: CauseCache, signal: AbortSignal) {
   const [problems, busiest, history, causes] = await Promise.all([
     fetchProblemsWithEnded(undefined, ENDED_POLLED, signal),

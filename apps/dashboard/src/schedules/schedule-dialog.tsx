@@ -1,6 +1,6 @@
 import type { ScheduleBody } from '@rrmq/contract';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { call, request, saveDefinition, schedulePath } from '../api.ts';
+import { call, saveDefinition, schedulePath } from '../api.ts';
 import {
   Choice,
   DurationField,
@@ -58,10 +58,6 @@ export function ScheduleDialog(props: Props) {
       catchUp: form.has('catchUp'),
       overlap: form.has('skipsOverlap') ? 'skip' : undefined,
     });
-    const trial = { method: 'PUT', query: { dryRun: true }, body, isRepeatable: true } as const;
-    // PUT would replace an existing schedule, so check with a dry run first.
-    if (existing === undefined && (await request(schedulePath(name), trial)).status !== 201)
-      throw new RangeError(`Schedule “${name}” already exists. Edit it, or choose another name.`);
     await saveDefinition(schedulePath(name), body, existing);
     go(scheduleHref(name));
     return `Schedule “${name}” ${existing ? 'updated' : 'created'}.`;

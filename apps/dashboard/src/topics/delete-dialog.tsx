@@ -17,8 +17,6 @@ interface Dependents {
 /** Returns the names of the schedules that publish to a topic, and descriptions of the topic's subscriptions. */
 async function fetchDependents(topic: TopicBody, signal: AbortSignal): Promise<Dependents> {
   const schedules: string[] = [];
-  // Nodes that do not report `onCopied` are too old to have schedules or subscriptions.
-  if (topic.settings.onCopied === undefined) return { schedules, subscriptions: [] };
   for (let cursor: string | null | undefined; cursor !== null;) {
     const query = { topic: topic.name, limit: 200, cursor };
     const page: SchedulePage = await read<'listSchedules'>('schedules', { query, signal });

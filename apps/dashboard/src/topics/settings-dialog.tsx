@@ -130,7 +130,7 @@ function readSettings(form: FormData, before: TopicSettingsBody): object {
   };
 }
 
-/** Omits the defaults, so that the form also works with a cluster version that has no `alerts`. */
+/** Returns the thresholds that differ from their defaults, which are the only ones that a topic stores. */
 function readAlerts(form: FormData): object | undefined {
   const changed = ALERTS.settings.flatMap((setting) => {
     const value = readThreshold(form, setting);
@@ -295,8 +295,6 @@ function SettingField({ setting, value }: { setting: TopicSetting; value: Value 
   if (isThreshold(setting)) return <ThresholdField setting={setting} value={value} />;
   switch (setting.kind) {
     case 'choice':
-      // Older nodes have fewer settings, and reject any setting that they do not know.
-      if (value === undefined) return null;
       return (
         <Choice
           name={name}

@@ -20,10 +20,7 @@ interface Fetched extends Partial<SubscriptionsBody> {
   readonly error?: unknown;
 }
 
-/**
- * Loads a topic's subscriptions. Returns errors instead of throwing, so that the page still works on older nodes
- * without this endpoint.
- */
+/** Loads a topic's subscriptions. Returns errors instead of throwing, so that the rest of the page still works. */
 export const fetchSubscriptions = (
   topic: { readonly name: string; readonly isStale: boolean },
   signal?: AbortSignal,
@@ -164,14 +161,6 @@ function Row({
 }
 
 /** Throws if the subscription already exists, because PUT would silently replace the existing subscription. */
-async function assertNotSubscribed(topic: string, source: string): Promise<void> {
-  const { sources } = await fetchSubscriptions({ name: topic, isStale: false });
-  if (sources?.some((each) => each.source === source) !== true) return;
-  throw new RangeError(
-    `Topic “${topic}” is already subscribed to “${source}”. Edit that subscription instead.`,
-  );
-}
-
 function SubscribeDialog(props: DialogProps & { topic: string; existing?: SubscriptionBody }) {
   const { topic } = props;
   const [existing] = useState(props.existing);
@@ -189,7 +178,6 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
       recordSource: existing?.recordSource,
       keepIfMissing: existing?.keepIfMissing,
     };
-    if (existing === undefined) await assertNotSubscribed(topic, source);
     await saveDefinition(subscriptionPath(topic, source), definition, existing);
     return existing ? 'Subscription updated.' : `Subscribed “${topic}” to “${source}”.`;
   };

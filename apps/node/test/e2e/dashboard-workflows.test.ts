@@ -104,7 +104,7 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.press('Create schedule');
     await tab.enter({ Name: 'json', Topic: 'kept', Cron: '@daily', Body: '1' });
     await tab.confirm('Create');
-    await tab.sees('Schedule “json” already exists');
+    await tab.sees('A schedule with this name already exists');
   });
 
   it('sends only the edited fields of a message', async () => {

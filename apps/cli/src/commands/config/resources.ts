@@ -27,7 +27,7 @@ export type Resource = Identity & {
   readonly fields: Fields;
   /** A topic as the cluster reported it, with its version and statistics. */
   readonly info?: TopicInfo;
-  /** The ETag of a schedule or subscription, if the cluster reports one. */
+  /** The ETag of a schedule or subscription that was read from a cluster. */
   readonly etag?: string | undefined;
   /** Whether this is a one-off schedule that has already run. */
   readonly isFinished?: boolean;
