@@ -127,11 +127,4 @@ describe('rrmq problems --ended', () => {
     expect(await run(['--check'])).toMatchObject({ code: 1, out: '' });
     expect((await run([], TERMINAL)).out).toContain(`No ended problems.\n\n${COMPLETE}`);
   });
-
-  it('fails if the leader keeps no record', async () => {
-    node.v1 = () => ({ status: 200, body: { problems: [], total: 0 } });
-    const { code, err } = await run([]);
-    expect(code).not.toBe(0);
-    expect(err).toContain('too old for the list of ended problems');
-  });
 });

@@ -71,7 +71,10 @@ export class FakeNode {
       );
     }
     const body = JSON.parse(Buffer.concat(chunks).toString() || '{}') as Body;
-    if (call === 'GET /status') return reply(response, { role: this.role, term: 3 });
+    if (call === 'GET /status') {
+      response.setHeader(headers.founding, 'none');
+      return reply(response, { role: this.role, term: 3 });
+    }
     this.beforeAnswer();
     const refusal = this.refusals.shift();
     const answer = refusal ?? this.#answer(call, body);
