@@ -128,6 +128,7 @@ const suite = (displayName, testMatch) => ({
   // `--findRelatedTests` ignores export conditions, so it needs these mappings to follow imports between packages.
   moduleNameMapper: {
     '^@rrmq/test-support/(.+)$': '<rootDir>/packages/test-support/src/$1.ts',
+    '^@rrmq/queue/testing$': '<rootDir>/packages/queue/test/checks/index.ts',
     '^@rrmq/([a-z-]+)(/[a-z]+)?$': '<rootDir>/packages/$1/src$2/index.ts',
   },
   extensionsToTreatAsEsm: ['.ts'],

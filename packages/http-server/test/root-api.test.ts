@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HttpLimits } from '@rrmq/http-server';
+import { findViolations } from '@rrmq/queue/testing';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { type Behaviour, leaderElsewhere } from './support/test-group.ts';
 
@@ -341,7 +342,7 @@ describe('a failing group', () => {
     expect(await node.call('GET', '/topic')).toMatchObject({
       text: '{"success":true,"topics":["t","new"]}',
     });
-    expect(node.group.machine.violations()).toEqual([]);
+    expect(findViolations(node.group.machine)).toEqual([]);
   });
 });
 

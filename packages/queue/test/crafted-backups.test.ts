@@ -6,6 +6,7 @@ import type { ReadyRecord } from '../src/state/messages/ready.ts';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
 import { decodeChunk, encodeChunk } from '../src/store/snapshot-format.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
+import { findViolations } from './checks/invariants.ts';
 import { BackupEdits, keyOf, rowOfPriority, rowOf } from './support/backup-edits.ts';
 import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
 import {
@@ -43,7 +44,7 @@ async function isTaken(records: readonly Fields[]): Promise<boolean> {
   const machine = await openMachine({ host });
   const results = commandsOf(records).map((command) => run(machine, command, START));
   await machine.flush();
-  expect(machine.violations()).toEqual([]);
+  expect(findViolations(machine)).toEqual([]);
   const isThere = results.every(({ ok }) => ok);
   const isRejected = results.some((result) => !result.ok && result.code === 'backup-rejected');
   expect(isRejected).toBe(!isThere);
@@ -54,7 +55,7 @@ async function isTaken(records: readonly Fields[]): Promise<boolean> {
   await store.close();
   const again = await openMachine({ host });
   playOut(again);
-  expect(again.violations()).toEqual([]);
+  expect(findViolations(again)).toEqual([]);
   return isThere;
 }
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
+import { findViolations } from './checks/invariants.ts';
 import { openMachine, runBytes } from './support/commands.ts';
 import { bytesOf } from './support/golden-commands.ts';
 
@@ -14,7 +15,7 @@ describe('invalid command bytes', () => {
       }),
       { numRuns: 2000 },
     );
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
   });
 
   it.each([

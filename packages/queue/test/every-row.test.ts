@@ -11,6 +11,7 @@ import {
 import * as fc from 'fast-check';
 import { RowKind } from '../src/store/keys.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
+import { findViolations } from './checks/invariants.ts';
 import { chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, install, machineAfter, openMachine, portrait, run } from './support/commands.ts';
 import { addDurableJob, machineWithEveryRow, playOut } from './support/every-row.ts';
@@ -46,7 +47,7 @@ describe('a store with every kind of row', () => {
     const machine = await machineWithEveryRow({ host });
     addDurableJob(machine);
     await machine.flush();
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
     await machine.close();
     const store = await host.open(1, logOf(host));
     const entries = store.range(Buffer.from([0]), Buffer.from([255]), everything);
@@ -67,7 +68,7 @@ describe('a store with every kind of row', () => {
     for (const each of [again, copy, second]) {
       expect(playOut(each)).toEqual(expected);
       expect(portrait(each)).toEqual(portrait(machine));
-      expect(each.violations()).toEqual([]);
+      expect(findViolations(each)).toEqual([]);
     }
   });
 
@@ -138,10 +139,10 @@ describe('a backup with every kind of row', () => {
         const codes = runAll(restored, restoreOf(chunk)).map((each) => each.ok || each.code);
         expect(codes).toEqual([true, true, true]);
         expect(portrait(restored).stats).toEqual(portrait(machine).stats);
-        expect(restored.violations()).toEqual([]);
+        expect(findViolations(restored)).toEqual([]);
         await restored.flush();
         const again = await openMachine({ host });
-        expect(again.violations()).toEqual([]);
+        expect(findViolations(again)).toEqual([]);
         for (const at of [0, 1000, 5000, 500_000]) {
           const command: Command = { kind: 'advance' };
           for (const each of [machine, restored, again]) run(each, command, history.at + at);

@@ -2,6 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { describe, it } from '@jest/globals';
 import { MemoryStoreHost, QueueMachine, type QueueResult, type StoreHost } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { findViolations } from './checks/invariants.ts';
 import { chunksOf, install, openMachine, portrait } from './support/commands.ts';
 import {
   HistoryRun,
@@ -117,7 +118,7 @@ class Flushed {
     this.#flush = Promise.resolve();
     this.machine = new QueueMachine({ host: this.#life });
     await openLogged(this.machine, this.commands, this.#generation);
-    deepEqual(this.machine.violations(), []);
+    deepEqual(findViolations(this.machine), []);
     this.#replay();
   }
 
@@ -150,8 +151,8 @@ async function isAsNeverFlushed(
     deepEqual(portrait(flushed.machine), portrait(reference));
   }
   host.failNever();
-  deepEqual(reference.violations(), []);
-  deepEqual(flushed.machine.violations(), []);
+  deepEqual(findViolations(reference), []);
+  deepEqual(findViolations(flushed.machine), []);
   await reference.flush();
   await flushed.flush();
   deepEqual(await chunksOf(flushed.machine), await chunksOf(reference));

@@ -4,6 +4,7 @@ import { type Command, MemoryStoreHost, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { Producers } from '../src/state/dedup/producers.ts';
 import { KeyKind, slotKey } from '../src/store/keys.ts';
+import { findViolations } from './checks/invariants.ts';
 import {
   chunksOf,
   create,
@@ -105,7 +106,7 @@ describe('an idle producer', () => {
           const flushed = Promise.allSettled([logged, machine.flush(logged)]);
           for (const each of commands.flat()) deepEqual(run(machine, each), run(unflushed, each));
           await flushed;
-          deepEqual(machine.violations(), []);
+          deepEqual(findViolations(machine), []);
         }
       }),
       { numRuns: 40 },

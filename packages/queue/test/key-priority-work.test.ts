@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import { type Command, type QueueMachine, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { findViolations } from './checks/invariants.ts';
 import {
   chunksOf,
   install,
@@ -77,7 +78,7 @@ describe('a topic with priorities within keys', () => {
     const restored = await machineAfter([RAISE, ...restoreOf(chunks)]);
     const sorted = jobs.toSorted((a, b) => b.priority - a.priority).map(({ text }) => text);
     for (const each of [machine, follower, restored]) {
-      expect(each.violations()).toEqual([]);
+      expect(findViolations(each)).toEqual([]);
       expect(receive(each, 1000)).toEqual(sorted);
     }
   });

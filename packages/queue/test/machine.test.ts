@@ -4,6 +4,7 @@ import { ReferenceModel } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import * as fc from 'fast-check';
 import { RESULTS_PER_PRODUCER_MAX } from '../src/limits.ts';
+import { findViolations } from './checks/invariants.ts';
 import {
   type TopicCommand,
   create,
@@ -28,7 +29,7 @@ describe('a queue', () => {
         for (const topic of reference.topics()) {
           expect(machine.available(topic)).toBe(reference.available(topic));
         }
-        expect(machine.violations()).toEqual([]);
+        expect(findViolations(machine)).toEqual([]);
       }),
       { numRuns: 300 },
     );
@@ -58,7 +59,7 @@ describe('a queue', () => {
       run(machine, publish('t', text));
       if (i % 3 === 0) popOne();
     }
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
     while (machine.available('t') > 0) popOne();
     expect(popped).toEqual(texts.map((text) => JSON.stringify(text)));
     expect(machine.stats('t')).toMatchObject({ ready: 0, bytes: 0, published: 5000, acked: 5000 });
@@ -174,7 +175,7 @@ describe('producer steps', () => {
     const machine = await machineAfter([create('t')]);
     const results = steps.map((step) => run(machine, publish('t', 'hi', step)));
     expect(results.at(-1)).toMatchObject(expected);
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
   });
 
   it('are counted per topic, and a rejected publish does not use up a step', async () => {
@@ -213,6 +214,6 @@ describe('producer steps', () => {
     const machine = await machineAfter(history, { producersMax: 2 });
     expect(run(machine, publish('t', 'hi', ['a', 0, 2]))).toMatchObject({ duplicate: true });
     expect(run(machine, publish('t', 'hi', ['b', 0, 2]))).toMatchObject({ code: 'producer-gap' });
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
   });
 });

@@ -7,6 +7,7 @@ import {
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import { findViolations } from './checks/invariants.ts';
 import { chunksOf, create, install, openMachine, run } from './support/commands.ts';
 
 const SMALL = Buffer.from('x');
@@ -43,7 +44,7 @@ describe('bodies of one byte and of 8 MiB', () => {
       for (const { message } of result.deliveries) received.push(message.body);
     }
     expect(received.every((body, i) => body.equals(bodies[i] ?? SMALL))).toBe(true);
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
   });
 });
 
@@ -179,7 +180,7 @@ describe('one command handles only a few large bodies', () => {
       expect(settled).toMatchObject({ settled: tokens.map(() => ({ ok: true, already: false })) });
       expect(machine.dirtyBytes).toBeLessThan(STEP_BYTES_MAX);
       expect(machine.stats('t')).toMatchObject({ dead: 4 });
-      expect(machine.violations()).toEqual([]);
+      expect(findViolations(machine)).toEqual([]);
       const again = run(machine, { kind: 'settle', topic: 't', settle }, 1000);
       expect(again).toMatchObject({ settled: tokens.map(() => ({ ok: true, already: true })) });
       await machine.flush();

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
+import { findViolations } from './checks/invariants.ts';
 import { CONVERSATION_LIMITS } from './support/conversation-limits.ts';
 import { type Step, newMemory, runStep } from './support/history.ts';
 import { brokenPromises } from './support/job-rules.ts';
@@ -98,7 +99,7 @@ async function compare(
     if (event === 'nothing') continue;
     expectSame(portraitOf(life.target), portraitOf(model));
   }
-  expect(life.target.machine.violations()).toEqual([]);
+  expect(findViolations(life.target.machine)).toEqual([]);
 }
 
 /** Compares every result of a large history, and returns the invariants that the machine violates at its end. */
@@ -113,7 +114,7 @@ async function compareLarge(steps: readonly Step[]): Promise<readonly string[]> 
     await life.restore(false);
     expectSame(portraitOf(life.target), portraitOf(model));
   }
-  return life.target.machine.violations();
+  return findViolations(life.target.machine);
 }
 
 describe('the machine', () => {

@@ -3,7 +3,7 @@ import { FEATURES } from '@rrmq/contract/features';
 import * as fc from 'fast-check';
 import { PatternMatcher } from '../src/message/pattern-matcher.ts';
 import type { JsonObject } from '../src/message/patterns.ts';
-import { matchesPatterns } from '../src/testing/patterns.ts';
+import { matchesPatterns } from './model/patterns.ts';
 import { Script } from './support/script.ts';
 import { targets } from './support/target.ts';
 

@@ -9,6 +9,7 @@ import {
 } from '@rrmq/queue';
 import { withoutLocalFields } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
+import { findViolations } from './checks/invariants.ts';
 import { create, openMachine, run } from './support/commands.ts';
 import { receiveOf } from './support/script.ts';
 
@@ -110,12 +111,12 @@ it('batches behave the same in memory, on pages and when partly settled', async 
       }
       expect(machine.stateHash).toBe(reference.stateHash);
       expect(machine.stats('t')).toEqual(reference.stats('t'));
-      expect(machine.violations()).toEqual([]);
+      expect(findViolations(machine)).toEqual([]);
       await machine.flush();
       await machine.close();
       const again = await openMachine({ host });
       expect(again.stats('t')).toEqual(reference.stats('t'));
-      expect(again.violations()).toEqual([]);
+      expect(findViolations(again)).toEqual([]);
     }),
     { numRuns: 40 },
   );

@@ -5,6 +5,7 @@ import { withoutLocalFields } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import { MESSAGES_PER_SLICE } from '../src/lifecycle/slices.ts';
 import { VERSION_MAX } from '../src/versions.ts';
+import { findViolations } from './checks/invariants.ts';
 import {
   chunksOf,
   create,
@@ -99,7 +100,7 @@ describe('a large fan-out', () => {
       expect(await flushed).toBe(before.index);
       expect(machine.isPartlyApplied).toBe(true);
       expect(machine.reached).toEqual(before);
-      expect(machine.violations()).toEqual([]);
+      expect(findViolations(machine)).toEqual([]);
     }
     expect(work).toEqual([1, 2, 3, 4].map((count) => count * MESSAGES_PER_SLICE));
     expect(withoutLocalFields(slice.value)).toEqual(expected);

@@ -3,6 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, VERSION_MAX } from '@rrmq/queue';
 import { INITIAL_BUDGET } from '../src/limits.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
+import { findViolations } from './checks/invariants.ts';
 import { chunksOf, install, openMachine } from './support/commands.ts';
 import { MachineTarget } from './support/machine-target.ts';
 import { Script, type Settings, type Text, publishOf } from './support/script.ts';
@@ -59,7 +60,7 @@ describe.each(INTERRUPTIONS)('after %s', (name, interrupt) => {
     await world.target.machine.flush();
     await interrupt(world);
     await world.target.machine.flush();
-    expect(world.target.machine.violations()).toEqual([]);
+    expect(findViolations(world.target.machine)).toEqual([]);
     const store = await world.host.open(name === 'a snapshot' ? 2 : 1, logOf(world.host));
     expect(await walkStore(store, keep)).toMatchObject({ problem: undefined });
   }

@@ -11,6 +11,7 @@ import {
 import * as fc from 'fast-check';
 import { ROW_BYTES } from '../src/state/persistence/rows.ts';
 import { pageKeyOf } from '../src/store/message-page.ts';
+import { findViolations } from './checks/invariants.ts';
 import {
   chunksOf,
   create,
@@ -92,7 +93,7 @@ class Node {
     this.machine = new QueueMachine({ host: this.#host(), producersMax: 3 });
     await openLogged(this.machine, this.#commands, this.#generation);
     equal(this.machine.flushedIndex, this.machine.appliedIndex);
-    deepEqual(this.machine.violations(), []);
+    deepEqual(findViolations(this.machine), []);
     this.#replay();
   }
 
@@ -129,7 +130,7 @@ async function behavesAsInMemory(steps: readonly Step[], node: Node, crash?: () 
     }
     expect(portrait(node.machine)).toEqual(portrait(reference));
   }
-  expect(node.machine.violations()).toEqual([]);
+  expect(findViolations(node.machine)).toEqual([]);
   await node.flush();
   await node.machine.close();
 }
@@ -221,7 +222,7 @@ describe('write-back', () => {
     isSlow = false;
     const again = await openMachine({ host: host.mount() });
     expect([again.appliedIndex, again.flushedIndex]).toEqual([index, index]);
-    expect(again.violations()).toEqual([]);
+    expect(findViolations(again)).toEqual([]);
     for (const command of history.slice(index - 2)) run(again, command);
     expect(portrait(again)).toEqual(portrait(machine));
     host.crash();
@@ -311,14 +312,14 @@ describe('write-back', () => {
         both(publish('t', 'meanwhile', ['q', again, 1]));
         await expect(flush).rejects.toMatchObject({ code: 'ENOSPC' });
         expect(machine.dirtyBytes).toBeGreaterThan(dirty);
-        expect(machine.violations()).toEqual([]);
+        expect(findViolations(machine)).toEqual([]);
       }
       await machine.flush();
       expect(machine.dirtyBytes).toBe(0);
       host.crash();
       const again = await openMachine({ host });
       expect(portrait(again)).toEqual(portrait(reference));
-      expect(again.violations()).toEqual([]);
+      expect(findViolations(again)).toEqual([]);
       while (reference.available('t') > 0)
         expect(run(again, pop('t'))).toEqual(run(reference, pop('t')));
     },
@@ -336,12 +337,12 @@ describe('write-back', () => {
     await expect(machine.flush()).rejects.toMatchObject({ code: 'ENOSPC' });
     expect(run(machine, pop('t'))).toMatchObject({ message: { sequence: 2 } });
     run(machine, { kind: 'advance' }, 5);
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
     expect(run(machine, pop('t'), 5)).toMatchObject({ message: { sequence: 1 } });
     await machine.flush();
     run(machine, { kind: 'purge', topic: 't', state: 'all' }, 5);
     expect(machine.stats('t')).toMatchObject({ acked: 2, discarded: { purged: 0 } });
-    expect(machine.violations()).toEqual([]);
+    expect(findViolations(machine)).toEqual([]);
   });
 
   it('restores producers in publish order after a restart', async () => {

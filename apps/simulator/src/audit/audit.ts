@@ -9,7 +9,7 @@ import {
   decodeCommand,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { withoutLocalFields } from '@rrmq/queue/testing';
+import { findViolations, withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import type { Coverage } from '../coverage.ts';
 import { CHATS, isDurableTopic } from '../durable-topics.ts';
@@ -139,7 +139,7 @@ export class Audit {
       default:
         this.#executed(machine, decoded, result);
     }
-    const violations = index % INVARIANTS_EVERY === 0 ? machine.violations() : [];
+    const violations = index % INVARIANTS_EVERY === 0 ? findViolations(machine) : [];
     if (violations.length > 0) this.#fail(violations.join('; '));
   }
 

@@ -27,7 +27,7 @@ export const VERSION_MUTANTS: readonly Mutant[] = [
         replace: 'Math.min(history.failures, DOUBLINGS_MAX)',
       },
       {
-        file: 'queue/src/testing/settling.ts',
+        file: 'queue/test/model/settling.ts',
         find: '2 ** held.failures',
         replace: '2 ** (held.failures + 1)',
       },

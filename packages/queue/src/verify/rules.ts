@@ -16,7 +16,7 @@ import type { KindName } from '../store/keys.ts';
 
 /*
  * Consistency rules that are shared by store verification (`store-walk.ts`), restores (`restore-records.ts`) and the
- * in-memory checks (`invariants.ts`). Each problem description completes a sentence that starts with a subject such as
+ * in-memory checks (`test/checks/invariants.ts`). Each problem description completes a sentence that starts with a subject such as
  * "topic 7".
  */
 

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { brotliDecompressSync } from 'node:zlib';
 import { VERSION_MAX } from '@rrmq/queue';
 import type { Recording } from '@rrmq/queue/testing';
-import { replay } from '../../src/testing/recorded-logs.ts';
+import { replay } from '../checks/recorded-logs.ts';
 import type { QueueBuild } from './replays/queue-build.ts';
 import { type ScriptedLog, computeOutcome, readScriptedLogs } from './scripted-logs.ts';
 

@@ -1,7 +1,7 @@
 // Stores the scripted logs of former rules. Each has its own file, so that adding a log never replaces a recording.
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
-import type { RecordedEntry } from '../../src/testing/recorded-logs.ts';
+import type { RecordedEntry } from '../checks/recorded-logs.ts';
 import { applyEntry, hashSnapshot, hashText } from './replays/log-trace.ts';
 import type { QueueBuild } from './replays/queue-build.ts';
 

@@ -1,5 +1,5 @@
 import { MemoryStoreHost, QueueMachine, type QueueResult } from '@rrmq/queue';
-import { withoutLocalFields } from '@rrmq/queue/testing';
+import { findViolations, withoutLocalFields } from '@rrmq/queue/testing';
 import {
   type ClockStep,
   type CommandPart,
@@ -135,7 +135,7 @@ export class Replica {
     const actual = describeContents(this.#machine);
     const at = [...expected, undefined].findIndex((line, index) => line !== actual[index]);
     if (at !== -1) this.#disagree('contents', actual[at], expected[at]);
-    for (const violation of this.#machine.violations())
+    for (const violation of findViolations(this.#machine))
       this.#report('invariants', `In the ${this.#name}, ${violation}.`);
   }
 

@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { jest } from '@jest/globals';
 import { type HttpServer, createHttpServer } from '@rrmq/http-server';
 import { DueWorkRunner, ScheduleRunner } from '@rrmq/queue';
+import { findViolations } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import { pino } from 'pino';
 import { type Answer, send } from '../../support/node-under-test.ts';
@@ -278,7 +279,7 @@ class Run implements RunResult {
     const { machine } = this.#group;
     const contents = describeContents(machine);
     for (const replica of [this.#follower, this.#reopener]) replica.compare(contents);
-    for (const violation of machine.violations())
+    for (const violation of findViolations(machine))
       this.report('invariants', `In the responder, ${violation}.`);
   }
 

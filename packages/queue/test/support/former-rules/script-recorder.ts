@@ -4,7 +4,7 @@ import { FEATURES } from '@rrmq/contract/features';
 import { type Command, type QueueResult, VERSION_MAX, encodeCommand } from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
 import { INITIAL_BUDGET } from '../../../src/limits.ts';
-import type { RecordedEntry } from '../../../src/testing/recorded-logs.ts';
+import type { RecordedEntry } from '../../checks/recorded-logs.ts';
 import { chunksOf, openMachine, restoreOf, runBytes } from '../commands.ts';
 import { MachineTarget } from '../machine-target.ts';
 import { type QueueBuild, ROOT, buildQueue } from '../replays/queue-build.ts';

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import type { QueueMachine, QueueResult } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import type { Store } from '../../../src/store/store.ts';
-import type { RecordedEntry } from '../../../src/testing/recorded-logs.ts';
+import type { RecordedEntry } from '../../checks/recorded-logs.ts';
 import type { QueueBuild } from './queue-build.ts';
 
 /** On Node.js 26, optimized code can abort the process if `crc32` has to flatten a string. */

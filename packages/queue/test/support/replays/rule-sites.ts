@@ -104,10 +104,10 @@ export function findRulesIn(file: string, source: string): Rule[] {
   });
 }
 
-/** Returns the text of each file of the queue, without the reference model. */
+/** Returns the text of each source file of the queue. */
 export function readSources(): Map<string, string> {
   const files = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts') && !name.startsWith('testing'))
+    .filter((name) => name.endsWith('.ts'))
     .map((name) => join(SOURCES, name));
   return new Map(files.toSorted().map((file) => [file, readFileSync(file, 'utf8')]));
 }

@@ -1,0 +1,314 @@
+import { has } from '@rrmq/contract/features';
+import type { CancelFlow, PublishFlow } from '../../src/commands/flows.ts';
+import type { PlainCommand } from '../../src/commands/plain-commands.ts';
+import type { Signal } from '../../src/commands/signal.ts';
+import { FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
+import { type QueueResult, refused } from '../../src/results/result.ts';
+import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
+import {
+  NEW_STEP,
+  cancelTask,
+  countSteps,
+  endRetention,
+  findTask,
+  giveOutcome,
+  hasMessage,
+  isDeadChild,
+  isDurable,
+  isHeld,
+  isOpen,
+  ownStepOf,
+  queueRelease,
+  queueTask,
+  removeStep,
+  setStatus,
+  stateOf,
+  trackFailures,
+} from './flow-steps.ts';
+import { delayIn, statusOf } from './new-messages.ts';
+import { addNew, admitSteps } from './publishing.ts';
+import { cancel } from './removing.ts';
+import { redriveStep } from './reruns.ts';
+import { note } from './settling.ts';
+import { countUnread } from './signal-queues.ts';
+import {
+  type FlowTask,
+  type ModelFlow,
+  type ModelStep,
+  type ReferenceState,
+  nothingSpent,
+} from './state.ts';
+import { fireTimer, setClosed } from './step-phases.ts';
+import type { ReferenceTopic } from './topic.ts';
+
+export function publishFlow(state: ReferenceState, command: PublishFlow): QueueResult {
+  const { retentionMs, identity } = command;
+  const { name: flowName = command.steps.at(-1)?.name ?? '', dedupId } = identity ?? {};
+  const known = [...state.flows.values()].findLast(
+    (flow) =>
+      dedupId !== undefined &&
+      flow.job === undefined &&
+      flow.identity?.dedupId === dedupId &&
+      [...flow.topics][0] === command.steps[0]?.topic,
+  );
+  if (known && (known.steps.some(isOpen) || state.at < known.reservedUntil))
+    return { ok: true, kind: 'flow-repeated', flow: known.number };
+  const steps = admitSteps(state, command.steps);
+  if ('code' in steps) return steps;
+  state.flowsCreated += 1;
+  const { flowsCreated: number, at: createdAt } = state;
+  const topics = new Set(steps.map(({ topic }) => topic));
+  const reservedUntil =
+    dedupId === undefined ? 0 : state.at + (steps[0]?.target.settings.dedupMs ?? 0);
+  const flow: ModelFlow = {
+    number,
+    createdAt,
+    retentionMs,
+    name: flowName,
+    identity,
+    reservedUntil,
+    topics,
+    steps: [],
+  };
+  state.flows.set(number, flow);
+  for (const [position, { message, target: topic, ...step }] of steps.entries()) {
+    const { name, after } = step;
+    const job = { ...message.job, step: { flow: number, position, name } };
+    const awaited = new Set(after);
+    const waiting = { state: 'waiting', awaited, delay: delayIn(topic, message) } as const;
+    const held = addNew(state, topic, { ...message, job }, after.length > 0 ? waiting : undefined);
+    flow.steps.push({ ...step, ...NEW_STEP, topic, flow, held, awaited });
+  }
+  const messages = flow.steps.map(({ topic, held }) => ({
+    topicNumber: topic.number,
+    sequence: held.message.sequence,
+  }));
+  return { ok: true, kind: 'flow-published', flow: number, messages };
+}
+
+export function cancelFlow(state: ReferenceState, command: CancelFlow): QueueResult {
+  const flow = state.flows.get(command.flow);
+  if (flow === undefined) return refused('unknown-flow');
+  const before = flow.failures?.cancelled ?? 0;
+  let cancelled = 0;
+  for (const { topic, held } of flow.steps.filter((step) => isOpen(step) && hasMessage(step))) {
+    if (mustStop(state) && flow.job?.state === 'cancelled') break;
+    if (!state.topics.includes(topic)) continue;
+    cancel(state, topic, held);
+    cancelled += 1;
+  }
+  if (flow.failures && cancelled > 0) flow.failures = { faults: 0, cancelled: before + cancelled };
+  if (has(state, 'durableSteps')) runFlowTasks(state);
+  return { ok: true, kind: 'flow-cancelled', cancelled };
+}
+
+/** Starts the search for the steps of a deleted topic. */
+export function endStepsOf(state: ReferenceState, { hasSteps }: ReferenceTopic): void {
+  if (!hasSteps || state.flows.size + state.flowTasks.length === 0) return;
+  queueTask(state, { at: state.at, kind: 'scan', flow: state.flowsCreated, position: 0 });
+}
+
+/** Starts the search for held timers. Call this before the topics are resumed. */
+export function releaseTimers(state: ReferenceState, topics: readonly ReferenceTopic[]): void {
+  if (!has(state, 'heldTimers') || state.flows.size + state.flowTasks.length === 0) return;
+  if (topics.some(({ hasSteps, paused }) => hasSteps && paused.byRestore))
+    queueTask(state, { at: 0, kind: 'scan', flow: state.flowsCreated, position: 0 });
+}
+
+/** Runs the tasks that are due until the budget is used up. */
+export function runFlowTasks(state: ReferenceState): void {
+  while (hasBudget(state)) {
+    const [task, ...others] = state.flowTasks;
+    if (task === undefined || task.at > state.at) return;
+    if (task.kind === 'delete') hideFlow(state, task.flow);
+    if (!hasBudget(state)) return;
+    state.flowTasks = others;
+    if (task.kind === 'notify') notify(state, task);
+    else if (task.kind === 'release') {
+      releaseHeldSteps(state, task);
+      continue;
+    } else if ('step' in task) runDurableTask(state, task);
+    else if (task.kind === 'scan' && !scan(state, task)) continue;
+    state.spent.steps += 1;
+  }
+}
+
+/** Deletes everything of a flow except its steps, unless that has been done. */
+function hideFlow({ flows, spent }: ReferenceState, flow: ModelFlow): void {
+  if (!flows.delete(flow.number)) return;
+  spent.steps += countUnread(flow) + Math.floor((flow.output?.bytes ?? 0) / OUTPUT_BYTES_PER_STEP);
+}
+
+/** Runs the due tasks before a command that selects messages by state, and returns whether the command may follow. */
+export function finishFlowTasks(state: ReferenceState, command: PlainCommand): boolean {
+  const selects =
+    command.kind === 'redrive' ||
+    command.kind === 'resume-job' ||
+    (command.kind === 'signal' && isForgetting(state, command)) ||
+    (command.kind === 'purge' && command.state !== 'completed') ||
+    (command.kind === 'remove' && command.state !== 'completed' && command.state !== 'all');
+  if (!has(state, 'finalOutcomes') || !selects) return true;
+  runFlowTasks(state);
+  state.spent = nothingSpent();
+  return state.flowTasks.every(({ at }) => at > state.at);
+}
+
+function isForgetting(state: ReferenceState, { topic, topicNumber, sequence }: Signal): boolean {
+  const found = state.topics.find(({ name, number }) => name === topic && number === topicNumber);
+  const held = found?.find(sequence);
+  return held !== undefined && ownStepOf(state, held)?.flow.job?.forgetting !== undefined;
+}
+
+type TaskOf<Kind> = Extract<FlowTask, { kind: Kind }>;
+
+function notify(state: ReferenceState, { dependent, position, failure }: TaskOf<'notify'>): void {
+  const { topic, held, awaited, runAnyway, status: stepStatus } = dependent;
+  const { status } = held;
+  const exists = state.topics.includes(topic);
+  const isWaiting = exists && stepStatus === 'live' && status.state === 'waiting';
+  if (failure !== undefined && !runAnyway) {
+    if (!isWaiting) return;
+    note(held, { at: state.at, kind: 'rejected', reason: failure });
+    deadLetter(state, topic, held, 'dependency');
+    return;
+  }
+  if (!awaited.delete(position) || awaited.size > 0) return;
+  const { flow } = dependent;
+  const hasHadFailure = flow.failures !== undefined || countSteps(flow, 'dead', 'removed') > 0;
+  if (isWaiting && runAnyway && hasHadFailure && has(state, 'flowOutcomes')) {
+    trackFailures(flow);
+    queueRelease(state, flow);
+  } else if (isWaiting) endWait(state, dependent);
+  else if (exists && dependent.isSkipped) {
+    const added = redriveStep(state, dependent);
+    if (has(state, 'jobIdentity'))
+      added.message = { ...added.message, expiresAt: held.message.expiresAt };
+    state.spent.bytes += sizeOf(state, held);
+  }
+}
+
+function endWait(state: ReferenceState, { topic, held }: ModelStep): void {
+  if (held.status.state !== 'waiting' || !state.topics.includes(topic)) return;
+  const next = statusOf(state, held.status.delay);
+  if (next.state === 'ready') charge(state, topic, held);
+  topic.move(held, next);
+}
+
+/** Starts each `runAnyway` step that has no earlier step which is live or about to be redriven. */
+function releaseHeldSteps(state: ReferenceState, task: TaskOf<'release'>): void {
+  const { flow } = task;
+  if (!state.flows.has(flow.number)) return;
+  state.spent.steps += flow.steps.length;
+  flow.holdsSteps = false;
+  for (const step of flow.steps) {
+    const { status, held, awaited, topic } = step;
+    if (status !== 'live' || held.status.state !== 'waiting' || awaited.size > 0) continue;
+    if (!state.topics.includes(topic) || ownStepOf(state, held)?.flow.job?.isSuspended) continue;
+    const earlier = new Set(dependenciesOf(step));
+    for (const each of earlier) for (const other of dependenciesOf(each)) earlier.add(other);
+    if ([...earlier].some(isActive)) flow.holdsSteps = true;
+    else if (mustStop(state)) {
+      state.flowTasks.unshift(task);
+      return;
+    } else endWait(state, step);
+  }
+}
+
+const dependenciesOf = ({ flow, after }: ModelStep): ModelStep[] =>
+  after.flatMap((position) => flow.steps[position] ?? []);
+
+const isActive = (step: ModelStep): boolean =>
+  step.status === 'live' ||
+  (step.isSkipped && dependenciesOf(step).every(({ status }) => status === 'completed'));
+
+function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: ModelStep }>): void {
+  const { kind, step } = task;
+  const { number, steps, job } = step.flow;
+  const [own, next] = [steps[0], steps[steps.indexOf(step) + 1]];
+  if (!state.flows.has(number) || own === undefined || job === undefined) return;
+  if (kind === 'redrive-children' && own.status !== 'live') return;
+  if (kind === 'forget' && job.forgetting === undefined) return;
+  if (next && (kind === 'close' || kind === 'redrive-children' || kind === 'forget'))
+    state.flowTasks.unshift({ ...task, step: next });
+  const exists = state.topics.includes(step.topic);
+  if (kind === 'timer' && isDurable(step) && !isHeld(state, step)) fireTimer(state, step);
+  if (kind === 'forget' && job.forgetting?.has(step)) forget(state, step);
+  else if (kind === 'forget') reopenIfUndone(state, step);
+  if (kind === 'close' && isOpen(step))
+    closeStep(state, step, exists && own.status !== 'completed');
+  if (kind === 'redrive-parent' && exists && own.isSkipped) redriveStep(state, own);
+  if (kind === 'redrive-children' && exists && isDeadChild(step)) redriveStep(state, step);
+  if (kind === 'wake' || (kind === 'redrive-children' && !next)) wake(state, own);
+  if (kind !== 'forget' || next) return;
+  job.forgetting = undefined;
+  if (steps[1] && steps.some(isDeadChild))
+    state.flowTasks.unshift({ ...task, kind: 'redrive-children', step: steps[1] });
+  else wake(state, own);
+}
+
+/** Makes a job ready if it is suspended. `own` is its step in its own flow. */
+export function wake(state: ReferenceState, own: ModelStep): void {
+  const { job } = own.flow;
+  if (job?.isSuspended !== true) return;
+  job.isSuspended = false;
+  cancelTask(state, 'wake', own);
+  endWait(state, own);
+}
+
+function forget(state: ReferenceState, step: ModelStep): void {
+  const { flow, topic, held, wasCancelled } = step;
+  const hasChild = hasMessage(step) && isOpen(step) && state.topics.includes(topic);
+  if (flow.job) flow.job.calls = flow.job.calls.filter((each) => each !== step);
+  if (flow.failures && wasCancelled) flow.failures.cancelled -= 1;
+  state.spent.steps += FORGOTTEN_STEP_COST - 1;
+  cancelTask(state, 'timer', step);
+  flow.output?.supersede(step);
+  [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
+  if (hasChild) cancel(state, topic, held);
+}
+
+/** Reopens a wait that was closed after one of the forgotten steps had been recorded. */
+function reopenIfUndone(state: ReferenceState, step: ModelStep): void {
+  const isUndone = [...(step.closedAfter ?? [])].some((each) =>
+    step.flow.job?.forgetting?.has(each),
+  );
+  if (!isUndone || step.isForgotten || !isDurable(step)) return;
+  state.spent.steps += FORGOTTEN_STEP_COST - 1;
+  setClosed(state, step, false);
+}
+
+function closeStep(state: ReferenceState, step: ModelStep, cancelsChild: boolean): void {
+  if (isDurable(step) && !hasMessage(step)) {
+    step.reason = 'The job ended first.';
+    if (step.durable.phase === 'due') step.durable.phase = 'failed';
+    else giveOutcome(state, step, 'failed');
+    setStatus(state, step, 'removed', 'cancel');
+  } else if (cancelsChild) cancel(state, step.topic, step.held);
+}
+
+/**
+ * Checks whether the topic of one step still exists, newest flow first. A completed flow is skipped as a whole. Returns
+ * false if no flow was left to check.
+ */
+function scan(state: ReferenceState, task: TaskOf<'scan'>): boolean {
+  const flow = [...state.flows.values()].findLast(({ number }) => number <= task.flow);
+  if (flow === undefined) return false;
+  const { number, steps } = flow;
+  const position = number === task.flow ? task.position : 0;
+  if (position + 1 < steps.length && (flow.job || stateOf(flow) !== 'completed'))
+    state.flowTasks.unshift({ ...task, flow: number, position: position + 1 });
+  else if (number > 1) state.flowTasks.unshift({ ...task, flow: number - 1, position: 0 });
+  const step = steps[position];
+  const at = step?.durable?.until;
+  if (
+    at !== undefined &&
+    step?.status === 'live' &&
+    !isHeld(state, step) &&
+    !findTask(state, 'timer', step)
+  )
+    queueTask(state, { at, kind: 'timer', step });
+  if (step === undefined || !hasMessage(step) || state.topics.includes(step.topic)) return true;
+  if (isOpen(step)) removeStep(state, step, 'was deleted with its topic');
+  if (position === 0) endRetention(state, flow);
+  return true;
+}

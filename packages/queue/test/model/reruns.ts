@@ -1,0 +1,125 @@
+// Continues a job in a new message after a redrive or a move.
+import { has } from '@rrmq/contract/features';
+import type { Redrive } from '../../src/commands/redrive.ts';
+import { type JobFields, isParked, withLinks } from '../../src/message/job-fields.ts';
+import { type Refused, refused } from '../../src/results/result.ts';
+import { charge } from './budget.ts';
+import {
+  hasDeadChildren,
+  ownStepOf,
+  queueTask,
+  setStatus,
+  stepOf,
+  suspensionOf,
+} from './flow-steps.ts';
+import { type MessageStatus, type ModelMessage, originalOf } from './model-message.ts';
+import { statusOf } from './new-messages.ts';
+import { listFormerHomes, planTopics } from './portable-steps.ts';
+import { noteReached } from './scheduled-jobs.ts';
+import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
+import type { ReferenceTopic } from './topic.ts';
+
+interface Rerun {
+  readonly from: ReferenceTopic;
+  readonly to: ReferenceTopic;
+  readonly job: JobFields | undefined;
+  /** Whether `deadLetterTo` moves the message. */
+  readonly isFailure?: boolean;
+  /** How much of the target's time to live the message has used. */
+  readonly ageMs?: number;
+}
+
+/** Replaces a message with a new one, without checking the limits of the target. */
+export function rerun(
+  state: ReferenceState,
+  held: ModelMessage,
+  { from, to, job: fields, ageMs, isFailure }: Rerun,
+): ModelMessage {
+  const { flow } = ownStepOf(state, held) ?? {};
+  const plan = flow && planTopics(state, flow, to.name, isFailure);
+  if (flow?.job && plan) {
+    if (plan.home.latest !== flow.job.home?.latest)
+      for (const topicNumber of listFormerHomes(plan.home)) flow.output?.supersedeOpen(topicNumber);
+    flow.job.home = plan.home;
+    for (const { durable } of flow.job.calls)
+      if (durable.recordedIn !== undefined) durable.recordedIn = plan.rename(durable.recordedIn);
+  }
+  from.remove(held);
+  from.counts.redriven += 1;
+  const original = has(state, 'jobIdentity') ? originalOf(from.number, held.message) : undefined;
+  const first = has(state, 'portableSteps') && { publishedAt: held.message.publishedAt };
+  const job = original ? withLinks(fields, { ...first, ...fields?.links, original }) : fields;
+  const added = to.addAgain({ ...held.message, job }, state.at, ageMs, statusAfter(state, held));
+  noteReached(state, to, job?.links?.schedule);
+  if (original && held.progress) [added.progress, to.usesJobs] = [held.progress, true];
+  if (held.ownFlow !== undefined) added.ownFlow = held.ownFlow;
+  for (const step of [stepOf(state, held), ownStepOf(state, held)]) {
+    if (step === undefined) continue;
+    [to.usesJobs, to.hasSteps] = [true, true];
+    [step.topic, step.held, step.reason, step.original] = [to, added, undefined, original];
+    setStatus(state, step, 'live', isParked(to.number, job) ? 'dead-letter-topic' : undefined);
+  }
+  return added;
+}
+
+function statusAfter(state: ReferenceState, held: ModelMessage): MessageStatus {
+  const own = ownStepOf(state, held);
+  const delay = held.status.state === 'dead' ? held.status.unserved : undefined;
+  if (own && (own.flow.job?.forgetting || (delay && hasDeadChildren(state, held))))
+    return suspensionOf(own.flow, delay);
+  return delay ? statusOf(state, delay) : { state: 'ready' };
+}
+
+/** Returns the step called `name` for the handler of `topic`, and the steps that were recorded after it. */
+export function stepsFrom(
+  state: ReferenceState,
+  flow: ModelFlow | undefined,
+  topic: string,
+  name: string,
+): ModelStep[] {
+  const { rename = String } = (flow && planTopics(state, flow, topic)) ?? {};
+  const calls = flow?.job?.calls.filter(({ durable }) => durable.phase !== 'kept') ?? [];
+  const named = calls.filter((step) => step.name === name);
+  const first =
+    named.find(
+      ({ durable: { kind, recordedIn } }) =>
+        kind !== 'signal' && (recordedIn === undefined || rename(recordedIn) === topic),
+    ) ?? named.find(({ durable }) => durable.kind === 'signal');
+  return first ? calls.slice(calls.indexOf(first)) : [];
+}
+
+/** Refuses a redrive if one of the jobs that it could move lacks the step to start from. */
+export function checkFromStep(
+  state: ReferenceState,
+  movable: readonly ModelMessage[],
+  { topic, to = topic, sequences = [], fromStep }: Redrive,
+): Refused | undefined {
+  if (fromStep === undefined) return undefined;
+  const lacking = movable
+    .filter((held) => stepsFrom(state, ownStepOf(state, held)?.flow, to, fromStep).length === 0)
+    .map(({ message }) => message.sequence);
+  const sequence = sequences.find((each) => lacking.includes(each));
+  return sequence === undefined
+    ? undefined
+    : { ...refused('unknown-step'), step: fromStep, sequence };
+}
+
+/** Chooses the steps to forget for a job that is about to be redriven. */
+export function planForgetting(
+  state: ReferenceState,
+  held: ModelMessage,
+  { name: topic }: ReferenceTopic,
+  fromStep: string | undefined,
+): void {
+  const { flow } = ownStepOf(state, held) ?? {};
+  if (fromStep === undefined || !flow?.job || !flow.steps[1]) return;
+  flow.job.forgetting = new Set(stepsFrom(state, flow, topic, fromStep));
+  if (has(state, 'stepGenerations')) flow.job.generation = (flow.job.generation ?? 0) + 1;
+  queueTask(state, { at: state.at, kind: 'forget', step: flow.steps[1] });
+}
+
+/** Redrives a dead step within its topic. */
+export function redriveStep(state: ReferenceState, { topic, held }: ModelStep): ModelMessage {
+  charge(state, topic, held);
+  return rerun(state, held, { from: topic, to: topic, job: held.message.job });
+}
