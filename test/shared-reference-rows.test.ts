@@ -5,8 +5,8 @@ import { pathOf } from '../apps/cli/src/command.ts';
 import type { Io } from '../apps/cli/src/io.ts';
 import { buildProgram } from '../apps/cli/src/program.ts';
 import { openApiDocument } from '../packages/contract/src/openapi/document.ts';
-import { markdownReference } from '../packages/contract/src/openapi/markdown.ts';
 import { placesOf } from '../packages/contract/src/openapi/specification.ts';
+import { markdownReference } from './generated-docs/markdown.ts';
 import { files, read } from './repository-files.ts';
 
 interface Section {

@@ -3,13 +3,8 @@ import { pathOf } from '../../apps/cli/src/command.ts';
 import type { Io } from '../../apps/cli/src/io.ts';
 import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
 import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
-import {
-  type Row,
-  anchorOf,
-  rowTable,
-  table,
-} from '../../packages/contract/src/openapi/markdown.ts';
-import { SharedRows, type SharedSection } from '../../packages/contract/src/openapi/shared-rows.ts';
+import { type Row, anchorOf, rowTable, table } from './markdown.ts';
+import { SharedRows, type SharedSection } from './shared-rows.ts';
 
 type Command = ReturnType<typeof buildCli>;
 

@@ -3,12 +3,12 @@ import { rateSchema } from '../../packages/contract/src/calls/topic-body.ts';
 import { fieldDescriptions } from '../../packages/contract/src/fields.ts';
 import * as api from '../../packages/contract/src/limits.ts';
 import { MESSAGE_OPTIONS } from '../../packages/contract/src/message-options.ts';
-import { table } from '../../packages/contract/src/openapi/markdown.ts';
 import {
   TOPIC_SETTINGS,
   type TopicSetting,
   topicSettings,
 } from '../../packages/contract/src/topic-settings.ts';
+import { table } from './markdown.ts';
 import { count, duration, size } from './units.ts';
 
 const code = (value: unknown): string => `\`${String(value)}\``;

@@ -2,7 +2,7 @@
 // its own. The reference has each of these notes once, on its shared page.
 import { ID_HELP } from '../../apps/cli/src/hints.ts';
 import { ENDING } from '../../packages/contract/src/calls/watching.ts';
-import { anchorOf, wrapped } from '../../packages/contract/src/openapi/markdown.ts';
+import { anchorOf, wrapped } from './markdown.ts';
 
 interface SharedNote {
   readonly file: string;

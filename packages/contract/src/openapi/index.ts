@@ -1,8 +1,6 @@
 // Supported API.
 
 export { openApiDocument } from './document.ts';
-export { markdownReference } from './markdown.ts';
-export { renderReferencePages } from './pages.ts';
 export type {
   JsonSchema,
   OpenApiDocument,

@@ -1,10 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import {
-  markdownReference,
-  openApiDocument,
-  placesOf,
-  renderReferencePages,
-} from '@rrmq/contract/openapi';
+import { openApiDocument } from '../packages/contract/src/openapi/document.ts';
+import { placesOf } from '../packages/contract/src/openapi/specification.ts';
+import { markdownReference } from './generated-docs/markdown.ts';
+import { renderReferencePages } from './generated-docs/pages.ts';
 
 const document = openApiDocument('');
 const pages = renderReferencePages(document);

@@ -1,4 +1,9 @@
 import {
+  type OpenApiDocument,
+  type Place,
+  placesOf,
+} from '../../packages/contract/src/openapi/specification.ts';
+import {
   PARAMETER_HEAD,
   anchorOf,
   errorTables,
@@ -9,7 +14,6 @@ import {
   wrapped,
 } from './markdown.ts';
 import { SharedRows, type SharedSection } from './shared-rows.ts';
-import { type OpenApiDocument, type Place, placesOf } from './specification.ts';
 
 interface Page {
   readonly file: string;

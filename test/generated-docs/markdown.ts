@@ -1,15 +1,24 @@
-import { errorCodes, isErrorCode } from '../error-codes.ts';
-import { headers } from '../headers.ts';
-import { type ProblemCode, isProblemCode, problemCodes } from '../problems.ts';
-import { nameOfRef } from './components.ts';
-import { type Example, capitalized, examplesOf, endpointsById } from './examples.ts';
+import { errorCodes, isErrorCode } from '../../packages/contract/src/error-codes.ts';
+import { headers } from '../../packages/contract/src/headers.ts';
+import { nameOfRef } from '../../packages/contract/src/openapi/components.ts';
+import {
+  type Example,
+  capitalized,
+  examplesOf,
+  endpointsById,
+} from '../../packages/contract/src/openapi/examples.ts';
 import {
   type JsonSchema,
   type OpenApiDocument,
   type Operation,
   type Place,
   placesOf,
-} from './specification.ts';
+} from '../../packages/contract/src/openapi/specification.ts';
+import {
+  type ProblemCode,
+  isProblemCode,
+  problemCodes,
+} from '../../packages/contract/src/problems.ts';
 
 /** Renders the OpenAPI document as Markdown, with endpoints grouped by tag and followed by the error codes. */
 export function markdownReference(document: OpenApiDocument): string {
