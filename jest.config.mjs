@@ -129,6 +129,7 @@ const suite = (displayName, testMatch) => ({
   moduleNameMapper: {
     '^@rrmq/test-support/(.+)$': '<rootDir>/packages/test-support/src/$1.ts',
     '^@rrmq/queue/testing$': '<rootDir>/packages/queue/test/checks/index.ts',
+    '^@rrmq/raft/testing/internal$': '<rootDir>/packages/raft/test/internal.ts',
     '^@rrmq/([a-z-]+)(/[a-z]+)?$': '<rootDir>/packages/$1/src$2/index.ts',
   },
   extensionsToTreatAsEsm: ['.ts'],

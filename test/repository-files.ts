@@ -35,7 +35,3 @@ function walk(folder: string): string[] {
 }
 
 export const files = listFiles();
-
-/** Returns whether a file lists the deprecated names of an entry point. */
-export const isDeprecatedList = (file: string): boolean =>
-  /\/compat\/(?:\w+-)?exports\.ts$/.test(file);

@@ -1,7 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { dirname, posix } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { files, isDeprecatedList, read, root } from './repository-files.ts';
+import { files, read, root } from './repository-files.ts';
+
+/** Secondary entry points that are only for tests. */
+const testingEntries: readonly string[] = [
+  '@rrmq/raft/testing',
+  '@rrmq/raft/testing/internal',
+  '@rrmq/queue/testing',
+];
 
 /** The workspace packages that each package may import. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
@@ -27,7 +34,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   '@rrmq/cli': ['@rrmq/backups', '@rrmq/client', '@rrmq/contract', '@rrmq/contract/openapi'],
   '@rrmq/bench': ['@rrmq/client', '@rrmq/test-support/s3-server', '@rrmq/test-support/test-proxy'],
   '@rrmq/test-support': ['@rrmq/client', '@rrmq/http-server', '@rrmq/queue', '@rrmq/raft'],
-  '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
+  '@rrmq/simulator': ['@rrmq/raft', '@rrmq/queue', ...testingEntries],
 };
 
 /** The feature table, which every package except the Raft library may import. */
@@ -37,6 +44,7 @@ const featuresEntry = '@rrmq/contract/features';
 const internalEntries: readonly string[] = [
   '@rrmq/client/internal',
   '@rrmq/contract/internal',
+  '@rrmq/http-server/internal',
   '@rrmq/queue/internal',
   '@rrmq/raft/internal',
 ];
@@ -59,9 +67,6 @@ const mayTestWith: Readonly<Record<string, readonly string[]>> = {
 
 /** A secondary entry point that programs load on demand. */
 const lateEntry = '@rrmq/contract/openapi';
-
-/** Secondary entry points that are only for tests. */
-const testingEntries: readonly string[] = ['@rrmq/raft/testing', '@rrmq/queue/testing'];
 
 interface Manifest {
   readonly name: string;
@@ -211,15 +216,9 @@ describe('package layers', () => {
     expect(wrong).toEqual([]);
   });
 
-  it.each(sources.filter(isDeprecatedList))('only its entry file imports %s', (list) => {
-    const entry = posix.normalize(list.replace(/compat\/(?:(\w+)-)?exports/, '$1/index'));
-    expect(sources.filter((file) => importedBy(file).includes(list))).toEqual([entry]);
-  });
-
   it('only tests, the simulator and the testing folder itself use src/testing', () => {
     const wrong = sources
       .filter((file) => !file.includes('/src/testing/') && !file.startsWith('apps/simulator/'))
-      .filter((file) => !file.endsWith('/compat/testing-exports.ts'))
       .flatMap((file) =>
         importsOf(file)
           .filter(
@@ -324,7 +323,7 @@ describe('the folder tables of the architecture page', () => {
       rows.findIndex((row) => row.includes(folderOf(parent, file) ?? ''));
     const isLoose = (file: string) => dirname(file) === parent;
     const upward = sources
-      .filter((file) => rowOf(file) >= 0 && !isDeprecatedList(file))
+      .filter((file) => rowOf(file) >= 0)
       .flatMap((file) => {
         const direct = importedBy(file);
         // A file outside the folders has no row, so everything that it leads to must be in a lower row.
@@ -408,10 +407,7 @@ describe('code', () => {
     ['a silenced compiler error', /@ts-(?:ignore|nocheck)\b/g],
     ['a silenced lint rule', /\b(?:oxlint|eslint)-disable\S*/g],
     ['an unfinished note', /\b(?:TODO|FIXME|XXX)\b/g],
-    [
-      'a wildcard export, except of deprecated names',
-      /\bexport (?:type )?\*(?! from '\.+\/compat\/(?:\w+-)?exports\.).*/g,
-    ],
+    ['a wildcard export', /\bexport (?:type )?\*.*/g],
     ['a focused test', /\b(?:describe|it|test)\.only\b/g],
   ])('no file contains %s', (_what, pattern) => {
     expect(findAll(pattern, code)).toEqual([]);

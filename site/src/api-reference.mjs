@@ -1,5 +1,5 @@
 // Generates the TypeScript API reference from the types and docstrings of the packages that applications use.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Comment, Converter, ReflectionKind } from 'typedoc';
 import { PAGES, ROOT, SITE } from './folders.mjs';
@@ -27,30 +27,20 @@ ${Object.keys(MODULES)
 `;
 
 /**
- * Gives a module the name that applications import, and removes what they should not use. TypeDoc overlooks our tags,
- * because they are on the exported names instead of on the declarations.
+ * Gives a module the name that applications import, and removes the members that they cannot use.
  * @param {ProjectReflection} project
  * @param {string} name
  * @param {string} folder
  * @returns {void}
  */
-function keepSupportedExports(project, name, folder) {
+function tidyModule(project, name, folder) {
   const module = project.children?.find((each) => each.name === folder);
   if (module === undefined) throw new Error(`TypeDoc found no module in ${folder}.`);
   module.name = name;
-  const entry = ['index.ts', 'compat/exports.ts']
-    .map((file) => join(ROOT, folder, file))
-    .filter((file) => existsSync(file))
-    .map((file) => readFileSync(file, 'utf8'))
-    .join('');
-  const tagged = /@(?:internal|deprecated)\b[^]*?\*\/\s*(?:type )?(?:\w+ as )?(\w+)/g;
-  const unsupported = Array.from(entry.matchAll(tagged), ([, each]) => each);
-  const removed = (module.children ?? []).flatMap((child) =>
-    unsupported.includes(child.name)
-      ? [child]
-      : // Members such as [SCHEMA] have private symbols as their keys.
-        (child.children ?? []).filter((member) => /^\[[A-Z_]+\]$/.test(member.name)),
-  );
+  // Members such as [SCHEMA] have private symbols as their keys.
+  const removed = (module.children ?? [])
+    .flatMap((child) => child.children ?? [])
+    .filter((member) => /^\[[A-Z_]+\]$/.test(member.name));
   for (const each of removed) project.removeReflection(each);
 }
 
@@ -72,7 +62,6 @@ export async function writeApiReference() {
     skipErrorChecking: true,
     disableSources: true,
     excludeExternals: true,
-    excludeInternal: true,
     validation: { notExported: false },
     hideBreadcrumbs: true,
     useCodeBlocks: true,
@@ -97,8 +86,7 @@ export async function writeApiReference() {
     (declaration.comment ??= new Comment()).modifierTags.add('@useDeclaredType');
   });
   typedoc.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    for (const [name, folder] of Object.entries(MODULES))
-      keepSupportedExports(project, name, folder);
+    for (const [name, folder] of Object.entries(MODULES)) tidyModule(project, name, folder);
   });
   const project = await typedoc.convert();
   if (project === undefined) throw new Error('TypeDoc could not read the packages.');

@@ -1,6 +1,5 @@
 import type { Delivery } from '@rrmq/client';
-import type { TopicSettingsBody } from '@rrmq/contract';
-import { inheritBackoffCap } from '@rrmq/contract/internal';
+import { type TopicSettingsBody, inheritBackoffCap } from '@rrmq/contract/internal';
 
 /** After this many doublings, any nonzero delay exceeds the longest backoff. */
 const DOUBLINGS_MAX = 64;

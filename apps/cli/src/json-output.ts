@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { singleLineJson } from '@rrmq/contract';
+import { singleLineJson } from '@rrmq/contract/internal';
 import { printable } from './terminal/text.ts';
 
 /** JSON source text that `serializeJson` embeds without parsing it. This replaces `JSON.rawJSON`, which Node.js 20 lacks. */

@@ -1,5 +1,5 @@
 // Recognizes text that was probably meant to be JSON. That is a guess, so callers only warn.
-import { findJsonError } from '@rrmq/contract';
+import { findJsonError } from '@rrmq/contract/internal';
 import { isJson } from './message-content.ts';
 
 /**

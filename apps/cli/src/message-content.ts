@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { Delivery, StateFilter, StoredMessage, TopicInfo } from '@rrmq/client';
-import { singleLineJson } from '@rrmq/contract';
+import { singleLineJson } from '@rrmq/contract/internal';
 import { JsonSource } from './json-output.ts';
 import { formatQuantity } from './units.ts';
 

@@ -9,7 +9,7 @@ import {
   RrmqError,
   connect,
 } from '@rrmq/client';
-import { readFileText } from '@rrmq/contract';
+import { readFileText } from '@rrmq/contract/internal';
 import { usageFailure } from './failure.ts';
 import { describeError } from './hints.ts';
 import { type Io, reasonOf } from './io.ts';

@@ -1,4 +1,5 @@
-import { FAILURES_MAX, durationText, readDuration, readRate, readSize } from '@rrmq/contract';
+import { FAILURES_MAX } from '@rrmq/contract';
+import { durationText, readDuration, readRate, readSize } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 
 /** Longest delay that a Node.js timer supports. */

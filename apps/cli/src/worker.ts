@@ -1,6 +1,7 @@
 // The receive, extend and settle loop that `rrmq work` and `rrmq forward` share.
 import { type Delivery, RawJson, RrmqError } from '@rrmq/client';
-import { type TopicSettingsBody, WORKER_BYTES_MAX } from '@rrmq/contract';
+import { WORKER_BYTES_MAX } from '@rrmq/contract';
+import type { TopicSettingsBody } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { computeBackoffMs } from './backoff.ts';
 import type { RrmqCommand } from './command.ts';

@@ -5,7 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { RrmqError } from '@rrmq/client';
-import { encodeBackupChunkHead, encodeBackupStart, encodeBackupTrailer } from '@rrmq/contract';
+import {
+  encodeBackupChunkHead,
+  encodeBackupStart,
+  encodeBackupTrailer,
+} from '@rrmq/contract/internal';
 import { describeError } from '../src/hints.ts';
 import { countingBytes } from '../src/terminal/progress.ts';
 import { noColors } from '../src/terminal/text.ts';

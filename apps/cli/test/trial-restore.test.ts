@@ -8,7 +8,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { encodeBackupChunkHead, encodeBackupStart, encodeBackupTrailer } from '@rrmq/contract';
+import {
+  encodeBackupChunkHead,
+  encodeBackupStart,
+  encodeBackupTrailer,
+} from '@rrmq/contract/internal';
 import { until } from '@rrmq/test-support/until';
 
 const PROGRAM = fileURLToPath(new URL('../bin/rrmq.js', import.meta.url));

@@ -1,4 +1,4 @@
-import { durationText } from '@rrmq/contract';
+import { durationText } from '@rrmq/contract/internal';
 
 const WHOLE = new Intl.NumberFormat('en');
 const SHORT = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });

@@ -1,4 +1,4 @@
-import type { Caller, ScopeKind } from '@rrmq/contract';
+import type { Caller, ScopeKind } from '@rrmq/contract/internal';
 import { call, credentials, noteMembers } from './api.ts';
 import { withStorage } from './storage.ts';
 import { Store } from './store.ts';

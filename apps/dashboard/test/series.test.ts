@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { HistoryPoint } from '@rrmq/contract';
+import type { HistoryPoint } from '@rrmq/contract/internal';
 import { chartsOf, hasActivity } from '../src/charts/series.ts';
 
 const counts = { published: 0, acked: 0, failed: 0, deadLettered: 0 };

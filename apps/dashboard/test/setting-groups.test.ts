@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { topicSettings } from '@rrmq/contract';
+import { topicSettings } from '@rrmq/contract/internal';
 import { SETTING_GROUPS } from '../src/topics/setting-groups.ts';
 
 it('the settings dialog shows every setting that can be changed exactly once', () => {

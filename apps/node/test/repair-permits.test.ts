@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { StoreDamaged, VersionUnsupported } from '@rrmq/queue';
 import { RecordUnsupported } from '@rrmq/queue/internal';
-import { type Configuration, LogCorrupt, membersOf, nodeId, term } from '@rrmq/raft';
+import { type Configuration, LogCorrupt, nodeId } from '@rrmq/raft';
+import { membersOf, term } from '@rrmq/raft/internal';
 import { findDamagedPart } from '../src/repair/damage.ts';
 import { waitForPermit } from '../src/repair/permit-wait.ts';
 import {

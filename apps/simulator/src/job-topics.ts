@@ -1,10 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import {
-  type QueueView,
-  type Retention,
-  type TopicSettings,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type QueueView, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import type { Retention } from '@rrmq/queue/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 
 /** The topics that use job features. The last one subscribes to the one before it. */

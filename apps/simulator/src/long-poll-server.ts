@@ -1,12 +1,8 @@
-import {
-  type Command,
-  type QueueResult,
-  type ReceiveOutcome,
-  type ReceiveRequest,
-  WaitingReceives,
-} from '@rrmq/queue';
+import type { Command, QueueResult } from '@rrmq/queue';
+import { type ReceiveOutcome, type ReceiveRequest, WaitingReceives } from '@rrmq/queue/internal';
 import { commandOf } from '@rrmq/queue/testing';
-import { type Group, type Outcome, assert } from '@rrmq/raft';
+import type { Group, Outcome } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import type { Audit } from './audit/audit.ts';
 import { LongPollAudit } from './audit/long-poll-audit.ts';
 import type { Boot, Cluster } from './cluster.ts';

@@ -1,4 +1,4 @@
-import type { Subscribe } from '@rrmq/queue';
+import type { Subscribe } from '@rrmq/queue/internal';
 
 /** Two topics that use the features of cluster version 9. Each can be the dead-letter topic of the other. */
 export const MOVE_TOPICS = ['payments', 'payments-failed'] as const;

@@ -2,11 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import {
   type Command,
   MemoryStoreHost,
-  type PlainCommand,
   QueueMachine,
   type QueueResult,
   encodeCommand,
 } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import { logIndex, logTime } from '@rrmq/raft';
 import { Audit } from '../src/audit/audit.ts';
 import { Coverage } from '../src/coverage.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Settled } from '@rrmq/queue';
+import type { Settled } from '@rrmq/queue/internal';
 import { SimRandom } from '@rrmq/raft/testing';
 import { specificationOf } from '../src/linearizability/lease-specification.ts';
 import type { Group, GroupOperation, Part } from '../src/linearizability/lease-state.ts';

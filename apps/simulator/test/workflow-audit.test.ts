@@ -5,10 +5,10 @@ import {
   QueueMachine,
   type TopicSettings,
   VERSION_MAX,
-  defaultKeySettings,
   defaultTopicSettings,
   encodeCommand,
 } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import { logIndex, logTime } from '@rrmq/raft';
 import { Audit } from '../src/audit/audit.ts';
 import { Coverage } from '../src/coverage.ts';

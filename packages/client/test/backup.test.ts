@@ -4,13 +4,12 @@ import os from 'node:os';
 import { Readable } from 'node:stream';
 import { describe, expect, it, jest } from '@jest/globals';
 import { BackupVerifier, connect, type RrmqClient } from '@rrmq/client';
+import { BACKUP_MEDIA_TYPE, type ProblemCode } from '@rrmq/contract';
 import {
-  BACKUP_MEDIA_TYPE,
-  type ProblemCode,
   encodeBackupChunkHead,
   encodeBackupStart,
   encodeBackupTrailer,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until } from './support/fixture.ts';

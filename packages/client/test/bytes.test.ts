@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { BYTES_CODING, splitPayload } from '@rrmq/contract';
+import { BYTES_CODING, splitPayload } from '@rrmq/contract/internal';
 import { errorOf } from './support/fixture.ts';
 import { json, problem, V1Node } from './support/v1-node.ts';
 

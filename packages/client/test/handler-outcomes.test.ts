@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { connect, type Delivery, Reject, type RrmqError } from '@rrmq/client';
-import type { SettleBody } from '@rrmq/contract';
+import type { SettleBody } from '@rrmq/contract/internal';
 import { timeOutInBackoff } from './support/deadlines.ts';
 import { until } from './support/fixture.ts';
 import { json, problem, V1Node } from './support/v1-node.ts';

@@ -1,12 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import {
-  type V1Endpoint,
-  type V1EndpointName,
-  problemSchema,
-  scheduleNameSchema,
-  topicNameSchema,
-  v1Endpoints,
-} from '@rrmq/contract';
+import { type V1Endpoint, type V1EndpointName, problemSchema, v1Endpoints } from '@rrmq/contract';
+import { scheduleNameSchema, topicNameSchema } from '@rrmq/contract/internal';
 import { scheduleNameProblem, topicNameProblem } from '../src/common/api-schemas.ts';
 import { problemShape, routes } from '../src/common/api-summary.computed.ts';
 import { parseShape } from '../src/common/shape.ts';

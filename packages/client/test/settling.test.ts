@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { connect, type Delivery, RetryLater } from '@rrmq/client';
-import type { ProblemCode, SettleBody } from '@rrmq/contract';
+import type { ProblemCode } from '@rrmq/contract';
+import type { SettleBody } from '@rrmq/contract/internal';
 import { until } from './support/fixture.ts';
 import { json, problem, V1Node } from './support/v1-node.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it, test } from '@jest/globals';
-import { encodeLengthLine, listsBytesCoding, splitPayload } from '@rrmq/contract';
+import { encodeLengthLine, listsBytesCoding, splitPayload } from '@rrmq/contract/internal';
 
 it('Bodies are split from the JSON regardless of their content', () => {
   const json = Buffer.from('{"messages":[{"bodyBytes":3}]}');

@@ -1,13 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import {
-  endpoints,
   ERROR_TEXT_LENGTH_MAX,
+  endpoints,
   errorCodes,
-  formatErrorHeader,
   isErrorCode,
-  outcomeOfStatus,
   parseErrorHeader,
 } from '@rrmq/contract';
+import { formatErrorHeader, outcomeOfStatus } from '@rrmq/contract/internal';
 
 describe('error codes', () => {
   it.each(Object.entries(errorCodes))(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { findJsonError, readFileText } from '@rrmq/contract';
+import { findJsonError, readFileText } from '@rrmq/contract/internal';
 
 const TEXT = '{"name":"Käse"}\r\n';
 

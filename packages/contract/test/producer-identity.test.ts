@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { formatProducerHeaders, parseProducerHeaders } from '@rrmq/contract';
+import { formatProducerHeaders, parseProducerHeaders } from '@rrmq/contract/internal';
 
 const given = { 'producer-id': 'a.B_9-', 'producer-epoch': '0', 'producer-sequence': '1' };
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { describe, expect, it, jest } from '@jest/globals';
-import { tokenCreatedSchema } from '@rrmq/contract';
+import { tokenCreatedSchema } from '@rrmq/contract/internal';
 import type { Command } from '@rrmq/queue';
-import { term } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { leaderElsewhere } from './support/test-group.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseBody, receiveBodySchema, settleBodySchema } from '@rrmq/contract';
+import { parseBody, receiveBodySchema, settleBodySchema } from '@rrmq/contract/internal';
 import * as fc from 'fast-check';
 import { parseReceiveBody, parseSettleBody } from '../src/calls/consuming/ack-fast-path.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BYTES_CODING, splitPayload } from '@rrmq/contract';
+import { BYTES_CODING, splitPayload } from '@rrmq/contract/internal';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const CODED = { 'Content-Type': 'application/json', 'Content-Encoding': BYTES_CODING };

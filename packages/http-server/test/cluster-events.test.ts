@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { type IncomingMessage, get } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
-import { clusterViewSchema } from '@rrmq/contract';
-import { type NodeEvent, logIndex, nodeId, term } from '@rrmq/raft';
+import { clusterViewSchema } from '@rrmq/contract/internal';
+import { type NodeEvent, logIndex, nodeId } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { json, refusal } from './support/v1-topic-calls.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
-import type { VersionOffer } from '@rrmq/raft';
+import type { VersionOffer } from '@rrmq/raft/internal';
 import { startNode, until } from './support/node-under-test.ts';
 import { json } from './support/v1-topic-calls.ts';
 

@@ -4,7 +4,7 @@ import { Agent as TlsAgent, get as getByTls } from 'node:https';
 import { type Socket, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { PEER_PROTOCOL } from '@rrmq/raft';
+import { PEER_PROTOCOL } from '@rrmq/raft/internal';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { defaultHttpLimits } from '../src/replies/limits.ts';
 import { HttpPort } from '../src/wire/port.ts';

@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import type { ClusterSample, NodeReport } from '@rrmq/contract';
-import { nodeId, term } from '@rrmq/raft';
+import type { ClusterSample, NodeReport } from '@rrmq/contract/internal';
+import { nodeId } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { EventClient } from './support/event-client.ts';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 

@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
-import { logIndex, logTime, term } from '@rrmq/raft';
+import { logIndex, logTime } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { JobCalls } from './support/job-calls.ts';
 import { startNode } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';

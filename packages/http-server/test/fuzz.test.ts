@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { problemSchema } from '@rrmq/contract';
-import { placesOf } from '@rrmq/contract/openapi';
+import { placesOf } from '@rrmq/contract/internal';
 import * as fc from 'fast-check';
 import { DocumentCheck } from './support/document-check.ts';
 import { type FuzzedRequest, fuzzed } from './support/fuzz-requests.ts';

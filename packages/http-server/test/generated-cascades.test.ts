@@ -1,7 +1,12 @@
 // For random states and operations, the preview, the result and the difference between two listings must agree.
 import { expect, it } from '@jest/globals';
-import type { BulkStep, Cascading } from '@rrmq/contract';
-import { type BulkRun, type BulkTotals, runBulkSteps } from '@rrmq/contract/internal';
+import type { Cascading } from '@rrmq/contract';
+import {
+  type BulkRun,
+  type BulkStep,
+  type BulkTotals,
+  runBulkSteps,
+} from '@rrmq/contract/internal';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { SimRandom } from '@rrmq/raft/testing';
 import { JobCalls, type Json } from './support/job-calls.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, test } from '@jest/globals';
-import { bufferOf } from '@rrmq/queue';
+import { bufferOf } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import {
   JsonBytes,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { bufferOf } from '@rrmq/queue';
+import { bufferOf } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { fastParseMessages } from '../src/calls/publishing/message-fast-path.ts';
 import { parseBySchema, parseMessage } from '../src/calls/publishing/new-messages.ts';

@@ -1,6 +1,7 @@
 // A node checks a request against its state, and another entry can change that state before the request takes effect.
 import { describe, expect, it, jest } from '@jest/globals';
-import { type V1Endpoint, type V1EndpointName, problemCodesOf, v1Endpoints } from '@rrmq/contract';
+import { type V1Endpoint, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
+import { problemCodesOf } from '@rrmq/contract/internal';
 import type { TopicSettings } from '@rrmq/queue';
 import { type Change, beginRestore, commits, overtake } from './support/overtaking.ts';
 import { sampleRequests } from './support/sample-requests.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { bufferOf } from '@rrmq/queue';
+import { bufferOf } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { JsonBytes, parseJson } from '../src/json/parse-json.ts';
 import { parseSettle, settleShapes } from '../src/json/parse-settle.ts';

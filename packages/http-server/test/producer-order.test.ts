@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { formatProducerHeaders } from '@rrmq/contract';
+import { formatProducerHeaders } from '@rrmq/contract/internal';
 import { NodeTimers } from '@rrmq/raft';
 import { HOLD_MS, ProducerOrder, TRACKED_MAX } from '../src/node/producer-order.ts';
 import { until } from './support/node-under-test.ts';

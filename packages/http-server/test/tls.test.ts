@@ -3,7 +3,7 @@ import { type ServerResponse, get as getPlain } from 'node:http';
 import { get, request } from 'node:https';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { PEER_PROTOCOL } from '@rrmq/raft';
+import { PEER_PROTOCOL } from '@rrmq/raft/internal';
 import { generate } from 'selfsigned';
 import { defaultHttpLimits } from '../src/replies/limits.ts';
 import { HttpPort, type PortTls } from '../src/wire/port.ts';

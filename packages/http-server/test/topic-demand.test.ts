@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { topicSchema } from '@rrmq/contract';
+import { topicSchema } from '@rrmq/contract/internal';
 import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 async function demandOf({ node }: TopicCalls): Promise<number | undefined> {

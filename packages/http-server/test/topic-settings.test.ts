@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
+import { FEATURES } from '@rrmq/contract/features';
 import {
   type TopicSetting,
   buildSettings,
   fieldAt,
   putTopicBodySchema,
   topicSettings,
-} from '@rrmq/contract';
-import { FEATURES } from '@rrmq/contract/features';
+} from '@rrmq/contract/internal';
 import { type JsonSchema, openApiDocument } from '@rrmq/contract/openapi';
 import { type TopicSettings, commandVersion, defaultTopicSettings } from '@rrmq/queue';
 import { settingsOf } from '../src/calls/topics/topic-body.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { scheduleSchema, scopeKinds } from '@rrmq/contract';
+import { scheduleSchema, scopeKinds } from '@rrmq/contract/internal';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const SECRET = 'confidential';

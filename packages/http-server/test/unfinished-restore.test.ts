@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { BACKUP_MEDIA_TYPE, v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
-import { term } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { JOB, JobCalls, SLEEP } from './support/job-calls.ts';
 import { startNode } from './support/node-under-test.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';

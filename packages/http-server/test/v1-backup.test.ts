@@ -5,7 +5,7 @@ import { crc32 as crc32Of } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import { BACKUP_MEDIA_TYPE, BackupDecoder, type BackupPart, problemSchema } from '@rrmq/contract';
 import type { QueueResult } from '@rrmq/queue';
-import { term } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { BackupRefused, leaderElsewhere } from './support/test-group.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type BulkStep, type PeekedBody, topicSchema } from '@rrmq/contract';
+import { type BulkStep, type PeekedBody, topicSchema } from '@rrmq/contract/internal';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 /** Starts with three messages that completed a second apart in the order 2, 1, 3, and a ready one. */

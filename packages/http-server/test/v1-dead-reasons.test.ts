@@ -1,5 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { type DeadReasons, deadReasonsSchema } from '@rrmq/contract';
+import type { DeadReasons } from '@rrmq/contract';
+import { deadReasonsSchema } from '@rrmq/contract/internal';
 import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const reasonsOf = async (calls: TopicCalls): Promise<DeadReasons> =>

@@ -1,11 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import {
-  type V1Endpoint,
-  type V1EndpointName,
-  problemCodes,
-  problemCodesOf,
-  v1Endpoints,
-} from '@rrmq/contract';
+import { type V1Endpoint, type V1EndpointName, problemCodes, v1Endpoints } from '@rrmq/contract';
+import { problemCodesOf } from '@rrmq/contract/internal';
 import { DocumentCheck } from './support/document-check.ts';
 import { trialOf } from './support/error-trials.ts';
 import { sampleRequests } from './support/sample-requests.ts';

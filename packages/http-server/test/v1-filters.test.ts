@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { schedulePageSchema, topicPageSchema } from '@rrmq/contract';
-import { ScheduleRunner } from '@rrmq/queue';
+import { schedulePageSchema, topicPageSchema } from '@rrmq/contract/internal';
+import { ScheduleRunner } from '@rrmq/queue/internal';
 import { NodeTimers } from '@rrmq/raft';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf, json } from './support/v1-topic-calls.ts';

@@ -1,5 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { RESULT_BYTES_MAX, dependencyPageSchema, flowPageSchema, flowSchema } from '@rrmq/contract';
+import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import { dependencyPageSchema, flowPageSchema, flowSchema } from '@rrmq/contract/internal';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };

@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { type HistoryPoint, historySchema } from '@rrmq/contract';
+import { type HistoryPoint, historySchema } from '@rrmq/contract/internal';
 import { SERIES_MAX } from '../src/observations/history.ts';
 import { STEP_MS } from '../src/observations/series.ts';
 import { type NodeUnderTest, startNode } from './support/node-under-test.ts';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { PROGRESS_BYTES_MAX, LARGE_RESULT_BYTES_MAX, receivedRunsSchema } from '@rrmq/contract';
+import { LARGE_RESULT_BYTES_MAX, PROGRESS_BYTES_MAX } from '@rrmq/contract';
+import { receivedRunsSchema } from '@rrmq/contract/internal';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const RETAINS = { retention: { maxMessages: 100 } };

@@ -1,7 +1,7 @@
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
-import { partlyPublishedSchema, tokenCreatedSchema } from '@rrmq/contract';
+import { partlyPublishedSchema, tokenCreatedSchema } from '@rrmq/contract/internal';
 import { type Answer, startNode, until } from './support/node-under-test.ts';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 

@@ -1,7 +1,8 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
 import type { ClusterProblem } from '@rrmq/contract/internal';
-import { type PeerGauges, logIndex, nodeId, term } from '@rrmq/raft';
+import { type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
 import { startNode, until } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';

@@ -1,6 +1,7 @@
 import { request } from 'node:http';
 import { describe, expect, it, jest } from '@jest/globals';
-import { V1_TIMEOUT_MS, headers, receivedRunsSchema } from '@rrmq/contract';
+import { V1_TIMEOUT_MS, headers } from '@rrmq/contract';
+import { receivedRunsSchema } from '@rrmq/contract/internal';
 import { stopClock } from '@rrmq/test-support/stopped-clock';
 import { until } from './support/node-under-test.ts';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';

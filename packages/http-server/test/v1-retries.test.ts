@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BYTES_CODING, scheduleSchema, topicSchema } from '@rrmq/contract';
+import { BYTES_CODING, scheduleSchema, topicSchema } from '@rrmq/contract/internal';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { schedulePageSchema, scheduleSchema } from '@rrmq/contract';
-import { SCHEDULES_MAX, encodeCommand } from '@rrmq/queue';
+import { schedulePageSchema, scheduleSchema } from '@rrmq/contract/internal';
+import { encodeCommand } from '@rrmq/queue';
+import { SCHEDULES_MAX } from '@rrmq/queue/internal';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const PATH = '/v1/schedules/s';

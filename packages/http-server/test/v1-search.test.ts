@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import type { BulkStep, PeekedBody, TopicPage } from '@rrmq/contract';
+import type { BulkStep, PeekedBody, TopicPage } from '@rrmq/contract/internal';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 
 const ORDERS = '/v1/topics/orders';

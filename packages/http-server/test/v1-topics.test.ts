@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { topicPageSchema, topicSchema } from '@rrmq/contract';
+import { topicPageSchema, topicSchema } from '@rrmq/contract/internal';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { json, refusal } from './support/v1-topic-calls.ts';
 

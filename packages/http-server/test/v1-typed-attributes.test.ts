@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BYTES_CODING } from '@rrmq/contract';
+import { BYTES_CODING } from '@rrmq/contract/internal';
 import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { type PeekedBody, v1Endpoints } from '@rrmq/contract';
+import { v1Endpoints } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import { CALL, JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
 import { SUSPEND, getChanges, leaseNew, readField } from './support/step-calls.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
-import { type WorkerBody, historySchema, workerListSchema } from '@rrmq/contract';
+import { type WorkerBody, historySchema, workerListSchema } from '@rrmq/contract/internal';
 import { History } from '../src/observations/history.ts';
 import { RunTimes } from '../src/observations/run-times.ts';
 import { Timings } from '../src/observations/timings.ts';

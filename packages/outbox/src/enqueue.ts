@@ -1,10 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import {
-  type MessageFields,
-  type TopicDefinition,
-  type TopicTarget,
-  serializeMessage,
-} from '@rrmq/client';
+import type { MessageFields, TopicDefinition, TopicTarget } from '@rrmq/client';
+import { serializeMessage } from '@rrmq/client/internal';
 import { GENERATED_ID_PREFIX } from './schema.ts';
 import { type Transaction, execute } from './transaction.ts';
 

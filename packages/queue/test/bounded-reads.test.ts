@@ -1,10 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import {
-  type Command,
-  type NewMessage,
-  type PlainCommand,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type Command, type NewMessage, defaultTopicSettings } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import { SortedList } from '../src/collections/sorted-list.ts';
 import { create, openMachine, run } from './support/commands.ts';
 import { CountingHost } from './support/counting-host.ts';

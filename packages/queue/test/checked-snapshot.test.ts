@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { MemoryStoreHost, protocolOfBackup } from '@rrmq/queue';
-import { type SnapshotChecks, SnapshotDamaged } from '@rrmq/queue/internal';
+import { MemoryStoreHost } from '@rrmq/queue';
+import { type SnapshotChecks, SnapshotDamaged, protocolOfBackup } from '@rrmq/queue/internal';
 import { encodeSnapshot } from '../src/snapshot/snapshot-transfer.ts';
 import { END_KEY, FIRST_KEY, messageKey } from '../src/store/keys.ts';
 import { StoreCorrupt, entriesIn } from '../src/store/store-map.ts';

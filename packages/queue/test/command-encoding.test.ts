@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Command, bufferOf, encodeCommand } from '@rrmq/queue';
+import { type Command, encodeCommand } from '@rrmq/queue';
+import { bufferOf } from '@rrmq/queue/internal';
 import { commandOf } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
 import { anyCommand } from './support/any-command.ts';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Command, MemoryStoreHost, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { type Command, MemoryStoreHost, VERSION_MAX } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { KeyHolds, type TrackedJob } from '../src/state/keys/key-holds.ts';
 import type { ReadyRecord } from '../src/state/messages/ready.ts';

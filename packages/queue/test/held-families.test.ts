@@ -1,6 +1,7 @@
 // Runs random trees of jobs that share a key. The checks use only the names of the jobs, which are their paths in the tree.
 import { describe, expect, it } from '@jest/globals';
-import { MemoryStoreHost, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { MemoryStoreHost, VERSION_MAX } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { HELD_JOBS_MAX, RECORDED_STEPS_MAX, RESULT_BYTES_MAX } from '../src/limits.ts';
 import { walkStore } from '../src/verify/store-walk.ts';

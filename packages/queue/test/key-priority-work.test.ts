@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import { type Command, type QueueMachine, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { type Command, type QueueMachine, VERSION_MAX } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import { findViolations } from './checks/invariants.ts';
 import {
   chunksOf,

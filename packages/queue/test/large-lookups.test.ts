@@ -1,13 +1,7 @@
 // Counts the large records that LMDB returns between two yields to the event loop.
 import { describe, expect, it } from '@jest/globals';
-import {
-  type Command,
-  NodeStoreHost,
-  QueueMachine,
-  VERSION_MAX,
-  defaultKeySettings,
-  encodeCommand,
-} from '@rrmq/queue';
+import { type Command, NodeStoreHost, QueueMachine, VERSION_MAX, encodeCommand } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import { logIndex, logTime } from '@rrmq/raft';
 import { READ_BYTES_PER_SLICE } from '../src/store/read-meter.ts';
 import { chunksOf, install, machineAfter, portrait, restoreOf, run } from './support/commands.ts';

@@ -3,10 +3,10 @@ import {
   type Command,
   type QueueMachine,
   type QueueResult,
-  RECEIVE_BYTES_MAX,
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import { RECEIVE_BYTES_MAX } from '@rrmq/queue/internal';
 import { findViolations } from './checks/invariants.ts';
 import { chunksOf, create, install, openMachine, run } from './support/commands.ts';
 

@@ -1,13 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import {
   type NewMessage,
-  type PeekRange,
-  type PeekedMessage,
   type QueueMachine,
   type Settlement,
   VERSION_MAX,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import type { PeekRange, PeekedMessage } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { create, openMachine, run } from './support/commands.ts';
 import { CountingHost } from './support/counting-host.ts';

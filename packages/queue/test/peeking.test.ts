@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Command, type MessageState, type QueueMachine, RECEIVE_BYTES_MAX } from '@rrmq/queue';
+import type { Command, MessageState, QueueMachine } from '@rrmq/queue';
+import { RECEIVE_BYTES_MAX } from '@rrmq/queue/internal';
 import { create, openMachine, run } from './support/commands.ts';
 
 const LARGE = Buffer.alloc(1_048_576);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type ReclaimEvent, SpaceReclaimer } from '@rrmq/queue';
+import { type ReclaimEvent, SpaceReclaimer } from '@rrmq/queue/internal';
 
 const MIB = 2 ** 20;
 

@@ -6,8 +6,8 @@ import {
   VersionUnsupported,
   commandVersion,
   defaultTopicSettings,
-  protocolOfBackup,
 } from '@rrmq/queue';
+import { protocolOfBackup } from '@rrmq/queue/internal';
 import { logIndex, logTime } from '@rrmq/raft';
 import { chunksOf, create, install, machineAfter, openMachine, run } from './support/commands.ts';
 import { goldenCommandsByVersion } from './support/golden-job-commands.ts';

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import type { OutcomeWatcher, QueueMachine } from '@rrmq/queue';
+import type { QueueMachine } from '@rrmq/queue';
+import type { OutcomeWatcher } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { newMemory, runStep } from './support/history.ts';
 import { Life } from './support/life.ts';

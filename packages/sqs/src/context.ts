@@ -6,15 +6,9 @@ import {
   type LeasedBatch,
   type Transfer,
   findMissingScope,
-} from '@rrmq/http-server';
-import type {
-  Command,
-  QueueResult,
-  QueueView,
-  ReceiveRequest,
-  Refused,
-  TopicView,
-} from '@rrmq/queue';
+} from '@rrmq/http-server/internal';
+import type { Command, QueueResult, QueueView, Refused, TopicView } from '@rrmq/queue';
+import type { ReceiveRequest } from '@rrmq/queue/internal';
 import { type AwsError, type ServiceErrors, fromProblem } from './errors.ts';
 
 /** The account ID in queue URLs and ARNs. A cluster has one account. */

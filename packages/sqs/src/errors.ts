@@ -1,4 +1,4 @@
-import type { NodeProblem } from '@rrmq/http-server';
+import type { NodeProblem } from '@rrmq/http-server/internal';
 
 /** How an AWS error appears in responses. */
 export interface ErrorKind {

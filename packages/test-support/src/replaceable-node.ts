@@ -5,13 +5,13 @@
 import type { Duplex } from 'node:stream';
 import { type HttpServer, createHttpServer } from '@rrmq/http-server';
 import {
-  DueWorkRunner,
   MemoryStoreHost,
   QueueMachine,
   type QueueResult,
   VERSION_MAX,
   encodeCommand,
 } from '@rrmq/queue';
+import { DueWorkRunner } from '@rrmq/queue/internal';
 import {
   type Group,
   type GroupAdmin,
@@ -23,8 +23,8 @@ import {
   logIndex,
   logTime,
   nodeId,
-  term,
 } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 import { pino } from 'pino';
 
 const ME = { id: nodeId(1), address: { ip: '192.0.2.1', port: 7001, internalPort: 7001 } };

@@ -1,5 +1,6 @@
 import type { TopicInfo, TopicPatch } from '@rrmq/client';
-import { KEY_BYTES_MAX, RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX, TOPIC_SETTINGS } from '@rrmq/contract';
+import { KEY_BYTES_MAX, RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX } from '@rrmq/contract';
+import { TOPIC_SETTINGS } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { defined, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';

@@ -1,7 +1,7 @@
 // Derives the options and the output of `rrmq topic` from the contract's table of topic settings.
 import type { TopicInfo, TopicPatch } from '@rrmq/client';
+import { BURST_MAX } from '@rrmq/contract';
 import {
-  BURST_MAX,
   type RateBody,
   type SettingPath,
   TOPIC_SETTINGS,
@@ -10,7 +10,7 @@ import {
   fieldAt,
   readDuration,
   topicSettings,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { InvalidArgumentError, Option } from 'commander';
 import { type RrmqCommand, defined, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';

@@ -1,6 +1,10 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
-import { encodeBackupChunkHead, encodeBackupStart, encodeBackupTrailer } from '@rrmq/contract';
+import {
+  encodeBackupChunkHead,
+  encodeBackupStart,
+  encodeBackupTrailer,
+} from '@rrmq/contract/internal';
 
 /** The only chunk of an empty store: its header, and the end marker for zero records. */
 const EMPTY_CHUNK = Buffer.from(

@@ -4,12 +4,11 @@ import type { AddressInfo } from 'node:net';
 import {
   type ClusterView,
   type ErrorCode,
-  errorCodes,
-  formatErrorHeader,
-  headers,
   type ProblemCode,
-  problemOf,
+  errorCodes,
+  headers,
 } from '@rrmq/contract';
+import { formatErrorHeader, problemOf } from '@rrmq/contract/internal';
 
 /** A recorded `/v1` request. */
 export interface V1Request {

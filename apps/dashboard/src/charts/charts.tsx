@@ -1,4 +1,4 @@
-import type { HistoryBody } from '@rrmq/contract';
+import type { HistoryBody } from '@rrmq/contract/internal';
 import { useMemo, useState } from 'preact/hooks';
 import { formatClock, formatCount, formatDuration, formatRate } from '../format.ts';
 import { COLORS, COMPACT, Plot } from './plot.tsx';

@@ -1,5 +1,5 @@
 // Turns the history of the last hour into the data of each chart.
-import type { HistoryBody, HistoryPoint } from '@rrmq/contract';
+import type { HistoryBody, HistoryPoint } from '@rrmq/contract/internal';
 
 export interface Series {
   readonly label: string;

@@ -1,5 +1,5 @@
-import type { ClusterSample, V1ReplyOf, WatchedMember } from '@rrmq/contract';
-import type { ClusterProblem } from '@rrmq/contract/internal';
+import type { V1ReplyOf, WatchedMember } from '@rrmq/contract';
+import type { ClusterProblem, ClusterSample } from '@rrmq/contract/internal';
 import { plural } from '../format.ts';
 import type { Attempt } from '../observations.ts';
 import { toneOf } from '../problems/problem-text.ts';

@@ -1,5 +1,5 @@
 // Combines the events of all nodes into a history of leaders, outages and failover times.
-import type { ClusterSample } from '@rrmq/contract';
+import type { ClusterSample } from '@rrmq/contract/internal';
 
 /** A cluster event. Which optional fields are present depends on its `kind`. */
 export type RaftEvent = ClusterSample['events'][number] & {

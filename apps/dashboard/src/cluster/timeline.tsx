@@ -1,4 +1,4 @@
-import type { ClusterSample } from '@rrmq/contract';
+import type { ClusterSample } from '@rrmq/contract/internal';
 import { useMemo, useState } from 'preact/hooks';
 import { Time } from '../components/time.tsx';
 import { formatClock, formatDuration } from '../format.ts';

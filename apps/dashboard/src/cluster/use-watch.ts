@@ -1,4 +1,4 @@
-import type { ClusterSample } from '@rrmq/contract';
+import type { ClusterSample } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { ApiError, findNode, noteMembers } from '../api.ts';
 import { readEvents } from '../event-stream.ts';

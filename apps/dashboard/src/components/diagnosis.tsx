@@ -1,4 +1,4 @@
-import type { Diagnosis } from '@rrmq/contract';
+import type { Diagnosis } from '@rrmq/contract/internal';
 import { messageHref, topicHref } from '../route.ts';
 import { CommandLine } from './notices.tsx';
 import { TextWithTimes } from './time.tsx';

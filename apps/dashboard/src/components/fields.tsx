@@ -1,13 +1,7 @@
 // Labeled form fields that several dialogs share.
 import '../styles/jobs.css';
-import {
-  FAILURES_MAX,
-  durationText,
-  readDuration,
-  readRate,
-  readSize,
-  sizeText,
-} from '@rrmq/contract';
+import { FAILURES_MAX } from '@rrmq/contract';
+import { durationText, readDuration, readRate, readSize, sizeText } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { formatCount, formatLocalTime } from '../format.ts';
 import { Field, numberOf, textOf } from './forms.tsx';

@@ -1,4 +1,4 @@
-import type { FlowBody } from '@rrmq/contract';
+import type { FlowBody } from '@rrmq/contract/internal';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { flowPath, hasCode, read } from '../api.ts';
 import { Name } from '../components/name.tsx';

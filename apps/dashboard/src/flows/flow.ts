@@ -1,5 +1,5 @@
 // Facts that the dashboard derives from the steps of a flow.
-import type { FlowBody } from '@rrmq/contract';
+import type { FlowBody } from '@rrmq/contract/internal';
 
 export type Step = FlowBody['steps'][number];
 

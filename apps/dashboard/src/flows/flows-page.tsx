@@ -1,4 +1,5 @@
-import type { FlowPage, FlowSummary } from '@rrmq/contract';
+import type { FlowSummary } from '@rrmq/contract';
+import type { FlowPage } from '@rrmq/contract/internal';
 import { curlLine, read } from '../api.ts';
 import { Name } from '../components/name.tsx';
 import { CommandLine, Empty, Problem, Stale } from '../components/notices.tsx';

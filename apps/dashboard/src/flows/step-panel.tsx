@@ -1,4 +1,4 @@
-import { propertySource } from '@rrmq/contract';
+import { propertySource } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, freshnessOf, request, stepPath, topicPath } from '../api.ts';
 import { Name } from '../components/name.tsx';

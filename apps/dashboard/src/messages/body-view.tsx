@@ -1,4 +1,4 @@
-import { jsonMembers } from '@rrmq/contract';
+import { jsonMembers } from '@rrmq/contract/internal';
 import { useMemo, useState } from 'preact/hooks';
 import { saveFile } from '../components/download.tsx';
 import { formatBytes, formatCount, plural } from '../format.ts';

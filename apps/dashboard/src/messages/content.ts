@@ -5,7 +5,7 @@ import {
   jsonMembers,
   propertySource,
   singleLineJson,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { type CallOptions, freshnessOf, messagePath, request, topicPath } from '../api.ts';
 
 /** The body and content type of a message or of a schedule's message. */

@@ -1,4 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 import { DiagnosisBanner } from '../components/diagnosis.tsx';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatCount, formatDuration, plural } from '../format.ts';

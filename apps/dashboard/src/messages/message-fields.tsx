@@ -1,5 +1,5 @@
 // Form fields for a message's body and attributes, and functions that encode their values as a JSON request.
-import type { PeekedBody } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Choice, DurationField } from '../components/fields.tsx';

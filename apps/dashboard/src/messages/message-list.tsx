@@ -1,4 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { curlLine, topicPath } from '../api.ts';
 import { DialogButton, editedTextOf, onSubmit, textOf } from '../components/forms.tsx';

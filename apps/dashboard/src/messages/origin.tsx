@@ -1,4 +1,4 @@
-import type { PeekedBody } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { formatCount } from '../format.ts';

@@ -1,5 +1,6 @@
 // Form fields and descriptions for a message's own retry policy.
-import { DELAY_MS_MAX, type PeekedBody } from '@rrmq/contract';
+import { DELAY_MS_MAX } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import {
   DurationField,

@@ -1,4 +1,4 @@
-import type { Diagnosis, TopicBody } from '@rrmq/contract';
+import type { Diagnosis, TopicBody } from '@rrmq/contract/internal';
 import { useRef, useState } from 'preact/hooks';
 import { freshnessOf, hasCode, messagePath, read, topicPath } from '../api.ts';
 import { type Attempt, attempt, fetchDiagnosis } from '../observations.ts';

@@ -1,6 +1,6 @@
 // Counts the jobs behind the entries. A count can scan a million dead letters, so it is repeated
 // only after they have changed. The statistics of a topic show that without a scan.
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, freshnessOf, hasCode, read, topicPath } from '../api.ts';
 import { changes, isVisible, pauseBetweenPolls } from '../polling.ts';

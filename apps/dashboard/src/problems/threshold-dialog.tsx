@@ -1,4 +1,4 @@
-import type { TopicSetting } from '@rrmq/contract';
+import type { TopicSetting } from '@rrmq/contract/internal';
 import { Fragment } from 'preact';
 import { call, topicPath } from '../api.ts';
 import { Dialog, type DialogProps } from '../components/forms.tsx';

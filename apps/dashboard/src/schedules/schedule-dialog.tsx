@@ -1,4 +1,4 @@
-import type { ScheduleBody } from '@rrmq/contract';
+import type { ScheduleBody } from '@rrmq/contract/internal';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { call, saveDefinition, schedulePath } from '../api.ts';
 import {

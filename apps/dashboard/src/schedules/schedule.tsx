@@ -1,5 +1,5 @@
 // Functions that load schedules, and components that show their timing and run outcomes.
-import { type ScheduleBody, propertySource } from '@rrmq/contract';
+import { type ScheduleBody, propertySource } from '@rrmq/contract/internal';
 import { read, schedulePath } from '../api.ts';
 import { Time } from '../components/time.tsx';
 import { formatExactDuration } from '../format.ts';

@@ -1,4 +1,4 @@
-import type { SchedulePage } from '@rrmq/contract';
+import type { SchedulePage } from '@rrmq/contract/internal';
 import { read } from '../api.ts';
 import { DialogButton } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';

@@ -1,4 +1,4 @@
-import type { PeekedBody } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import { useEffect, useState } from 'preact/hooks';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { FlowTable } from '../flows/flows-page.tsx';

@@ -1,4 +1,5 @@
-import type { FlowSummary, PeekedBody } from '@rrmq/contract';
+import type { FlowSummary } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import { useMemo, useState } from 'preact/hooks';
 import { hasCode, read, topicPath } from '../api.ts';
 import { changes } from '../polling.ts';

@@ -1,4 +1,5 @@
-import { type JobStepBody, type V1ReplyOf, jsonMembers, propertySource } from '@rrmq/contract';
+import type { V1ReplyOf } from '@rrmq/contract';
+import { type JobStepBody, jsonMembers, propertySource } from '@rrmq/contract/internal';
 import { type CallOptions, freshnessOf, messagePath, request } from '../api.ts';
 import { changes } from '../polling.ts';
 

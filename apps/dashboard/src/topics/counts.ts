@@ -1,4 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 
 /** Returns the number of messages in one state. As in the API, `all` excludes completed messages. */
 export function countIn({ stats }: Pick<TopicBody, 'stats'>, state: string): number {

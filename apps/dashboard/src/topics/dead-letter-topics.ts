@@ -1,4 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 import { read, topicPath } from '../api.ts';
 
 /** Returns the topics to which `deadLetterTo` moves the failed jobs of a topic or of its subscriptions. */

@@ -1,4 +1,4 @@
-import type { SchedulePage, TopicBody } from '@rrmq/contract';
+import type { SchedulePage, TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, read, topicPath } from '../api.ts';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';

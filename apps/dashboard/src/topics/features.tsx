@@ -4,7 +4,7 @@ import {
   durationText,
   fieldAt,
   switchNames,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { formatCount } from '../format.ts';

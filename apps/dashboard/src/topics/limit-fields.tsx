@@ -1,6 +1,6 @@
 // The rate and concurrency fields of the settings dialog. Each field name has one of three prefixes: `topic`, `keys`,
 // or the row number of a per-key exception.
-import { TOPIC_SETTINGS, type TopicSettingsBody, defaultBurst } from '@rrmq/contract';
+import { TOPIC_SETTINGS, type TopicSettingsBody, defaultBurst } from '@rrmq/contract/internal';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Choice, NumberField, RateField, rateOf } from '../components/fields.tsx';
 import { Field, editedTextOf, numberOf, textOf } from '../components/forms.tsx';

@@ -1,5 +1,5 @@
 // Text descriptions of topic and per-key limits.
-import type { TopicSettingsBody } from '@rrmq/contract';
+import type { TopicSettingsBody } from '@rrmq/contract/internal';
 import { formatCount, formatExactDuration } from '../format.ts';
 
 export type KeySettings = NonNullable<TopicSettingsBody['keys']>;

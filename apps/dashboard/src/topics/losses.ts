@@ -1,5 +1,11 @@
-import { type TopicBody, type TopicSettingsBody, durationText, sizeText } from '@rrmq/contract';
-import { describeCascade, sumCascades } from '@rrmq/contract/internal';
+import {
+  type TopicBody,
+  type TopicSettingsBody,
+  describeCascade,
+  durationText,
+  sizeText,
+  sumCascades,
+} from '@rrmq/contract/internal';
 import { call, hasCode, topicPath } from '../api.ts';
 import { plural } from '../format.ts';
 

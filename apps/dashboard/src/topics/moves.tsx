@@ -1,5 +1,6 @@
 // Starts and follows move tasks, which take the ready messages out of a dead-letter topic.
-import type { TopicBody, V1ReplyOf } from '@rrmq/contract';
+import type { V1ReplyOf } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, idempotent, topicPath } from '../api.ts';
 import { NumberField } from '../components/fields.tsx';

@@ -1,5 +1,10 @@
 // The layout of the settings dialog. `LimitFields` adds the rate and concurrency limits.
-import { type SettingPath, TOPIC_SETTINGS, type TopicSetting, switchNames } from '@rrmq/contract';
+import {
+  type SettingPath,
+  TOPIC_SETTINGS,
+  type TopicSetting,
+  switchNames,
+} from '@rrmq/contract/internal';
 
 export interface SettingGroup {
   readonly title: string;

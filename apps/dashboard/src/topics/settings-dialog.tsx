@@ -5,7 +5,7 @@ import {
   durationText,
   fieldAt,
   sizeText,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, hasCode, topicPath } from '../api.ts';
 import {

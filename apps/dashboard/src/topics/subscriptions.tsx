@@ -1,4 +1,4 @@
-import type { SubscriptionBody, SubscriptionsBody, TopicBody } from '@rrmq/contract';
+import type { SubscriptionBody, SubscriptionsBody, TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, freshnessOf, ifMatch, saveDefinition, subscriptionPath, topicPath } from '../api.ts';
 import { Choice } from '../components/fields.tsx';

@@ -1,5 +1,5 @@
 // The form field for one of a topic's `alerts`, which is a share, a duration or off.
-import { type TopicSetting, durationText, readDuration } from '@rrmq/contract';
+import { type TopicSetting, durationText, readDuration } from '@rrmq/contract/internal';
 import { CheckedField, percentText } from '../components/fields.tsx';
 import { textOf } from '../components/forms.tsx';
 

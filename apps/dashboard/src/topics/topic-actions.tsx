@@ -1,4 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { type CallOptions, call, idempotent, topicPath } from '../api.ts';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';

@@ -1,5 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
-import { isCoveredByProblems } from '@rrmq/contract/internal';
+import { type TopicBody, isCoveredByProblems } from '@rrmq/contract/internal';
 import { call, hasCode, read, topicPath } from '../api.ts';
 import { Charts } from '../charts/charts.tsx';
 import { hasActivity } from '../charts/series.ts';

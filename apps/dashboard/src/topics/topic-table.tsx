@@ -1,5 +1,4 @@
-import type { TopicPage } from '@rrmq/contract';
-import type { ClusterProblem } from '@rrmq/contract/internal';
+import type { ClusterProblem, TopicPage } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { convertTimes, formatAge, formatCount, formatDateTime, formatRate } from '../format.ts';
 import { labelOf, toneOf } from '../problems/problem-text.ts';

@@ -1,4 +1,4 @@
-import type { TopicPage } from '@rrmq/contract';
+import type { TopicPage } from '@rrmq/contract/internal';
 import { curlLine, read } from '../api.ts';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
 import { formatCount, plural } from '../format.ts';

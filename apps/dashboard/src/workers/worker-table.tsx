@@ -1,4 +1,4 @@
-import type { WorkerBody } from '@rrmq/contract';
+import type { WorkerBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatCount, plural } from '../format.ts';

@@ -1,4 +1,4 @@
-import type { WorkerBody, WorkerList } from '@rrmq/contract';
+import type { WorkerBody, WorkerList } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { connection } from '../api.ts';
 import { Name } from '../components/name.tsx';

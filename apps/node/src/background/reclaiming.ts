@@ -1,4 +1,5 @@
-import { type QueueResult, type ReclaimEvent, SpaceReclaimer, type StoreHost } from '@rrmq/queue';
+import type { QueueResult, StoreHost } from '@rrmq/queue';
+import { type ReclaimEvent, SpaceReclaimer } from '@rrmq/queue/internal';
 import { NodeClock, NodeTimers, type RaftNode } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import type { Settings } from '../settings/settings.ts';

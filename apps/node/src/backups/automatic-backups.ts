@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AutomaticBackup, isS3Url } from '@rrmq/backups';
-import { durationText } from '@rrmq/contract';
+import { durationText } from '@rrmq/contract/internal';
 import type { BackupReport, HttpServer } from '@rrmq/http-server';
 import type { QueueResult, QueueView } from '@rrmq/queue';
 import type { RaftNode } from '@rrmq/raft';

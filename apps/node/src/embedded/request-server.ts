@@ -1,6 +1,6 @@
 // Runs in the worker thread, and serves the requests of `NodeThread`.
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import type { RunningNode } from '../compose.ts';
 import { standardOutput } from '../process/output.ts';
 import { problemOf, startEmbeddedNode } from './embedded-node.ts';

@@ -2,7 +2,7 @@ import { once, setMaxListeners } from 'node:events';
 import { type RequestListener, createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { createServer as createTcpServer } from 'node:net';
-import { nodeAddressSchema } from '@rrmq/contract';
+import { nodeAddressSchema } from '@rrmq/contract/internal';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
 import { type AddressOrigin, listenFailure, resolveListenHost } from '../network/ports.ts';

@@ -1,15 +1,15 @@
 import { isIP } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
-import { nodeAddressSchema } from '@rrmq/contract';
+import { nodeAddressSchema } from '@rrmq/contract/internal';
+import type { NodeAddress } from '@rrmq/raft';
 import {
   type Newcomer,
-  type NodeAddress,
   type PeerProbe,
   type StartupStep,
   hasHadLeader,
   isSameAddress,
   nextStep,
-} from '@rrmq/raft';
+} from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import * as z from 'zod';
 import { type Endpoint, withDefaultPorts, listenAddresses } from '../network/endpoints.ts';

@@ -2,7 +2,8 @@
 // disk.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { DirectoryLocked, NodeDisk, type NodeEvent, SUPERSEDED_FILE } from '@rrmq/raft';
+import { DirectoryLocked, NodeDisk, type NodeEvent } from '@rrmq/raft';
+import { SUPERSEDED_FILE } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { namesIn, writeJsonAtomically } from '../storage/data-directory.ts';

@@ -1,7 +1,7 @@
 // Handles a data directory that belongs to a second cluster, which gave way to an older cluster at the same addresses.
 import { join } from 'node:path';
-import { nodeAddressSchema } from '@rrmq/contract';
-import { SUPERSEDED_FILE } from '@rrmq/raft';
+import { nodeAddressSchema } from '@rrmq/contract/internal';
+import { SUPERSEDED_FILE } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { readJsonFile, writeJsonAtomically } from '../storage/data-directory.ts';
 

@@ -1,11 +1,5 @@
-import {
-  type Group,
-  type GroupAdmin,
-  type Member,
-  type NodeAddress,
-  type NodeId,
-  isSameAddress,
-} from '@rrmq/raft';
+import type { Group, GroupAdmin, Member, NodeAddress, NodeId } from '@rrmq/raft';
+import { isSameAddress } from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 
 const CHECKS_MIN = 4;

@@ -1,14 +1,7 @@
 // The leader's decision whether a damaged member may give up its data (decision 0051).
 import { randomUUID } from 'node:crypto';
-import {
-  type GroupGauges,
-  type GroupStatus,
-  type Member,
-  type NodeAddress,
-  type NodeId,
-  isQuorum,
-  isSameAddress,
-} from '@rrmq/raft';
+import type { GroupGauges, GroupStatus, Member, NodeAddress, NodeId } from '@rrmq/raft';
+import { isQuorum, isSameAddress } from '@rrmq/raft/internal';
 
 /** A round ends when its member stops asking. This covers the member's restart. */
 const ROUND_IDLE_MS = 30_000;

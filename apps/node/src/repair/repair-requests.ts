@@ -1,6 +1,7 @@
 // The two requests of a repair. They need admin access, like the join request that follows them.
-import { nodeAddressSchema } from '@rrmq/contract';
-import { type NodeAddress, isSameAddress } from '@rrmq/raft';
+import { nodeAddressSchema } from '@rrmq/contract/internal';
+import type { NodeAddress } from '@rrmq/raft';
+import { isSameAddress } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { type PeerTarget, queryPeer } from '../peers/peer-query.ts';
 import type { Secrets } from '../settings/secrets.ts';

@@ -1,5 +1,5 @@
-import { NotMember, clusterIdOf, membersOf, nodeId } from '@rrmq/raft';
-import type { DamagedLog, DirectoryOwner } from '@rrmq/raft/internal';
+import { NotMember, clusterIdOf, nodeId } from '@rrmq/raft';
+import { type DamagedLog, type DirectoryOwner, membersOf } from '@rrmq/raft/internal';
 import { type Founded, readFounded } from '../storage/founded-file.ts';
 import { readJoined } from '../storage/joined-file.ts';
 import { readPreviousAddress } from '../storage/settings-changes.ts';

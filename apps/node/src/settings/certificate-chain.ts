@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { readPemBlocks } from '@rrmq/contract';
+import { readPemBlocks } from '@rrmq/contract/internal';
 import type { NodeInfo } from '@rrmq/http-server';
 
 type Chain = ReturnType<NonNullable<NodeInfo['certificates']>>;

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { findJsonError, jsonMembers, propertySource, readFileText } from '@rrmq/contract';
+import { findJsonError, jsonMembers, propertySource, readFileText } from '@rrmq/contract/internal';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';

@@ -4,7 +4,7 @@ import { readFileSync, statSync, unwatchFile, watchFile } from 'node:fs';
 import { resolve } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { readPemBlocks, utf16Decoder } from '@rrmq/contract';
+import { readPemBlocks, utf16Decoder } from '@rrmq/contract/internal';
 import type { Logger } from 'pino';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';

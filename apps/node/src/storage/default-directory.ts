@@ -3,7 +3,8 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type NodeAddress, clusterIdOf, isSameAddress, membersOf } from '@rrmq/raft';
+import { type NodeAddress, clusterIdOf } from '@rrmq/raft';
+import { isSameAddress, membersOf } from '@rrmq/raft/internal';
 import {
   type Endpoint,
   endpointText,

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { nodeAddressSchema } from '@rrmq/contract';
+import { nodeAddressSchema } from '@rrmq/contract/internal';
 import * as z from 'zod';
 import { readJsonFile, writeJsonAtomically } from './data-directory.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { configurationSchema, nodeAddressSchema } from '@rrmq/contract';
+import { configurationSchema, nodeAddressSchema } from '@rrmq/contract/internal';
 import type { NodeAddress } from '@rrmq/raft';
 import { requireSameDirectory } from '@rrmq/raft/internal';
 import * as z from 'zod';

@@ -1,7 +1,7 @@
 // Finds the data directories under `rrmq-data`, and the address of the node that each one belongs to.
 import { statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { nodeAddressSchema } from '@rrmq/contract';
+import { nodeAddressSchema } from '@rrmq/contract/internal';
 import type { NodeAddress } from '@rrmq/raft';
 import { hideFromGit } from '@rrmq/raft/internal';
 import * as z from 'zod';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import type { HistoryBody } from '@rrmq/contract';
-import { type Example, examples, openApiDocument, placesOf } from '@rrmq/contract/openapi';
+import { type Example, type HistoryBody, examples, placesOf } from '@rrmq/contract/internal';
+import { openApiDocument } from '@rrmq/contract/openapi';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { v1 } from '../support/v1-calls.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { historySchema, workerListSchema } from '@rrmq/contract';
+import { historySchema, workerListSchema } from '@rrmq/contract/internal';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { receive, v1 } from '../support/v1-calls.ts';

@@ -1,16 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type DecodedCommand,
-  type DecodedMessage,
-  type DecodedPlainCommand,
   type QueueMachine,
   type QueueResult,
-  REQUEST_MS,
   decodeCommand,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import { type DecodedMessage, type DecodedPlainCommand, REQUEST_MS } from '@rrmq/queue/internal';
 import { findViolations, withoutLocalFields } from '@rrmq/queue/testing';
-import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
+import type { AppliedCommand, ClocksSet, TermStart } from '@rrmq/raft/testing/internal';
 import type { Coverage } from '../coverage.ts';
 import { CHATS, isDurableTopic } from '../durable-topics.ts';
 import { isJobTopic } from '../job-topics.ts';

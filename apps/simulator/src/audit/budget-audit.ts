@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { DecodedPlainCommand, KeySettings, QueueResult } from '@rrmq/queue';
+import type { QueueResult } from '@rrmq/queue';
+import type { DecodedPlainCommand, KeySettings } from '@rrmq/queue/internal';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
 import type { Shared } from './topic-audit.ts';

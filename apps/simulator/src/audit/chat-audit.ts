@@ -1,4 +1,5 @@
-import type { DecodedPlainCommand, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
+import type { QueueResult, QueueView } from '@rrmq/queue';
+import type { DecodedPlainCommand, PeekedMessage } from '@rrmq/queue/internal';
 import { RESULT_BYTES_MAX, listOutput } from '@rrmq/queue/testing';
 import type { Coverage } from '../coverage.ts';
 import { CHATS } from '../durable-topics.ts';

@@ -3,7 +3,7 @@ import {
   type Subscribe,
   type Unsubscribe,
   subscriptionEtag,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';

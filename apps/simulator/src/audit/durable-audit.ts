@@ -1,11 +1,5 @@
-import {
-  type DecodedPlainCommand,
-  type FlowStep,
-  type PeekedMessage,
-  type QueueResult,
-  type QueueView,
-  messageId,
-} from '@rrmq/queue';
+import { type QueueResult, type QueueView, messageId } from '@rrmq/queue';
+import type { DecodedPlainCommand, FlowStep, PeekedMessage } from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { DURABLE_TOPICS, isDurableTopic } from '../durable-topics.ts';
 import { InvariantViolated } from '../report.ts';

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { KeyLimits, Rate, TopicSettings } from '@rrmq/queue';
+import type { TopicSettings } from '@rrmq/queue';
+import type { KeyLimits, Rate } from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import type { Step } from './rules.ts';
 

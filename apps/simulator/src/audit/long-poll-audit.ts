@@ -1,13 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type {
-  Delivery,
-  PlainCommand,
-  QueueResult,
-  ReceiveOutcome,
-  ReceiveRequest,
-  Settled,
-  Settlement,
-} from '@rrmq/queue';
+import type { Delivery, QueueResult, Settlement } from '@rrmq/queue';
+import type { PlainCommand, ReceiveOutcome, ReceiveRequest, Settled } from '@rrmq/queue/internal';
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
 import type { Boot, Cluster } from '../cluster.ts';
 import type { Coverage } from '../coverage.ts';

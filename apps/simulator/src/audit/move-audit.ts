@@ -1,14 +1,12 @@
+import type { Delivery, QueueResult, QueueView } from '@rrmq/queue';
 import {
   type DecodedMessage,
   type DecodedPlainCommand,
   type DecodedSettlement,
-  type Delivery,
   type PeekedMessage,
-  type QueueResult,
-  type QueueView,
   type Settled,
   tokenWords,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { DIVERSION, MOVE_TOPICS, isMoveTopic } from '../move-topics.ts';
 import { InvariantViolated } from '../report.ts';

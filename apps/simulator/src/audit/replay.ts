@@ -1,5 +1,6 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
-import type { MessageState, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
+import type { MessageState, QueueResult, QueueView } from '@rrmq/queue';
+import type { PeekedMessage } from '@rrmq/queue/internal';
 import {
   ReferenceModel,
   commandOf,
@@ -7,7 +8,7 @@ import {
   listOutput,
   withoutLocalFields,
 } from '@rrmq/queue/testing';
-import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
+import type { AppliedCommand, ClocksSet, TermStart } from '@rrmq/raft/testing/internal';
 import { InvariantViolated } from '../report.ts';
 import { peekAll } from './rules.ts';
 

@@ -1,16 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type {
   Attributes,
-  DecodedSettlement,
   Message,
   MessageState,
-  PeekedMessage,
   QueueView,
-  Settled,
   Settlement,
   TopicSettings,
   TopicStats,
 } from '@rrmq/queue';
+import type { DecodedSettlement, PeekedMessage, Settled } from '@rrmq/queue/internal';
 
 type Action = Settlement['action'];
 

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { QueueResult } from '@rrmq/queue';
 import {
   type DecodedMessage,
   type DecodedPlainCommand,
-  type QueueResult,
   type Schedule,
   type ScheduleRun,
   type ScheduleTiming,
   scheduleEtag,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';

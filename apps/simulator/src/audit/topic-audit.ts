@@ -1,16 +1,14 @@
+import type { Delivery, Message, TopicSettings } from '@rrmq/queue';
 import {
   type ChangeMessage,
   type DecodedMessage,
   type DecodedPublish,
   type DecodedSettlement,
-  type Delivery,
-  type Message,
   type Published,
   type Remove,
   type Settled,
-  type TopicSettings,
   tokenWords,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import { RateAudit, limitsOf } from './limit-audit.ts';

@@ -1,4 +1,5 @@
-import type { DecodedMessage, DecodedPlainCommand, QueueResult, QueueView } from '@rrmq/queue';
+import type { QueueResult, QueueView } from '@rrmq/queue';
+import type { DecodedMessage, DecodedPlainCommand } from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import { DEAD_SYNCS, SYNCS } from '../unique-topics.ts';

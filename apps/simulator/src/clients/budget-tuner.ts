@@ -1,11 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import {
-  type Command,
-  REQUEST_HASH_BYTES,
-  SECRET_BYTES,
-  type TopicSettings,
-  defaultKeySettings,
-} from '@rrmq/queue';
+import type { Command, TopicSettings } from '@rrmq/queue';
+import { REQUEST_HASH_BYTES, SECRET_BYTES, defaultKeySettings } from '@rrmq/queue/internal';
 import { pick } from '../random.ts';
 import type { Client } from './client.ts';
 import { KEYS, WORKFLOW_TOPICS, deliveryLimits } from './workflow-topics.ts';

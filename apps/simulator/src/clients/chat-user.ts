@@ -1,11 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import {
-  type PlainCommand,
-  type QueueView,
-  type TopicSettings,
-  defaultKeySettings,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type QueueView, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import { type PlainCommand, defaultKeySettings } from '@rrmq/queue/internal';
 import { CHATS, CHAT_QUEUE } from '../durable-topics.ts';
 import { maybePick } from '../random.ts';
 import { type Client, requireResult } from './client.ts';

@@ -1,6 +1,11 @@
 // Runs conversations. Every result lists the values that its run has emitted, so that the audit can compare the two.
-import { type Delivery, type FlowStep, SECRET_BYTES, type StepUpdate } from '@rrmq/queue';
-import type { OutputItem } from '@rrmq/queue/internal';
+import type { Delivery } from '@rrmq/queue';
+import {
+  type FlowStep,
+  type OutputItem,
+  SECRET_BYTES,
+  type StepUpdate,
+} from '@rrmq/queue/internal';
 import { RESULT_BYTES_MAX } from '@rrmq/queue/testing';
 import { CHATS, CHAT_QUEUE } from '../durable-topics.ts';
 import { InvariantViolated } from '../report.ts';

@@ -1,12 +1,5 @@
-import {
-  type Command,
-  type PlainCommand,
-  type QueueResult,
-  type ReceiveOutcome,
-  type ReceiveRequest,
-  commandEffect,
-  encodeCommand,
-} from '@rrmq/queue';
+import { type Command, type QueueResult, commandEffect, encodeCommand } from '@rrmq/queue';
+import type { PlainCommand, ReceiveOutcome, ReceiveRequest } from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
 import type { SimRandom } from '@rrmq/raft/testing';
 import type { Audit } from '../audit/audit.ts';

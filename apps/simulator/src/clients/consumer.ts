@@ -1,13 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import type {
-  Command,
-  Delivery,
-  QueueResult,
-  Receive,
-  ReceiveOutcome,
-  ReceiveRequest,
-  Settlement,
-} from '@rrmq/queue';
+import type { Command, Delivery, QueueResult, Settlement } from '@rrmq/queue';
+import type { Receive, ReceiveOutcome, ReceiveRequest } from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
 import { newSecret, pick, pickWeighted } from '../random.ts';
 import type { Client } from './client.ts';

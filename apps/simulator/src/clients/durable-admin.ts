@@ -1,5 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import { type PlainCommand, type QueueView, defaultTopicSettings } from '@rrmq/queue';
+import { type QueueView, defaultTopicSettings } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import { DURABLE_TOPICS } from '../durable-topics.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, repeat } from './job-client.ts';

@@ -1,5 +1,5 @@
 import { has } from '@rrmq/contract/features';
-import { type FlowStep, SECRET_BYTES, type StepUpdate } from '@rrmq/queue';
+import { type FlowStep, SECRET_BYTES, type StepUpdate } from '@rrmq/queue/internal';
 import { DURABLE_TOPICS } from '../durable-topics.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, repeat } from './job-client.ts';

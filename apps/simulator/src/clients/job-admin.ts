@@ -1,10 +1,5 @@
-import {
-  type MessageState,
-  type PeekedMessage,
-  type PlainCommand,
-  type QueueView,
-  firstTime,
-} from '@rrmq/queue';
+import type { MessageState, QueueView } from '@rrmq/queue';
+import { type PeekedMessage, type PlainCommand, firstTime } from '@rrmq/queue/internal';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { JOB_SCHEDULE, JOB_TOPICS, jobSettings, supportsJobs } from '../job-topics.ts';

@@ -1,4 +1,5 @@
-import type { NewMessage, QueueView, RetryOverrides } from '@rrmq/queue';
+import type { NewMessage, QueueView } from '@rrmq/queue';
+import type { RetryOverrides } from '@rrmq/queue/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { supportsJobs } from '../job-topics.ts';
 import type { Client } from './client.ts';

@@ -1,4 +1,5 @@
-import type { NewStep, PlainCommand, QueueView } from '@rrmq/queue';
+import type { QueueView } from '@rrmq/queue';
+import type { NewStep, PlainCommand } from '@rrmq/queue/internal';
 import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, type JobPace, repeat } from './job-client.ts';

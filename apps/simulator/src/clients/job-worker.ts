@@ -1,11 +1,5 @@
-import {
-  type Command,
-  type FollowUp,
-  type QueueResult,
-  type QueueView,
-  SECRET_BYTES,
-  type Settlement,
-} from '@rrmq/queue';
+import type { Command, QueueResult, QueueView, Settlement } from '@rrmq/queue';
+import { type FollowUp, SECRET_BYTES } from '@rrmq/queue/internal';
 import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 import { maybePick, pickWeighted } from '../random.ts';
 import { type Client, requireResult } from './client.ts';

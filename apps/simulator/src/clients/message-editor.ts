@@ -1,4 +1,5 @@
-import type { ChangeMessage, NewMessage, PlainCommand, QueueView } from '@rrmq/queue';
+import type { NewMessage, QueueView } from '@rrmq/queue';
+import type { ChangeMessage, PlainCommand } from '@rrmq/queue/internal';
 import { maybePick, pick } from '../random.ts';
 import { type Client, requireResult } from './client.ts';
 import { COLORS, KEYS, WORKFLOW_TOPICS, bodyOf } from './workflow-topics.ts';

@@ -1,13 +1,12 @@
 import { has } from '@rrmq/contract/features';
 import {
   type NewMessage,
-  type PlainCommand,
   type QueueView,
-  SECRET_BYTES,
   type Settlement,
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import { type PlainCommand, SECRET_BYTES } from '@rrmq/queue/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { DIVERSION, MOVE_TOPICS } from '../move-topics.ts';
 import { type Client, requireResult } from './client.ts';

@@ -1,4 +1,5 @@
-import type { Command, NewMessage, Publish, QueueResult } from '@rrmq/queue';
+import type { Command, NewMessage, QueueResult } from '@rrmq/queue';
+import type { Publish } from '@rrmq/queue/internal';
 import { pick } from '../random.ts';
 import type { Client } from './client.ts';
 import { requireResult } from './client.ts';

@@ -1,4 +1,5 @@
-import type { PlainCommand, QueueResult } from '@rrmq/queue';
+import type { QueueResult } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import { pick } from '../random.ts';
 import type { Client } from './client.ts';
 import { requireResult } from './client.ts';

@@ -1,13 +1,13 @@
 import { has } from '@rrmq/contract/features';
+import type { QueueView } from '@rrmq/queue';
 import {
   type PlainCommand,
-  type QueueView,
   type ScheduleTiming,
   defaultKeySettings,
   firstTime,
   resumeTime,
   subscriptionEtag,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { maybePick, pick, pickWeighted } from '../random.ts';
 import { type Client, requireResult } from './client.ts';

@@ -1,9 +1,5 @@
-import {
-  type Rate,
-  type TopicSettings,
-  defaultKeySettings,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import { type Rate, defaultKeySettings } from '@rrmq/queue/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 
 /** Subscriptions usually copy messages from earlier topics in this list to later ones. */

@@ -1,5 +1,6 @@
 import { LogCorrupt, type NodeId } from '@rrmq/raft';
-import { DIRECTORY, type SimRandom, lastFrame } from '@rrmq/raft/testing';
+import type { SimRandom } from '@rrmq/raft/testing';
+import { DIRECTORY, lastFrame } from '@rrmq/raft/testing/internal';
 import type { Boot, Cluster, Core, SimQueueHost } from '../cluster.ts';
 import type { Coverage } from '../coverage.ts';
 import { maybePick, pick } from '../random.ts';

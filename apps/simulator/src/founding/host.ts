@@ -3,20 +3,23 @@ import {
   ClusterSuperseded,
   type JoiningNode,
   type NewNode,
-  type Newcomer,
   type NodeAddress,
   type NodeEvent,
-  type PeerProbe,
   RaftNode,
-  type StartupStep,
   clusterIdOf,
+  newInstanceId,
+  nodeId,
+} from '@rrmq/raft';
+import {
+  type Newcomer,
+  type PeerProbe,
+  type StartupStep,
   hasHadLeader,
   isSameAddress,
   membersOf,
-  newInstanceId,
   nextStep,
-  nodeId,
-} from '@rrmq/raft';
+} from '@rrmq/raft/internal';
+import type { SimRandom } from '@rrmq/raft/testing';
 import {
   DIRECTORY,
   SimClock,
@@ -24,9 +27,8 @@ import {
   type SimNetwork,
   SimPeerAuth,
   SimProcess,
-  type SimRandom,
   type SimWorld,
-} from '@rrmq/raft/testing';
+} from '@rrmq/raft/testing/internal';
 import { SimQueueHost } from '../cluster.ts';
 import { InvariantViolated } from '../report.ts';
 

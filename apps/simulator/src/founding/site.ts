@@ -1,6 +1,7 @@
 import { encodeCommand } from '@rrmq/queue';
 import type { NodeAddress } from '@rrmq/raft';
-import { SimNetwork, type SimRandom, SimWorld } from '@rrmq/raft/testing';
+import type { SimRandom } from '@rrmq/raft/testing';
+import { SimNetwork, SimWorld } from '@rrmq/raft/testing/internal';
 import { drain } from '../cluster.ts';
 import { InvariantViolated } from '../report.ts';
 import type { Log } from '../timeline.ts';

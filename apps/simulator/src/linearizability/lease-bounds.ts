@@ -1,10 +1,10 @@
 import {
   type QueueResult,
-  type Settled,
   type Settlement,
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import type { Settled } from '@rrmq/queue/internal';
 import type { Call, SeenMessages } from './lease-history.ts';
 import type { LogTimes } from './lease-state.ts';
 

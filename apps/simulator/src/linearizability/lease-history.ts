@@ -1,15 +1,12 @@
+import type { Command, Message, NewMessage, QueueResult } from '@rrmq/queue';
 import {
-  type Command,
-  type Message,
-  type NewMessage,
   PRIORITY_DEFAULT,
   type PlainCommand,
   type Publish,
   type Published,
-  type QueueResult,
   REQUEST_MS,
   bufferOf,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
 import type { Operation } from './search.ts';
 

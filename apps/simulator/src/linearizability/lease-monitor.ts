@@ -1,4 +1,5 @@
-import type { Delivery, QueueResult, Settled, Settlement, TopicSettings } from '@rrmq/queue';
+import type { Delivery, QueueResult, Settlement, TopicSettings } from '@rrmq/queue';
+import type { Settled } from '@rrmq/queue/internal';
 import type { Searched } from '../report.ts';
 import { TopicBounds, logTimesOf, ownTimesOf } from './lease-bounds.ts';
 import {

@@ -1,4 +1,4 @@
-import { LEASE_MS_MIN } from '@rrmq/queue';
+import { LEASE_MS_MIN } from '@rrmq/queue/internal';
 import {
   type Addition,
   type Group,

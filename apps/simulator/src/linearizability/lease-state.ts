@@ -1,4 +1,5 @@
-import type { Settled, Settlement } from '@rrmq/queue';
+import type { Settlement } from '@rrmq/queue';
+import type { Settled } from '@rrmq/queue/internal';
 import type { Operation } from './search.ts';
 
 /** The effect of one request on one group of messages. The operation's parts are applied in order, atomically. */

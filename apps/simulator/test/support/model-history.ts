@@ -1,10 +1,5 @@
-import {
-  type Command,
-  type QueueResult,
-  type Settled,
-  type Settlement,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type Command, type QueueResult, type Settlement, defaultTopicSettings } from '@rrmq/queue';
+import type { Settled } from '@rrmq/queue/internal';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import { Calls } from '../../src/linearizability/lease-history.ts';

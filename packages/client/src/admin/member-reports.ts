@@ -1,5 +1,6 @@
 // Reads the status of all members from the first few samples (status snapshots) that `GET /v1/cluster/watch` streams.
-import type { ClusterSample, WatchedMember } from '@rrmq/contract';
+import type { WatchedMember } from '@rrmq/contract';
+import type { ClusterSample } from '@rrmq/contract/internal';
 import { routes } from '../common/api-schemas.ts';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 import type { CallScope } from '../transport/call-scope.ts';

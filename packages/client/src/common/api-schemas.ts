@@ -2,12 +2,12 @@
 import {
   type EndpointName,
   KEY_BYTES_MAX,
-  type ParsedBody,
   type Problem,
   TOPIC_NAME_BYTES_MAX,
   type V1BodyOf,
   type V1EndpointName,
 } from '@rrmq/contract';
+import type { ParsedBody } from '@rrmq/contract/internal';
 import { utf8Length } from '../platform/bytes.ts';
 import { problemShape, rootRoutes, routes } from './api-summary.computed.ts';
 import {

@@ -5,13 +5,13 @@
 import {
   type EndpointName,
   KEY_BYTES_MAX,
-  type ParsedBody,
   type Problem,
   type ProblemCode,
   TOPIC_NAME_BYTES_MAX,
   type V1BodyOf,
   type V1EndpointName,
 } from '@rrmq/contract';
+import type { ParsedBody } from '@rrmq/contract/internal';
 import { utf8Length } from '../platform/bytes.ts';
 import type { ReplyParser } from './api-schemas.ts';
 import { problemCodes, problemFields, webRootRoutes, webRoutes } from './api-summary.computed.ts';

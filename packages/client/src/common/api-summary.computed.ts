@@ -7,10 +7,14 @@ import {
   endpoints,
   problemCodes as problems,
   problemSchema,
-  topicSettings,
   v1Endpoints,
 } from '@rrmq/contract';
-import { type OptionContext, type OptionIn, listOptions } from '@rrmq/contract/internal';
+import {
+  type OptionContext,
+  type OptionIn,
+  listOptions,
+  topicSettings,
+} from '@rrmq/contract/internal';
 import type { Shape } from './shape.ts';
 
 interface Route extends Pick<V1Endpoint, 'method' | 'path'> {

@@ -1,4 +1,4 @@
-import type { PutTopicBody } from '@rrmq/contract';
+import type { PutTopicBody } from '@rrmq/contract/internal';
 import { topicNameProblem } from './api-schemas.ts';
 import { invalidCall, invalidTopicName } from './error.ts';
 import { type JobDefinitions, type JobTypes, checkJobs, validateByName } from './named-jobs.ts';

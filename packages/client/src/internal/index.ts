@@ -2,3 +2,5 @@
 
 export { adaptHandler } from '../handlers/callback-handlers.ts';
 export { checkServerIdentity } from '../platform/server-identity.ts';
+export { serializeMessage } from '../publishing/serialize-message.ts';
+export { createEnvProxyRequest } from '../transport/env-proxy.ts';

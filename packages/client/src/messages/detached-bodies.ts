@@ -1,4 +1,4 @@
-import { type DeliveryBody, encodeLengthLine } from '@rrmq/contract';
+import { type DeliveryBody, encodeLengthLine } from '@rrmq/contract/internal';
 import { concatBytes, decodeUtf8, encodeBase64, encodeUtf8 } from '../platform/bytes.ts';
 import { parseJson } from '../transport/reply.ts';
 

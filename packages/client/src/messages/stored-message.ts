@@ -1,4 +1,4 @@
-import type { PeekedBody } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import { bodyOf } from './message-codec.ts';
 
 /** A message stored in a topic, with its current state and failure history. */

@@ -1,4 +1,4 @@
-import { crc32 } from '@rrmq/contract';
+import { crc32 } from '@rrmq/contract/internal';
 import { Fifo } from '../common/fifo.ts';
 import { encodeUtf8 } from '../platform/bytes.ts';
 

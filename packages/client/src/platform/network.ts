@@ -4,7 +4,7 @@ import { X509Certificate, createPrivateKey } from 'node:crypto';
 import http from 'node:http';
 import { unescape } from 'node:querystring';
 import { types } from 'node:util';
-import { readPemBlocks } from '@rrmq/contract';
+import { readPemBlocks } from '@rrmq/contract/internal';
 
 /** The proxy and TLS options of `connect`. They are not available in browsers and edge runtimes. */
 export interface NetworkOptions {

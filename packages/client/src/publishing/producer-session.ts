@@ -1,4 +1,4 @@
-import { formatProducerHeaders } from '@rrmq/contract';
+import { formatProducerHeaders } from '@rrmq/contract/internal';
 
 interface Epoch {
   readonly number: number;

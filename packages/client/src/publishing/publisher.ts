@@ -1,4 +1,5 @@
-import { MESSAGES_PER_CALL_MAX, reducedBatchSize } from '@rrmq/contract';
+import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { reducedBatchSize } from '@rrmq/contract/internal';
 import { RrmqError } from '../common/error.ts';
 import { coalesce } from '../platform/delay.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';

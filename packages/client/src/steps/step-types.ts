@@ -1,4 +1,4 @@
-import type { JobStatusBody, JobStepBody } from '@rrmq/contract';
+import type { JobStatusBody, JobStepBody } from '@rrmq/contract/internal';
 import type { StandardSchema } from '../common/schema.ts';
 import type { TopicDefinition } from '../common/topic-definition.ts';
 import type { RawJson } from '../messages/json-value.ts';

@@ -1,14 +1,12 @@
 import {
-  BYTES_CODING,
   type ReplyOf,
   type V1BodyOf,
   type V1EndpointName,
   type V1ReplyOf,
   V1_TIMEOUT_MS,
   headers,
-  listsBytesCoding,
 } from '@rrmq/contract';
-import { HOLD } from '@rrmq/contract/internal';
+import { BYTES_CODING, HOLD, listsBytesCoding } from '@rrmq/contract/internal';
 import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import { invalidTopicName, type RrmqError } from '../common/error.ts';
 import type { CallOptions, Settings } from '../common/options.ts';

@@ -1,4 +1,5 @@
-import { headers, jsonMembers } from '@rrmq/contract';
+import { headers } from '@rrmq/contract';
+import { jsonMembers } from '@rrmq/contract/internal';
 import { RrmqError } from '../common/error.ts';
 import { type RawReply, parseJson } from './reply.ts';
 import type { RawRequest } from './transport.ts';

@@ -5,9 +5,9 @@ import {
   type V1ReplyOf,
   errorCodes,
   headers,
-  outcomeOfStatus,
   parseErrorHeader,
 } from '@rrmq/contract';
+import { outcomeOfStatus } from '@rrmq/contract/internal';
 import { isProblemCode, parseProblem, parseRootBody, replyParser } from '../common/api-schemas.ts';
 import { asSentence, RrmqError } from '../common/error.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';

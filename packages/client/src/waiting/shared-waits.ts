@@ -1,4 +1,5 @@
-import { WAITS_PER_CALL_MAX, type WaitOutcomeBody } from '@rrmq/contract';
+import { WAITS_PER_CALL_MAX } from '@rrmq/contract';
+import type { WaitOutcomeBody } from '@rrmq/contract/internal';
 import { LONG_POLLS_MAX } from '../platform/runtime.ts';
 import { performance, setTimeout } from '../platform/timers.ts';
 import type { CallScope } from '../transport/call-scope.ts';

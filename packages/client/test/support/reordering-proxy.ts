@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
-import { problemOf } from '@rrmq/contract';
+import { problemOf } from '@rrmq/contract/internal';
 import { SimRandom } from '@rrmq/raft/testing';
 import { type Exchange, TestProxy } from '@rrmq/test-support/test-proxy';
 

@@ -1,16 +1,8 @@
 import { once } from 'node:events';
 import * as http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import {
-  type ErrorCode,
-  errorCodes,
-  formatErrorHeader,
-  headers,
-  isErrorCode,
-  parseProducerHeaders,
-  type ProblemCode,
-  problemOf,
-} from '@rrmq/contract';
+import { type ErrorCode, type ProblemCode, errorCodes, headers, isErrorCode } from '@rrmq/contract';
+import { formatErrorHeader, parseProducerHeaders, problemOf } from '@rrmq/contract/internal';
 import { topicBody } from './topic-body.ts';
 
 /** A fault injected into one request to the leader, before or after the request is applied. */

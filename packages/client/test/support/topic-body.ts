@@ -1,4 +1,4 @@
-import type { TopicBody } from '@rrmq/contract';
+import type { TopicBody } from '@rrmq/contract/internal';
 
 /** The response body for a new, empty topic. */
 export function topicBody(name: string): TopicBody {

@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import * as http from 'node:http';
 import * as https from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { type ClusterView, headers, type ProblemCode, problemOf } from '@rrmq/contract';
+import { type ClusterView, type ProblemCode, headers } from '@rrmq/contract';
+import { problemOf } from '@rrmq/contract/internal';
 
 /** A request received by the node. */
 export interface Seen {

@@ -1,27 +1,155 @@
 // Only other RRMQ packages use these names. They can change or disappear in any release.
 
-export { encodeChunkHead } from '../backup-format.ts';
-export { type BulkProgress, type BulkRun, type BulkTotals, runBulkSteps } from '../bulk-steps.ts';
-export { describeCascade, sumCascades } from '../cascades.ts';
 export {
-  type StepAttempt,
-  findStepStart,
-  hasForeignSteps,
-  listStepAttempts,
-  resolveStepPhase,
-} from '../step-timeline.ts';
-export type { StepChangesBody } from '../calls/step-bodies.ts';
+  encodeBackupChunkHead,
+  encodeBackupStart,
+  encodeBackupTrailer,
+  encodeChunkHead,
+} from '../backup-format.ts';
+export { type BulkProgress, type BulkRun, type BulkTotals, runBulkSteps } from '../bulk-steps.ts';
+export { BYTES_CODING, encodeLengthLine, listsBytesCoding, splitPayload } from '../bytes-coding.ts';
+export type { BulkBody, BulkStep } from '../calls/bulk.ts';
+export {
+  type ConfigurationBody,
+  MEMBER_IDS_MAX,
+  type MemberAdded,
+  type NodeAddressBody,
+  clusterViewSchema,
+  configurationSchema,
+  nodeAddressSchema,
+} from '../calls/cluster.ts';
+export {
+  type DependencyBody,
+  type DependencyPage,
+  type FlowBody,
+  type FlowPage,
+  type FlowPublished,
+  type FlowStepBody,
+  type NewStepBody,
+  type PublishFlowBody,
+  dependencyPageSchema,
+  flowPageSchema,
+  flowSchema,
+  publishFlowBodySchema,
+} from '../calls/flows.ts';
+export type { Diagnosis } from '../calls/incidents.ts';
+export { type PeekedBody, messagePageSchema, peekedSchema } from '../calls/messages.ts';
+export {
+  type ClusterSample,
+  type NodeEventBody,
+  type NodeReport,
+  nodeReportSchema,
+} from '../calls/monitoring.ts';
+export {
+  type ClusterProblem,
+  type DeadReason,
+  type HistoryBody,
+  type HistoryPoint,
+  PROBLEM_KINDS,
+  type WorkerBody,
+  type WorkerList,
+  deadReasonsSchema,
+  historySchema,
+  workerListSchema,
+} from '../calls/observations.ts';
 export type { OutputEventBody, SupersededBody } from '../calls/output.ts';
-export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
-export { inheritBackoffCap } from '../topic-settings.ts';
+export {
+  type NewMessageBody,
+  type PartlyPublished,
+  type PublishedBody,
+  type PublishedLines,
+  type PublishedRanges,
+  contentTypeSchema,
+  newMessageSchema,
+  partlyPublishedSchema,
+  publishManySchema,
+  publishedSchema,
+} from '../calls/publishing.ts';
+export {
+  type DeliveryBody,
+  type DeliveryRun,
+  type ReceiveBody,
+  type ReceivedRuns,
+  deliverySchema,
+  receiveBodySchema,
+  receivedRunsSchema,
+  receivedSchema,
+} from '../calls/receiving.ts';
+export {
+  type PutScheduleBody,
+  type ScheduleBody,
+  type SchedulePage,
+  scheduleNameSchema,
+  schedulePageSchema,
+  scheduleSchema,
+} from '../calls/schedules.ts';
+export {
+  type SettleBody,
+  type SettledBody,
+  settleBodySchema,
+  settledSchema,
+  tokensOf,
+} from '../calls/settling.ts';
+export type { JobStepBody, StepChangesBody, StepUpdateBody } from '../calls/step-bodies.ts';
+export type { SubscribeBody, SubscriptionBody, SubscriptionsBody } from '../calls/subscriptions.ts';
+export {
+  type AccessBody,
+  type Caller,
+  type ClientTokenBody,
+  type CreateTokenBody,
+  type Scope,
+  type ScopeKind,
+  type TokenCreated,
+  parseScope,
+  scopeKinds,
+  tokenCreatedSchema,
+} from '../calls/tokens.ts';
+export {
+  type PutTopicBody,
+  type RateBody,
+  type TopicBody,
+  type TopicSettingsBody,
+  type TopicStatsBody,
+  emptyTopicStats,
+  putTopicBodySchema,
+  topicSchema,
+} from '../calls/topic-body.ts';
+export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
+export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
+export { describeCascade, sumCascades } from '../cascades.ts';
 export { isCoveredByProblems } from '../covered-diagnoses.ts';
-export { HOLD } from '../held-receives.ts';
-export { FAST_ROUTES } from '../fast-routes.ts';
-export { RANKS_PER_ORDER } from '../limits.ts';
-export { type ClusterProblem, PROBLEM_KINDS } from '../calls/observations.ts';
+export { crc32 } from '../crc32.ts';
 export { findDedupConflict } from '../dedup-conflict.ts';
-export { type Issue, describeIssue, findIssue } from '../fields.ts';
-export { buildFields } from '../field-path.ts';
+export { defaultBurst, hasDeliveryLimits } from '../delivery-limits.ts';
+export { durationText, readDuration, readRate } from '../durations.ts';
+export type { Access } from '../endpoint.ts';
+export { formatErrorHeader, outcomeOfStatus } from '../error-codes.ts';
+export { FAST_ROUTES } from '../fast-routes.ts';
+export { buildFields, fieldAt } from '../field-path.ts';
+export {
+  type Issue,
+  type ParsedBody,
+  allMessageStates,
+  describeIssue,
+  findIssue,
+  flowStates,
+  messageStates,
+  parseBody,
+  topicNameSchema,
+} from '../fields.ts';
+export { findForeignFormat, readFileText, readPemBlocks, utf16Decoder } from '../file-text.ts';
+export { DEDUP_PREFIX } from '../headers.ts';
+export { HOLD } from '../held-receives.ts';
+export { explainJsonError, findJsonError } from '../json-error.ts';
+export {
+  compactJson,
+  exportedBodyFields,
+  jsonMembers,
+  propertySource,
+  singleLineJson,
+} from '../json-source.ts';
+export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../lease-token.ts';
+export { RANKS_PER_ORDER, reducedBatchSize } from '../limits.ts';
 export {
   type OptionContext,
   type OptionIn,
@@ -30,3 +158,29 @@ export {
   optionHeaders,
   optionValues,
 } from '../message-options.ts';
+export { type Example, examples } from '../openapi/examples.ts';
+export { type Place, placesOf } from '../openapi/specification.ts';
+export { parseParameter } from '../parameters.ts';
+export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
+export { problemOf } from '../problems.ts';
+export { formatProducerHeaders, parseProducerHeaders } from '../producer-identity.ts';
+export { readSize, sizeText } from '../sizes.ts';
+export {
+  type StepAttempt,
+  findStepStart,
+  hasForeignSteps,
+  listStepAttempts,
+  resolveStepPhase,
+} from '../step-timeline.ts';
+export {
+  type SettingPath,
+  type SwitchName,
+  TOPIC_SETTINGS,
+  type TopicSetting,
+  buildSettings,
+  inheritBackoffCap,
+  switchNames,
+  topicSettings,
+} from '../topic-settings.ts';
+export { problemCodesOf, restoredSchema } from '../v1-endpoints.ts';
+export { decodeWorkerName } from '../worker-name.ts';

@@ -1,5 +1,3 @@
-// Supported API.
-
 export { openApiDocument } from './document.ts';
 export type {
   JsonSchema,
@@ -8,8 +6,3 @@ export type {
   Parameter,
   Response,
 } from './specification.ts';
-
-// Internal: only other RRMQ packages use these names, and they may change.
-
-export { /** @internal */ type Example, /** @internal */ examples } from './examples.ts';
-export { /** @internal */ type Place, /** @internal */ placesOf } from './specification.ts';

@@ -1,6 +1,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import type { Access, ProblemCode } from '@rrmq/contract';
+import type { ProblemCode } from '@rrmq/contract';
+import type { Access } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { quote } from '../replies/error-text.ts';

@@ -1,5 +1,5 @@
 // Decides when a certificate or a client token is due for renewal.
-import type { ClientToken } from '@rrmq/queue';
+import type { ClientToken } from '@rrmq/queue/internal';
 
 const DAY_MS = 86_400_000;
 const WEEK_MS = 7 * DAY_MS;

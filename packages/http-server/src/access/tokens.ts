@@ -1,6 +1,6 @@
 import { createHash, hkdfSync, randomBytes } from 'node:crypto';
-import { type Access, type Scope, parseScope } from '@rrmq/contract';
-import type { ClientToken } from '@rrmq/queue';
+import { type Access, type Scope, parseScope } from '@rrmq/contract/internal';
+import type { ClientToken } from '@rrmq/queue/internal';
 
 const ID_BYTES = 6;
 /** A 160-bit secret cannot be brute-forced, so a fast hash function is safe for storing the secret. */

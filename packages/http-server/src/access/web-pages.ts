@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
-import { type Access, headers as headerNames } from '@rrmq/contract';
+import { headers as headerNames } from '@rrmq/contract';
+import type { Access } from '@rrmq/contract/internal';
 import cors from 'cors';
 import { isOwnHostName } from './local-client.ts';
 

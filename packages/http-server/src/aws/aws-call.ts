@@ -1,13 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import type {
-  Command,
-  Delivery,
-  LeasedNow,
-  QueueResult,
-  QueueView,
-  ReceiveRequest,
-  Refused,
-} from '@rrmq/queue';
+import type { Command, Delivery, QueueResult, QueueView, Refused } from '@rrmq/queue';
+import type { LeasedNow, ReceiveRequest } from '@rrmq/queue/internal';
 import type { AccessGuard } from '../access/guard.ts';
 import { explainTimeout, receiveError } from '../calls/consuming/receive.ts';
 import type { NodeInfo, Scheme } from '../node/serving-node.ts';

@@ -1,7 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { type Role, headers } from '@rrmq/contract';
-import type { Message, ProducerStep, QueueResult, QueueView, Refused } from '@rrmq/queue';
-import { type RoleName, assert } from '@rrmq/raft';
+import type { Message, QueueResult, QueueView, Refused } from '@rrmq/queue';
+import type { ProducerStep } from '@rrmq/queue/internal';
+import type { RoleName } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { JSON_TYPE } from '../json/content.ts';
 import { COPIED_BYTES_MIN } from '../json/message-text.ts';
 import { foundingHead } from '../node/founding.ts';

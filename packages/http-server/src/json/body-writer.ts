@@ -1,4 +1,4 @@
-import type { DeliveryRun } from '@rrmq/queue';
+import type { DeliveryRun } from '@rrmq/queue/internal';
 import { BodyPieces } from '../replies/reply.ts';
 
 /** Ranges of this size or more are sent from their own buffer, because a copy costs more than a separate write. */

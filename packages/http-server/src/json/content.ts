@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
-import { BYTES_CODING, type V1Endpoint, headers, splitPayload } from '@rrmq/contract';
+import { type V1Endpoint, headers } from '@rrmq/contract';
+import { BYTES_CODING, splitPayload } from '@rrmq/contract/internal';
 import { quote } from '../replies/error-text.ts';
 import { ErrorReply, invalidBody } from '../replies/reply.ts';
 import { hasBody } from '../wire/request-body.ts';

@@ -1,5 +1,5 @@
 // Explains the deaths for which no consumer gave a reason. The text is derived when it is read, and is never stored.
-import type { JobFields, PeekedMessage } from '@rrmq/queue';
+import type { JobFields, PeekedMessage } from '@rrmq/queue/internal';
 
 type Death = NonNullable<PeekedMessage['death']>['reason'];
 

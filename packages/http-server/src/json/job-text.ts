@@ -1,7 +1,7 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
-import { type JobFields, messageId } from '@rrmq/queue';
-import { explainDroppedResult, isDroppedResult } from '@rrmq/queue/internal';
+import { messageId } from '@rrmq/queue';
+import { type JobFields, explainDroppedResult, isDroppedResult } from '@rrmq/queue/internal';
 import { overridesBody } from './retry-fields.ts';
 import { typedAttributesBody } from './typed-attributes.ts';
 

@@ -1,4 +1,4 @@
-import { explainJsonError, findForeignFormat, readFileText } from '@rrmq/contract';
+import { explainJsonError, findForeignFormat, readFileText } from '@rrmq/contract/internal';
 import { asSentence, withPeriod } from '../replies/error-text.ts';
 import { type KnownEnd, nameEnd, spaceEnd, valueEnd } from './value-end.ts';
 

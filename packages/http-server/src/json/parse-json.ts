@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import { BytePiece } from '@rrmq/queue';
+import { BytePiece } from '@rrmq/queue/internal';
 import { quote } from '../replies/error-text.ts';
 import { findDuplicateField } from './duplicate-fields.ts';
 import { Byte, JsonReader, type KnownEnds } from './json-reader.ts';

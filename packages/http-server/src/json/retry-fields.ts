@@ -1,6 +1,7 @@
 // Converts the options of a job between their JSON form and the form that the queue stores.
-import type { NewMessageBody } from '@rrmq/contract';
-import type { NewMessage, RetryOverrides } from '@rrmq/queue';
+import type { NewMessageBody } from '@rrmq/contract/internal';
+import type { NewMessage } from '@rrmq/queue';
+import type { RetryOverrides } from '@rrmq/queue/internal';
 
 export const maxFailuresOf = (given: number | 'unlimited' | null): number =>
   typeof given === 'number' ? given : Infinity;

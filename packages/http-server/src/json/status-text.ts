@@ -1,4 +1,4 @@
-import type { FlowStep } from '@rrmq/queue';
+import type { FlowStep } from '@rrmq/queue/internal';
 
 /** Maximum size of the steps in the status of a watched job or flow. The 2,000 steps of an ordinary job need about 600 KB. */
 const STEPS_BYTES_MAX = 1_048_576;

@@ -1,7 +1,8 @@
 // Converts typed attributes between their JSON form and the form that the queue stores.
 import { isUtf8 } from 'node:buffer';
-import type { NewMessageBody, PeekedBody } from '@rrmq/contract';
-import type { NewMessage, TypedAttribute } from '@rrmq/queue';
+import type { NewMessageBody, PeekedBody } from '@rrmq/contract/internal';
+import type { NewMessage } from '@rrmq/queue';
+import type { TypedAttribute } from '@rrmq/queue/internal';
 
 /** Adds typed attributes to a message. An empty object adds nothing. */
 export function withTypedAttributes(

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { hasDeliveryLimits } from '@rrmq/contract';
+import { hasDeliveryLimits } from '@rrmq/contract/internal';
 import type { QueueView, TopicStats } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
 import { sizesOf } from '../json/topic-sizes.ts';

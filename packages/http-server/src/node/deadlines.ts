@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 
 /** An entry in a `Deadlines` list. The list manages these fields, and an entry can be in only one list at a time. */
 export interface DeadlineEntry {

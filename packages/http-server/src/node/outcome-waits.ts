@@ -1,4 +1,5 @@
-import type { OutcomeWatcher, QueueView } from '@rrmq/queue';
+import type { QueueView } from '@rrmq/queue';
+import type { OutcomeWatcher } from '@rrmq/queue/internal';
 import type { HttpLimits } from '../replies/limits.ts';
 
 /** A message, a flow or an output. The last two have topic numbers that no topic has, and the flow number as the sequence. */

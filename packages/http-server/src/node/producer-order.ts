@@ -1,4 +1,4 @@
-import type { ProducerStep } from '@rrmq/queue';
+import type { ProducerStep } from '@rrmq/queue/internal';
 import type { NodeTimers } from '@rrmq/raft';
 
 /**

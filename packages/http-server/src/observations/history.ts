@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { HistoryPoint } from '@rrmq/contract';
+import type { HistoryPoint } from '@rrmq/contract/internal';
 import type { QueueView, TopicView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { timeText } from '../json/message-text.ts';

@@ -1,12 +1,12 @@
-import type { SchedulePage } from '@rrmq/contract';
+import type { SchedulePage } from '@rrmq/contract/internal';
+import type { QueueView } from '@rrmq/queue';
 import {
   type FoundJob,
   type JobId,
-  type QueueView,
   type Schedule,
   type ScheduleRun,
   isParked,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import { findCause } from '../reasons/reason-groups.ts';
 
 type JobBody = NonNullable<SchedulePage['schedules'][number]['runs'][number]['job']>;

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { decodeWorkerName, headers } from '@rrmq/contract';
+import { headers } from '@rrmq/contract';
+import { decodeWorkerName } from '@rrmq/contract/internal';
 
 const WORKER = headers.worker.toLowerCase();
 

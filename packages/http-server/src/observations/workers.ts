@@ -1,18 +1,20 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
-import type { WorkerBody } from '@rrmq/contract';
+import type { WorkerBody } from '@rrmq/contract/internal';
 import {
   type Delivery,
-  type DeliveryRun,
-  MESSAGES_PER_COMMAND_MAX,
   type Message,
   type QueueView,
-  type Settled,
   type Settlement,
-  type TokenRange,
   messageId,
-  rangeOfToken,
 } from '@rrmq/queue';
+import {
+  type DeliveryRun,
+  MESSAGES_PER_COMMAND_MAX,
+  type Settled,
+  type TokenRange,
+  rangeOfToken,
+} from '@rrmq/queue/internal';
 import type { Group } from '@rrmq/raft';
 import { timeText } from '../json/message-text.ts';
 import { clientAddressOf } from '../wire/hop-headers.ts';

@@ -1,12 +1,7 @@
 // Explains why ready messages are not delivered. The diagnoses of a topic and of a job share these rules.
-import type { Diagnosis } from '@rrmq/contract';
-import {
-  type BlockedKey,
-  IN_FLIGHT_MAX,
-  type TopicStats,
-  type TopicView,
-  messageId,
-} from '@rrmq/queue';
+import type { Diagnosis } from '@rrmq/contract/internal';
+import { type TopicStats, type TopicView, messageId } from '@rrmq/queue';
+import { type BlockedKey, IN_FLIGHT_MAX } from '@rrmq/queue/internal';
 import { timeText } from '../json/message-text.ts';
 import { logTimeOf } from '../node/serving-node.ts';
 import { quote } from '../replies/error-text.ts';

@@ -1,8 +1,8 @@
 // Finds the problems of nodes, tokens and schedules.
-import { durationText } from '@rrmq/contract';
-import { type Schedule, messageId } from '@rrmq/queue';
-import { toLogTime } from '@rrmq/queue/internal';
-import { isQuorum } from '@rrmq/raft';
+import { durationText } from '@rrmq/contract/internal';
+import { messageId } from '@rrmq/queue';
+import { type Schedule, toLogTime } from '@rrmq/queue/internal';
+import { isQuorum } from '@rrmq/raft/internal';
 import type { ServingNode } from '../node/serving-node.ts';
 import { RENEWAL_ADVICE, findExpiry } from '../observations/certificates.ts';
 import { describeDamage } from '../observations/data-reports.ts';

@@ -1,5 +1,5 @@
 // Applies the rule for jobs that have been ready for too long. See `docs/operate/problems.md`.
-import { type Diagnosis, durationText } from '@rrmq/contract';
+import { type Diagnosis, durationText } from '@rrmq/contract/internal';
 import { messageId } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
 import { quote } from '../replies/error-text.ts';

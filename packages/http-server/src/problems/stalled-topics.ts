@@ -1,5 +1,5 @@
 // Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
-import { durationText } from '@rrmq/contract';
+import { durationText } from '@rrmq/contract/internal';
 import { messageId } from '@rrmq/queue';
 import { nameOf } from '../observations/workers.ts';
 import { findCause } from '../reasons/reason-groups.ts';

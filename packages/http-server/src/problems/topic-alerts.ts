@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type PutTopicBody, TOPIC_SETTINGS } from '@rrmq/contract';
+import { type PutTopicBody, TOPIC_SETTINGS } from '@rrmq/contract/internal';
 import type { TopicSettings } from '@rrmq/queue';
 
 type Alerts = Required<NonNullable<TopicSettings['alerts']>>;

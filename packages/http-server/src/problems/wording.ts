@@ -1,5 +1,6 @@
-import { RATE_LIMIT_MAX, durationText } from '@rrmq/contract';
-import type { Rate } from '@rrmq/queue';
+import { RATE_LIMIT_MAX } from '@rrmq/contract';
+import { durationText } from '@rrmq/contract/internal';
+import type { Rate } from '@rrmq/queue/internal';
 
 /** Quotes a name for a POSIX shell. Returns a placeholder for a name that is unprintable or looks like an option. */
 export function shellWord(name: string, placeholder = 'topic'): string {

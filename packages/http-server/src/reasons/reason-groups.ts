@@ -1,7 +1,9 @@
 // Decides which group a failure belongs to. Listing a group and selecting it both use `findCause`, so they agree.
 import { createHash } from 'node:crypto';
-import { type DeadReason, SEARCH_BYTES_MAX } from '@rrmq/contract';
-import { type PeekedMessage, type QueueView, type TopicView, messageId } from '@rrmq/queue';
+import { SEARCH_BYTES_MAX } from '@rrmq/contract';
+import type { DeadReason } from '@rrmq/contract/internal';
+import { type QueueView, type TopicView, messageId } from '@rrmq/queue';
+import type { PeekedMessage } from '@rrmq/queue/internal';
 import { explainFatalFailure, explainOrigin } from '../json/death-reason.ts';
 import { type Clocks, timeText } from '../json/message-text.ts';
 import { toPattern } from './reason-patterns.ts';

@@ -1,5 +1,6 @@
 import type { Writable } from 'node:stream';
-import { PROBLEM_MEDIA_TYPE, type Problem, type ProblemCode, problemOf } from '@rrmq/contract';
+import { PROBLEM_MEDIA_TYPE, type Problem, type ProblemCode } from '@rrmq/contract';
+import { problemOf } from '@rrmq/contract/internal';
 import { asSentence, withPeriod } from './error-text.ts';
 
 /** A complete response, which can be sent any number of times. */

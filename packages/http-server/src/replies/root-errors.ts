@@ -1,10 +1,5 @@
-import {
-  type ErrorCode,
-  errorCodes,
-  formatErrorHeader,
-  headers,
-  isErrorCode,
-} from '@rrmq/contract';
+import { type ErrorCode, errorCodes, headers, isErrorCode } from '@rrmq/contract';
+import { formatErrorHeader } from '@rrmq/contract/internal';
 import { toAscii } from './error-text.ts';
 import { UNEXPECTED_RESULT, groupErrors } from './errors.ts';
 import {

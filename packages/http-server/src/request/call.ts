@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
-import { type Access, type Endpoint, type V1Endpoint, headers } from '@rrmq/contract';
+import { type Endpoint, type V1Endpoint, headers } from '@rrmq/contract';
+import type { Access } from '@rrmq/contract/internal';
 import type { AccessRequest } from '../access/guard.ts';
 import { NO_ACCESS } from '../access/tokens.ts';
 import type { Content } from '../json/content.ts';

@@ -7,7 +7,7 @@ import type {
   v1Endpoints,
   v1Parameters,
 } from '@rrmq/contract';
-import type { ProducerStep } from '@rrmq/queue';
+import type { ProducerStep } from '@rrmq/queue/internal';
 import type { Content } from '../json/content.ts';
 import type { Call, MaybeReply } from './call.ts';
 

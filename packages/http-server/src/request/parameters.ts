@@ -4,12 +4,10 @@ import {
   type V1ParameterName,
   type V1ParameterValue,
   headers,
-  parseParameter,
-  parseProducerHeaders,
-  topicNameSchema,
   v1Parameters,
 } from '@rrmq/contract';
-import type { ProducerStep } from '@rrmq/queue';
+import { parseParameter, parseProducerHeaders, topicNameSchema } from '@rrmq/contract/internal';
+import type { ProducerStep } from '@rrmq/queue/internal';
 import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
 import { preference } from '../wire/preference.ts';
 import type { Call } from './call.ts';

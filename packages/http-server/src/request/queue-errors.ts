@@ -7,15 +7,8 @@ import {
   type ProblemCode,
   SUBSCRIPTIONS_MAX,
 } from '@rrmq/contract';
-import {
-  type PlainCommand,
-  type ProducerStep,
-  type QueueRefusal,
-  type QueueView,
-  type Refused,
-  SCHEDULES_MAX,
-  messageId,
-} from '@rrmq/queue';
+import { type QueueRefusal, type QueueView, type Refused, messageId } from '@rrmq/queue';
+import { type PlainCommand, type ProducerStep, SCHEDULES_MAX } from '@rrmq/queue/internal';
 import { quote, topicPath } from '../replies/error-text.ts';
 import { UNEXPECTED_RESULT } from '../replies/errors.ts';
 import { ErrorReply } from '../replies/reply.ts';

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
+import type { GroupGauges, GroupStatus } from '@rrmq/raft';
+import { isQuorum } from '@rrmq/raft/internal';
 import { roleOnTheWire } from '../calls/root.ts';
 import { describeUnservedVersion } from '../node/cluster-version.ts';
 import type { NodeInfo, ServingNode } from '../node/serving-node.ts';

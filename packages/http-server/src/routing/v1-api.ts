@@ -1,16 +1,15 @@
 import type { IncomingMessage } from 'node:http';
 import {
   BACKUP_MEDIA_TYPE,
-  type ParsedBody,
   type V1Endpoint,
   type V1EndpointName,
   type V1ParameterName,
   V1_BODY_BYTES_MAX,
   V1_TIMEOUT_MS,
-  parseBody,
   v1Endpoints,
   v1Parameters,
 } from '@rrmq/contract';
+import { type ParsedBody, parseBody } from '@rrmq/contract/internal';
 import { parseReceiveBody, parseSettleBody } from '../calls/consuming/ack-fast-path.ts';
 import {
   type Content,

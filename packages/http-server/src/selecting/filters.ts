@@ -1,7 +1,7 @@
 // The filters that listing, searching, exporting and bulk changes share.
 import { isUtf8 } from 'node:buffer';
-import type { Attributes, PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
-import { toLogTime } from '@rrmq/queue/internal';
+import type { Attributes, QueueView } from '@rrmq/queue';
+import { type PeekRange, type PeekedMessage, toLogTime } from '@rrmq/queue/internal';
 import { explainFatalFailure } from '../json/death-reason.ts';
 import { findCause, findLabel, lastReason } from '../reasons/reason-groups.ts';
 import { withAnyCode } from '../reasons/reason-patterns.ts';

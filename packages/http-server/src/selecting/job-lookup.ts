@@ -1,13 +1,8 @@
 // Resolves the ID in a request to the job's current message, which a redrive or a move may have put in another topic.
-import { DEDUP_PREFIX, KEY_BYTES_MAX } from '@rrmq/contract';
-import {
-  type FoundJob,
-  type JobId,
-  type PlainCommand,
-  type QueueResult,
-  type QueueView,
-  messageId,
-} from '@rrmq/queue';
+import { KEY_BYTES_MAX } from '@rrmq/contract';
+import { DEDUP_PREFIX } from '@rrmq/contract/internal';
+import { type QueueResult, type QueueView, messageId } from '@rrmq/queue';
+import type { FoundJob, JobId, PlainCommand } from '@rrmq/queue/internal';
 import { forbidden } from '../access/guard.ts';
 import { ErrorReply } from '../replies/reply.ts';
 import type { Call, MaybeReply } from '../request/call.ts';

@@ -1,5 +1,6 @@
 // Visits the matching messages of several topics, within limits on their number and on time.
-import type { PeekRange, PeekedMessage, QueueView, TopicView } from '@rrmq/queue';
+import type { QueueView, TopicView } from '@rrmq/queue';
+import type { PeekRange, PeekedMessage } from '@rrmq/queue/internal';
 import { type Filter, passes } from './filters.ts';
 import { type Scan, stillExists } from './scanning.ts';
 import { SCAN_BATCH } from './selection.ts';

@@ -1,4 +1,5 @@
-import { type OpenApiDocument, openApiDocument, placesOf } from '@rrmq/contract/openapi';
+import { placesOf } from '@rrmq/contract/internal';
+import { type OpenApiDocument, openApiDocument } from '@rrmq/contract/openapi';
 import formats from 'ajv-formats';
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import type { Answer } from './node-under-test.ts';

@@ -1,6 +1,7 @@
 import { type AddressInfo, type Server, createServer } from 'node:net';
 import { type ProblemCode, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
-import { CLIENT_TOKENS_MAX, SCHEDULES_MAX, SUBSCRIPTIONS_MAX, encodeCommand } from '@rrmq/queue';
+import { encodeCommand } from '@rrmq/queue';
+import { CLIENT_TOKENS_MAX, SCHEDULES_MAX, SUBSCRIPTIONS_MAX } from '@rrmq/queue/internal';
 import {
   type MembershipRefusal,
   type TransferOutcome,

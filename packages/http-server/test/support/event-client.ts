@@ -1,5 +1,6 @@
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
-import { type Problem, deliverySchema, problemSchema } from '@rrmq/contract';
+import { type Problem, problemSchema } from '@rrmq/contract';
+import { deliverySchema } from '@rrmq/contract/internal';
 import { until } from './node-under-test.ts';
 
 /** Reads server-sent events as a browser does. */

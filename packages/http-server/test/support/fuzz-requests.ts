@@ -1,4 +1,5 @@
-import type { JsonSchema, OpenApiDocument, Place } from '@rrmq/contract/openapi';
+import type { Place } from '@rrmq/contract/internal';
+import type { JsonSchema, OpenApiDocument } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 
 /** A request generated from the OpenAPI document, which may be invalid in any way. */

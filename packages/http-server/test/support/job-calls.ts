@@ -1,4 +1,4 @@
-import type { DeliveryBody } from '@rrmq/contract';
+import type { DeliveryBody } from '@rrmq/contract/internal';
 import type { HttpLimits } from '@rrmq/http-server';
 import { EventClient } from './event-client.ts';
 import { type NodeUnderTest, startNode, until } from './node-under-test.ts';

@@ -1,5 +1,6 @@
 // Builds random families of jobs through `/v1`, and finds out what an operation did to them by listing every topic.
-import { type PeekedBody, v1Endpoints } from '@rrmq/contract';
+import { v1Endpoints } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 import type { JobCalls } from './job-calls.ts';
 

@@ -2,10 +2,10 @@
 import {
   JOB_RESULTS_BYTES_MAX,
   LARGE_RESULT_BYTES_MAX,
-  type JobStepBody,
   type V1ReplyOf,
   v1Endpoints,
 } from '@rrmq/contract';
+import type { JobStepBody } from '@rrmq/contract/internal';
 import { JOB, type JobCalls, type Json, SIGNAL } from './job-calls.ts';
 
 export const SUSPEND = { suspend: true };

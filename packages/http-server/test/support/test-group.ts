@@ -13,12 +13,12 @@ import {
 import {
   type Command as GroupCommand,
   type CommandEffect,
+  type CommandPart,
   type Group,
   type GroupAdmin,
   type GroupGauges,
   type GroupStatus,
   type LogIndex,
-  type CommandPart,
   type LoggedCommands,
   type MachineSnapshot,
   type Member,
@@ -26,17 +26,16 @@ import {
   type MembershipOutcome,
   type NodeEvent,
   type NodeId,
+  NotInLog,
   type Outcome,
   type ReadOutcome,
   type RefusalReason,
   type TransferOutcome,
-  type VersionOffer,
   logIndex,
   logTime,
   nodeId,
-  NotInLog,
-  term,
 } from '@rrmq/raft';
+import { type VersionOffer, term } from '@rrmq/raft/internal';
 
 /** How the group handles proposals and reads. */
 export type Behaviour =

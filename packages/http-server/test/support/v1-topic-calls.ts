@@ -1,11 +1,14 @@
-import type { DeliveryBody, PeekedBody, PublishedBody, SettledBody } from '@rrmq/contract';
 import {
+  type DeliveryBody,
+  type PeekedBody,
+  type PublishedBody,
+  type SettledBody,
   messagePageSchema,
   peekedSchema,
   publishedSchema,
   receivedSchema,
   settledSchema,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { type Answer, type NodeUnderTest, startNode } from './node-under-test.ts';
 
 export const json = (text: string): Record<string, unknown> =>

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { TWO_32 } from './byte-reader.ts';
 import { checksumOf } from './checksum.ts';
 

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { ByteReader } from './byte-reader.ts';
 import { type ByteSink, encode } from './byte-writer.ts';
 

@@ -1,5 +1,5 @@
 import { has, newerFeature } from '@rrmq/contract/features';
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import type { Sliced } from '../lifecycle/slices.ts';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
 import { type Success, decodeResult, encodeResult } from '../results/result-encoding.ts';

@@ -1,5 +1,5 @@
 import type { Feature } from '@rrmq/contract/features';
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { BytePiece } from '../bytes/byte-writer.ts';
 import { loadOf } from '../lifecycle/capacity.ts';

@@ -1,5 +1,5 @@
 import { has, newerFeature } from '@rrmq/contract/features';
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
 import { type Leased, endLeases, leaseMessages } from '../lifecycle/lease.ts';

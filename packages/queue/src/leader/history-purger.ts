@@ -1,4 +1,5 @@
-import { type Group, type GroupGauges, type GroupStatus, type Ports, isQuorum } from '@rrmq/raft';
+import type { Group, GroupGauges, GroupStatus, Ports } from '@rrmq/raft';
+import { isQuorum } from '@rrmq/raft/internal';
 import { encodeCommand } from '../commands/command.ts';
 import { OUTPUT_LINGER_MS } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';

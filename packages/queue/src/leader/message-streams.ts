@@ -1,4 +1,5 @@
-import { type Group, type GroupStatus, type Term, assert } from '@rrmq/raft';
+import type { Group, GroupStatus, Term } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { Delivery } from '../results/result.ts';
 import type { LeaseWatcher, QueueView } from '../views/queue-view.ts';

@@ -1,13 +1,13 @@
-import {
-  type Group,
-  type GroupStatus,
-  type LogIndex,
-  type LogTime,
-  type NodeId,
-  type PeerGauges,
-  type AppliedState,
-  isQuorum,
+import type {
+  AppliedState,
+  Group,
+  GroupStatus,
+  LogIndex,
+  LogTime,
+  NodeId,
+  PeerGauges,
 } from '@rrmq/raft';
+import { isQuorum } from '@rrmq/raft/internal';
 import { encodeCommand } from '../commands/command.ts';
 import { StateDiverged } from '../commands/compare-states.ts';
 import type { QueueResult } from '../results/result.ts';

@@ -1,4 +1,5 @@
-import { type Outcome, type RefusalReason, assert } from '@rrmq/raft';
+import type { Outcome, RefusalReason } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import type { Settlement } from '../commands/settlement.ts';
 import type { Delivery, LeasedNow, QueueRefusal, QueueResult, Settled } from '../results/result.ts';
 import type { LanePosition } from '../views/queue-view.ts';

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { ByteReader, TWO_32 } from '../bytes/byte-reader.ts';
 
 /**

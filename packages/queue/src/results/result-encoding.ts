@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { type ByteSink, encode } from '../bytes/byte-writer.ts';
 import {

@@ -1,5 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import { type ClockStep, assert } from '@rrmq/raft';
+import type { ClockStep } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { TWO_32 } from '../bytes/byte-reader.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import {

@@ -1,4 +1,5 @@
-import { type LoggedCommands, assert } from '@rrmq/raft';
+import type { LoggedCommands } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { MemoryImage } from './memory-image.ts';
 import { PagedStore } from './paged-store.ts';
 import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';

@@ -1,4 +1,5 @@
-import { type LoggedCommands, assert, logIndex } from '@rrmq/raft';
+import { type LoggedCommands, logIndex } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { ByteReader, TWO_32, u32At } from '../bytes/byte-reader.ts';
 import { type ByteSink, type ByteSlice, ByteWriter, viewOf } from '../bytes/byte-writer.ts';
 import { checksumOf } from '../bytes/checksum.ts';

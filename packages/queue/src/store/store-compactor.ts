@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import {
   type Change,
   type RangeLimit,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { ScheduleRunner, type ScheduleTiming, VERSION_MAX, firstTime } from '@rrmq/queue';
+import { VERSION_MAX } from '@rrmq/queue';
+import { ScheduleRunner, type ScheduleTiming, firstTime } from '@rrmq/queue/internal';
 import { MachineWorld } from '../support/machine-world.ts';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];

@@ -1,12 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import {
-  type Command,
-  type QueueResult,
-  type Settlement,
-  VERSION_MAX,
-  proposeWhole,
-} from '@rrmq/queue';
+import { type Command, type QueueResult, type Settlement, VERSION_MAX } from '@rrmq/queue';
+import { proposeWhole } from '@rrmq/queue/internal';
 import { type FinalOutcome, type Outcome, logTime } from '@rrmq/raft';
 import { applyNext, machineAfter, run, runAsLeader } from '../support/commands.ts';
 import { publishOf, receiveOf, settingsWith } from '../support/script.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
-import { HistoryPurger, VERSION_MAX, defaultTopicSettings } from '@rrmq/queue';
+import { VERSION_MAX, defaultTopicSettings } from '@rrmq/queue';
+import { HistoryPurger } from '@rrmq/queue/internal';
 import { type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
 import { MARGIN_BYTES } from '../../src/leader/history-purger.ts';
 import { MachineWorld, ack } from '../support/machine-world.ts';

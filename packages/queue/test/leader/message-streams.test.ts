@@ -1,13 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
+import { type Delivery, type Settlement, encodeCommand } from '@rrmq/queue';
 import {
-  type Delivery,
   type MessageStream,
   MessageStreams,
-  type Settlement,
   type StreamEnd,
   type StreamRequest,
-  encodeCommand,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import { MachineWorld, ack } from '../support/machine-world.ts';
 
 /** A client that accepts every delivery, either immediately or on demand. */

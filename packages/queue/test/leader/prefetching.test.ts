@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { DueWorkRunner } from '@rrmq/queue';
+import { DueWorkRunner } from '@rrmq/queue/internal';
 import { MachineWorld } from '../support/machine-world.ts';
 
 describe('a receive that prefetches', () => {

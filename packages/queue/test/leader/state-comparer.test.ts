@@ -1,11 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import {
-  MemoryStoreHost,
-  QueueMachine,
-  StateComparer,
-  StateDiverged,
-  encodeCommand,
-} from '@rrmq/queue';
+import { MemoryStoreHost, QueueMachine, StateDiverged, encodeCommand } from '@rrmq/queue';
+import { StateComparer } from '@rrmq/queue/internal';
 import { type Configuration, type LogIndex, logIndex, logTime, nodeId } from '@rrmq/raft';
 import { LeaderWorld } from '../support/leader-world.ts';
 

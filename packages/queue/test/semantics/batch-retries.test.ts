@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { Receive } from '@rrmq/queue';
+import type { Receive } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 
 const FIFO = { sameKey: true, retryInBatch: true } as const;

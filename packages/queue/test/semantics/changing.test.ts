@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { ChangeMessage } from '@rrmq/queue';
+import type { ChangeMessage } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 
 const change = (t: Script, sequence: number, more: Partial<ChangeMessage>) =>

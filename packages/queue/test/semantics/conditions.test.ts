@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type PutSchedule, scheduleEtag, subscriptionEtag } from '@rrmq/queue';
+import { type PutSchedule, scheduleEtag, subscriptionEtag } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 
 const MISMATCH = { ok: false, code: 'version-mismatch' };

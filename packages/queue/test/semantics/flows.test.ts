@@ -1,11 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import {
-  type NewMessage,
-  type NewStep,
-  type QueueResult,
-  decodeCommand,
-  encodeCommand,
-} from '@rrmq/queue';
+import { type NewMessage, type QueueResult, decodeCommand, encodeCommand } from '@rrmq/queue';
+import type { NewStep } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 
 interface Step extends Partial<Pick<NewStep, 'topic' | 'runAnyway'>> {

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import type { FollowUp, NewMessage } from '@rrmq/queue';
+import type { NewMessage } from '@rrmq/queue';
+import type { FollowUp } from '@rrmq/queue/internal';
 import {
   type Script,
   type Settings,

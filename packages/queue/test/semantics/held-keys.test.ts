@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { type KeySettings, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { VERSION_MAX } from '@rrmq/queue';
+import { type KeySettings, defaultKeySettings } from '@rrmq/queue/internal';
 import { HELD_JOBS_MAX, KEY_CLAIMS_MAX, RECORDED_STEPS_MAX } from '../../src/limits.ts';
 import { openMachineTarget } from '../support/machine-target.ts';
 import { Script, type Settings, describeRules } from '../support/script.ts';

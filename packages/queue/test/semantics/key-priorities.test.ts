@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
-import { type KeySettings, defaultKeySettings } from '@rrmq/queue';
+import { type KeySettings, defaultKeySettings } from '@rrmq/queue/internal';
 import { type Script, type Settings, describeRules } from '../support/script.ts';
 
 const byPriority = (more: Partial<KeySettings> = {}): Settings => ({

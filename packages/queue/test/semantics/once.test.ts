@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { PlainCommand } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import { type Script, describeRules, publishOf, receiveOf } from '../support/script.ts';
 
 const once = (t: Script, key: string, command: PlainCommand) =>

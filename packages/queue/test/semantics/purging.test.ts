@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { Purge } from '@rrmq/queue';
+import type { Purge } from '@rrmq/queue/internal';
 import { type Script, type Text, describeRules } from '../support/script.ts';
 
 const numbered = (count: number): Text[] => Array.from({ length: count }, (_, i) => `m${i}`);

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { RECEIVE_BYTES_MAX } from '@rrmq/queue';
+import { RECEIVE_BYTES_MAX } from '@rrmq/queue/internal';
 import { SECRET, type Text, describeRules, receiveOf } from '../support/script.ts';
 
 const numbered = (count: number, more: object = {}): Text[] =>

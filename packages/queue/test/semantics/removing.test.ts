@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { Remove } from '@rrmq/queue';
+import type { Remove } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 
 const remove = (t: Script, more: Partial<Remove> = {}) =>

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
+import { VERSION_MAX } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import { inMachine, inModel } from '../support/restorable-targets.ts';
 import { Script, type Settings } from '../support/script.ts';
 import { APPROVAL, SUSPEND, resultOf, signal, step } from '../support/step-updates.ts';

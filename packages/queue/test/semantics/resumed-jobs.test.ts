@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { defaultKeySettings } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import { type Script, type Settings, describeRules } from '../support/script.ts';
 import { APPROVAL, JOB, SUSPEND, signal, step, withLeasedJob } from '../support/step-updates.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { RetryOverrides } from '@rrmq/queue';
+import type { RetryOverrides } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 
 /** Fails the message `a`, waits for its retry, and returns the delay. */

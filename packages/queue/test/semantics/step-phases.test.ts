@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
-import type { StepUpdate } from '@rrmq/queue';
+import type { StepUpdate } from '@rrmq/queue/internal';
 import { type Script, describeRules } from '../support/script.ts';
 import {
   APPROVAL,

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { defaultKeySettings } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import { type Script, type Text, describeRules } from '../support/script.ts';
 
 type Fields = Omit<Exclude<Text, string>, 'text'>;

@@ -1,6 +1,5 @@
 // Histories that reach the limits and rare cases of output, signal queues and held keys, which random histories miss.
-import { type StepUpdate, defaultKeySettings } from '@rrmq/queue';
-import type { OutputItem } from '@rrmq/queue/internal';
+import { type OutputItem, type StepUpdate, defaultKeySettings } from '@rrmq/queue/internal';
 import * as limits from '../../src/limits.ts';
 import type { Act, Step } from './history.ts';
 import { settingsWith } from './script.ts';

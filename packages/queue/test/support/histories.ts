@@ -1,13 +1,13 @@
 import {
   type Command,
   type NewMessage,
-  type PlainCommand,
   type QueueMachine,
   type QueueResult,
   type Settlement,
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import { type ClockStep, logIndex, logTime } from '@rrmq/raft';
 import * as fc from 'fast-check';
 import { run } from './commands.ts';

@@ -1,4 +1,5 @@
-import type { FlowStep, QueueMachine } from '@rrmq/queue';
+import type { QueueMachine } from '@rrmq/queue';
+import type { FlowStep } from '@rrmq/queue/internal';
 
 const isLive = ({ state }: FlowStep): boolean => !['completed', 'dead', 'removed'].includes(state);
 

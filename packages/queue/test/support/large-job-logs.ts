@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type FollowUp, type NewStep, SCHEDULES_MAX } from '@rrmq/queue';
+import { type FollowUp, type NewStep, SCHEDULES_MAX } from '@rrmq/queue/internal';
 import { type Script, receiveOf } from './script.ts';
 
 const message = { contentType: 'text/plain', body: 'm' };

@@ -9,8 +9,8 @@ import {
   type Term,
   logIndex,
   logTime,
-  term,
 } from '@rrmq/raft';
+import { term } from '@rrmq/raft/internal';
 
 /** A command in flight, whose outcome the test decides. A growing command accepts messages until it is read. */
 export interface Offered {

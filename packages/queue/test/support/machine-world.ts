@@ -4,13 +4,11 @@ import {
   type NewMessage,
   QueueMachine,
   type QueueResult,
-  type ReceiveOutcome,
-  type ReceiveRequest,
   type Settlement,
   VERSION_MAX,
-  WaitingReceives,
   encodeCommand,
 } from '@rrmq/queue';
+import { type ReceiveOutcome, type ReceiveRequest, WaitingReceives } from '@rrmq/queue/internal';
 import { logIndex, logTime } from '@rrmq/raft';
 import { LeaderWorld } from './leader-world.ts';
 

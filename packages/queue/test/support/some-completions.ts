@@ -1,4 +1,5 @@
-import { type PlainCommand, type Retention, defaultTopicSettings } from '@rrmq/queue';
+import { defaultTopicSettings } from '@rrmq/queue';
+import type { PlainCommand, Retention } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, Step } from './history.ts';
 import { is, run, stepsOf } from './some-jobs.ts';

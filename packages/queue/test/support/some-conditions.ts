@@ -1,5 +1,5 @@
 // Histories that use the features of cluster version 10.
-import { type PlainCommand, scheduleEtag, subscriptionEtag } from '@rrmq/queue';
+import { type PlainCommand, scheduleEtag, subscriptionEtag } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, Step } from './history.ts';
 import { someWorkflowAct, someWorkflowSteps } from './some-workflows.ts';

@@ -1,11 +1,6 @@
 // Histories in which jobs emit output, read signal queues, store large results and hold their keys.
-import {
-  type NewMessage,
-  type StepUpdate,
-  type TopicSettings,
-  defaultTopicSettings,
-} from '@rrmq/queue';
-import type { OutputItem } from '@rrmq/queue/internal';
+import { type NewMessage, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import type { OutputItem, StepUpdate } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import { RESULT_BYTES_MAX } from '../../src/limits.ts';
 import type { Act, Step } from './history.ts';

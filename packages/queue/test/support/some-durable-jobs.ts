@@ -1,5 +1,6 @@
 // Histories that use durable steps, the identities of jobs and flows, and held steps.
-import type { NewMessage, PlainCommand, StepUpdate } from '@rrmq/queue';
+import type { NewMessage } from '@rrmq/queue';
+import type { PlainCommand, StepUpdate } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, SettleStep, Step } from './history.ts';
 import {

@@ -1,11 +1,5 @@
-import type {
-  NewMessage,
-  NewStep,
-  PlainCommand,
-  Retention,
-  RetryOverrides,
-  TopicSettings,
-} from '@rrmq/queue';
+import type { NewMessage, TopicSettings } from '@rrmq/queue';
+import type { NewStep, PlainCommand, Retention, RetryOverrides } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { PublishFlow } from '../../src/commands/flows.ts';
 import type { Act, SettleStep, Step } from './history.ts';

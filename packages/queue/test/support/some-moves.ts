@@ -1,5 +1,6 @@
 // Histories that use the features of cluster version 9.
-import type { NewMessage, PlainCommand, TopicSettings } from '@rrmq/queue';
+import type { NewMessage, TopicSettings } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, SettleStep, Step } from './history.ts';
 import {

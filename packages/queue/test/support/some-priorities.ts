@@ -1,4 +1,5 @@
-import { type TopicSettings, defaultKeySettings, defaultTopicSettings } from '@rrmq/queue';
+import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, Step } from './history.ts';
 import { someHeldKeys } from './some-conversations.ts';

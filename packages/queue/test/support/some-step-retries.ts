@@ -1,5 +1,5 @@
 // Histories in which jobs retry their steps, claim signals, are resumed, and are redriven from a step.
-import type { StepUpdate } from '@rrmq/queue';
+import type { StepUpdate } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, Step } from './history.ts';
 import {

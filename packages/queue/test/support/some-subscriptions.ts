@@ -1,5 +1,5 @@
 // Histories that use the options of subscriptions and late settlements.
-import type { PlainCommand } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Match } from '../../src/message/patterns.ts';
 import type { Step } from './history.ts';

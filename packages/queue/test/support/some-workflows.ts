@@ -1,10 +1,5 @@
-import {
-  type KeySettings,
-  type PlainCommand,
-  type Rate,
-  type TopicSettings,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import type { KeySettings, PlainCommand, Rate } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, Step } from './history.ts';
 import {

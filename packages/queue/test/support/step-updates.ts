@@ -1,5 +1,6 @@
 // Builds the updates and signals of a durable job that is message 1 of topic `t` and owns flow 1.
-import type { NewMessage, StepUpdate } from '@rrmq/queue';
+import type { NewMessage } from '@rrmq/queue';
+import type { StepUpdate } from '@rrmq/queue/internal';
 import type { Script, Settings, Start } from './script.ts';
 
 export const JOB = { topic: 't', topicNumber: 1 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { SimClock, SimWorld } from '../../src/testing/index.ts';
+import { SimClock, SimWorld } from '../../src/testing/sim-world.ts';
 
 function clockAt(nowMs: number, rate: number): { world: SimWorld; clock: SimClock } {
   const world = new SimWorld();

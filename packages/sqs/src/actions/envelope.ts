@@ -1,6 +1,7 @@
 // All copies of a message have the same content, so a receive builds the JSON envelope that SNS delivers by default.
 import { isUtf8 } from 'node:buffer';
-import { type Message, readCopySource } from '@rrmq/queue';
+import type { Message } from '@rrmq/queue';
+import { readCopySource } from '@rrmq/queue/internal';
 import type { Context } from '../context.ts';
 import {
   type Content,

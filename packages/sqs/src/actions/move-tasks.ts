@@ -1,7 +1,7 @@
 // Moves the messages of a dead-letter queue in the background.
-import { ANY_TOPIC } from '@rrmq/http-server';
-import { MOVES_KEPT_MAX, type MoveTask, type TopicView } from '@rrmq/queue';
-import { toWallTime } from '@rrmq/queue/internal';
+import { ANY_TOPIC } from '@rrmq/http-server/internal';
+import type { TopicView } from '@rrmq/queue';
+import { MOVES_KEPT_MAX, type MoveTask, toWallTime } from '@rrmq/queue/internal';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
 import { awsError } from '../errors.ts';

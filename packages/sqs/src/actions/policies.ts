@@ -1,5 +1,6 @@
 // Redrive policies, and the policies that limit which queues may use a dead-letter queue.
-import { FAILURES_MAX, type TopicSettings } from '@rrmq/queue';
+import type { TopicSettings } from '@rrmq/queue';
+import { FAILURES_MAX } from '@rrmq/queue/internal';
 import { shown } from '../errors.ts';
 import { invalidValue } from '../messages/validation.ts';
 import { type Queue, isFifo, queueArn, queueInArn } from './queue-lookup.ts';

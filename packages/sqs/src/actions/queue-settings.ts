@@ -1,11 +1,6 @@
 // Maps queue attributes to topic settings. An attribute without a native setting is stored in a tag.
-import {
-  IN_FLIGHT_MAX,
-  LEASE_MS_MIN,
-  type TopicSettings,
-  defaultKeySettings,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import { IN_FLIGHT_MAX, LEASE_MS_MIN, defaultKeySettings } from '@rrmq/queue/internal';
 import { type AwsError, awsError, shown } from '../errors.ts';
 import {
   DELAY_SECONDS_MAX,

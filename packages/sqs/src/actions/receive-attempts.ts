@@ -1,5 +1,6 @@
 // Lets a consumer of a FIFO queue repeat a receive request whose response was lost.
-import type { Delivery, LeaseHandle, QueueView, TopicView } from '@rrmq/queue';
+import type { Delivery, QueueView, TopicView } from '@rrmq/queue';
+import type { LeaseHandle } from '@rrmq/queue/internal';
 import type { Context } from '../context.ts';
 
 /** Number of attempts in each of the two generations. An attempt with ten messages uses about 2 KB. */

@@ -1,5 +1,6 @@
 // Reads and updates the tags of a topic, which also hold the attributes that have no native setting.
-import { TAGS_BYTES_MAX, TAGS_MAX, type TopicSettings, type TopicView } from '@rrmq/queue';
+import type { TopicSettings, TopicView } from '@rrmq/queue';
+import { TAGS_BYTES_MAX, TAGS_MAX } from '@rrmq/queue/internal';
 import type { Context } from '../context.ts';
 import { invalid } from '../messages/validation.ts';
 import { currentQueue } from './queue-lookup.ts';

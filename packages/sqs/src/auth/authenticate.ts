@@ -1,5 +1,5 @@
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
-import type { AwsCall } from '@rrmq/http-server';
+import type { AwsCall } from '@rrmq/http-server/internal';
 import type { Caller } from '../context.ts';
 import { AwsError, awsError } from '../errors.ts';
 import { type SignedRequest, canonicalRequest, parseTarget } from './canonical-request.ts';

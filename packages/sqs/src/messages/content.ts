@@ -1,13 +1,8 @@
 // Converts between the content of an SQS message and a message in a topic.
 import { isUtf8 } from 'node:buffer';
-import { isJson } from '@rrmq/http-server';
-import {
-  ATTRIBUTES_BYTES_MAX,
-  type Message,
-  type NewMessage,
-  SOURCE_ATTRIBUTE,
-  type TypedAttribute,
-} from '@rrmq/queue';
+import { isJson } from '@rrmq/http-server/internal';
+import type { Message, NewMessage } from '@rrmq/queue';
+import { ATTRIBUTES_BYTES_MAX, SOURCE_ATTRIBUTE, type TypedAttribute } from '@rrmq/queue/internal';
 import { type Shape, blob, map, string, structure } from '../protocol/shapes.ts';
 
 export interface AttributeValue {

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { findDuplicateField } from '@rrmq/http-server';
+import { findDuplicateField } from '@rrmq/http-server/internal';
 import { awsError, shown } from '../errors.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { XmlNode } from '@aws-sdk/xml-builder';
-import type { AwsReply } from '@rrmq/http-server';
+import type { AwsReply } from '@rrmq/http-server/internal';
 import type { AwsError } from '../errors.ts';
 import { type Shape, textElement } from './shapes.ts';
 

@@ -5,15 +5,13 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { type HttpServer, type HttpServerOptions, createHttpServer } from '@rrmq/http-server';
 import {
-  DueWorkRunner,
+  type Command,
   MemoryStoreHost,
   QueueMachine,
   type QueueResult,
-  VersionRaiser,
-  type Command,
   encodeCommand,
 } from '@rrmq/queue';
-import { createServingGroup } from '@rrmq/queue/internal';
+import { DueWorkRunner, VersionRaiser, createServingGroup } from '@rrmq/queue/internal';
 import {
   NodeDisk,
   NodeNetwork,

@@ -7,8 +7,8 @@ import {
   buildSettings,
   defaultBurst,
   fieldAt,
-} from '@rrmq/contract';
-import { inheritBackoffCap } from '@rrmq/contract/internal';
+  inheritBackoffCap,
+} from '@rrmq/contract/internal';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import { propertyOf, resourceSchemas, variantOf } from './file-schema.ts';
 import { type Fields, type Kind, isFields } from './resources.ts';

@@ -1,5 +1,5 @@
 // Parses YAML or JSON into values that remember their position and their spelling.
-import { findJsonError } from '@rrmq/contract';
+import { findJsonError } from '@rrmq/contract/internal';
 import {
   CST,
   type Document,

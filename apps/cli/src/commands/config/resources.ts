@@ -1,5 +1,5 @@
 import type { TopicInfo } from '@rrmq/client';
-import { fieldAt } from '@rrmq/contract';
+import { fieldAt } from '@rrmq/contract/internal';
 
 /** Size limit of a configuration file. It fits the largest number of schedules that a cluster can have, if they are small. */
 export const FILE_MIB_MAX = 4;

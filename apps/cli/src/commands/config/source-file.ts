@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { readFileText } from '@rrmq/contract';
+import { readFileText } from '@rrmq/contract/internal';
 import { Failure, usageFailure } from '../../failure.ts';
 import { type Io, reasonOf, toBytes } from '../../io.ts';
 import { asSentence, capitalize, onOneLine } from '../../terminal/text.ts';

@@ -1,8 +1,8 @@
 import { createHmac } from 'node:crypto';
 import { Agent } from 'node:https';
 import { escape } from 'node:querystring';
-import { type Delivery, createEnvProxyRequest } from '@rrmq/client';
-import { checkServerIdentity } from '@rrmq/client/internal';
+import type { Delivery } from '@rrmq/client';
+import { checkServerIdentity, createEnvProxyRequest } from '@rrmq/client/internal';
 import type { Agents, PlainResponse, RequestFunction } from 'got';
 import { Failure, usageFailure } from '../../failure.ts';
 import { reasonOf, toBytes } from '../../io.ts';

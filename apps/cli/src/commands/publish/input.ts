@@ -1,10 +1,10 @@
+import { BODY_BYTES_MAX } from '@rrmq/contract';
 import {
-  BODY_BYTES_MAX,
   findForeignFormat,
   jsonMembers,
   readFileText,
   utf16Decoder,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { Failure } from '../../failure.ts';
 import { toBytes } from '../../io.ts';
 import { asSentence, capitalize } from '../../terminal/text.ts';

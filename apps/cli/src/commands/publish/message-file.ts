@@ -1,13 +1,13 @@
 // Reads the files of `rrmq flow publish` and `rrmq ack --publish`, whose messages each name their own topic.
 import type { NewMessage } from '@rrmq/client';
 import {
+  type Issue,
   compactJson,
   findJsonError,
   jsonMembers,
   propertySource,
   readFileText,
-} from '@rrmq/contract';
-import type { Issue } from '@rrmq/contract/internal';
+} from '@rrmq/contract/internal';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { isJson, jsonOf } from '../../message-content.ts';

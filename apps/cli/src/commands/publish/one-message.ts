@@ -1,6 +1,6 @@
 import type { MessageFields, NewMessage } from '@rrmq/client';
-import { FAILURES_MAX, PRIORITY_MAX, fieldAt } from '@rrmq/contract';
-import { buildFields } from '@rrmq/contract/internal';
+import { FAILURES_MAX, PRIORITY_MAX } from '@rrmq/contract';
+import { buildFields, fieldAt } from '@rrmq/contract/internal';
 import { InvalidArgumentError, Option } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';

@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { NewMessage } from '@rrmq/client';
-import { findJsonError } from '@rrmq/contract';
+import { findJsonError } from '@rrmq/contract/internal';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { type Io, reasonOf, toBytes, tryWrite } from '../../io.ts';
 import { describeMalformedJson } from '../../malformed-json.ts';

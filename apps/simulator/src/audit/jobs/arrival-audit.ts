@@ -1,4 +1,5 @@
-import { type DecodedMessage, type Message, messageId } from '@rrmq/queue';
+import { type Message, messageId } from '@rrmq/queue';
+import type { DecodedMessage } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
 import {
   type JobEntry,

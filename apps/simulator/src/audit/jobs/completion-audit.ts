@@ -1,4 +1,5 @@
-import { type DecodedSettlement, messageId } from '@rrmq/queue';
+import { messageId } from '@rrmq/queue';
+import type { DecodedSettlement } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
 import {
   type JobEntry,

@@ -1,4 +1,4 @@
-import type { StepRef } from '@rrmq/queue';
+import type { StepRef } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
 import type { Ack } from './completion-audit.ts';
 import { type JobEntry, type SeenMessage, fail, isUnfinished, textOf } from './job-entry.ts';

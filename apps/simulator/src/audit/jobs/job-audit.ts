@@ -1,4 +1,5 @@
-import { type DecodedPlainCommand, type QueueResult, messageId, tokenWords } from '@rrmq/queue';
+import { type QueueResult, messageId } from '@rrmq/queue';
+import { type DecodedPlainCommand, tokenWords } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
 import { isJobTopic } from '../../job-topics.ts';
 import { type Step, balanceViolation } from '../rules.ts';

@@ -1,15 +1,17 @@
 import {
-  type DecodedPlainCommand,
-  type DecodedSettlement,
-  type PeekedMessage,
   type QueueResult,
   type QueueView,
-  type Schedule,
-  type Settled,
   type TopicSettings,
   type TopicStats,
   messageId,
 } from '@rrmq/queue';
+import type {
+  DecodedPlainCommand,
+  DecodedSettlement,
+  PeekedMessage,
+  Schedule,
+  Settled,
+} from '@rrmq/queue/internal';
 import { JOB_SCHEDULE, JOB_TOPICS } from '../../job-topics.ts';
 import { InvariantViolated } from '../../report.ts';
 import { type Step, peekAll } from '../rules.ts';

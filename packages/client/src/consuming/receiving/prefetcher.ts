@@ -1,4 +1,5 @@
-import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits, headers } from '@rrmq/contract';
+import { MESSAGES_PER_CALL_MAX, headers } from '@rrmq/contract';
+import { hasDeliveryLimits } from '@rrmq/contract/internal';
 import { RrmqError, hasCode } from '../../common/error.ts';
 import { isBodyRefusal } from '../../handlers/settle-errors.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';

@@ -1,5 +1,5 @@
-import { type TopicSettingsBody, headers } from '@rrmq/contract';
-import { HOLD } from '@rrmq/contract/internal';
+import { headers } from '@rrmq/contract';
+import { HOLD, type TopicSettingsBody } from '@rrmq/contract/internal';
 import { RrmqError } from '../../common/error.ts';
 import { asOutage } from '../../handlers/settle-errors.ts';
 import {

@@ -1,4 +1,5 @@
-import { MESSAGES_PER_CALL_MAX, tokenOfPart } from '@rrmq/contract';
+import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { tokenOfPart } from '@rrmq/contract/internal';
 import type { Settlement } from '../../messages/message-codec.ts';
 import type { SettleItem } from '../jobs/job-record.ts';
 

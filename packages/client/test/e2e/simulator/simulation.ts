@@ -2,7 +2,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { writeSync } from 'node:fs';
 import { promiseHooks } from 'node:v8';
-import { SimRandom, SimWorld } from '@rrmq/raft/testing';
+import { SimRandom } from '@rrmq/raft/testing';
+import { SimWorld } from '@rrmq/raft/testing/internal';
 
 /** The real function, which is captured before `replaceGlobals` runs. */
 const { setImmediate } = globalThis;

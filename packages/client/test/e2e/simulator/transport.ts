@@ -1,7 +1,6 @@
 /** Carries a client's requests to the simulated node as HTTP bytes in memory. */
 import { Duplex } from 'node:stream';
-import { crc32 } from '@rrmq/contract';
-import { FAST_ROUTES, HOLD } from '@rrmq/contract/internal';
+import { FAST_ROUTES, HOLD, crc32 } from '@rrmq/contract/internal';
 import type { RrmqError } from '../../../src/common/error.ts';
 import type { CallScope } from '../../../src/transport/call-scope.ts';
 import type { NoResponse } from '../../../src/transport/connection.ts';

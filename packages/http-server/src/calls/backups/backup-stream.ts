@@ -2,13 +2,8 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import {
-  BACKUP_FORMAT,
-  type BackupHeader,
-  encodeBackupStart,
-  encodeBackupTrailer,
-} from '@rrmq/contract';
-import { encodeChunkHead } from '@rrmq/contract/internal';
+import { BACKUP_FORMAT, type BackupHeader } from '@rrmq/contract';
+import { encodeBackupStart, encodeBackupTrailer, encodeChunkHead } from '@rrmq/contract/internal';
 import { SnapshotDamaged } from '@rrmq/queue/internal';
 import type { MachineSnapshot } from '@rrmq/raft';
 import type { ServingNode } from '../../node/serving-node.ts';

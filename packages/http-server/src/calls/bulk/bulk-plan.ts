@@ -1,11 +1,6 @@
 // Selects the messages for one command of a bulk operation, and predicts what the command does to them.
-import {
-  MESSAGES_PER_COMMAND_MAX,
-  type QueueView,
-  type Remove,
-  type TopicView,
-  chargeMaxOf,
-} from '@rrmq/queue';
+import type { QueueView, TopicView } from '@rrmq/queue';
+import { MESSAGES_PER_COMMAND_MAX, type Remove, chargeMaxOf } from '@rrmq/queue/internal';
 import type { Call } from '../../request/call.ts';
 import { narrow } from '../../selecting/filters.ts';
 import { parkedFilter } from '../../selecting/parked-jobs.ts';

@@ -1,6 +1,6 @@
 // Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics/jobs.md#cascades`.
-import type { PeekedMessage, QueueView } from '@rrmq/queue';
-import type { RelatedStep } from '@rrmq/queue/internal';
+import type { QueueView } from '@rrmq/queue';
+import type { PeekedMessage, RelatedStep } from '@rrmq/queue/internal';
 import type { Scan } from '../../selecting/scanning.ts';
 
 export type Change = 'delete' | 'reject' | 'redrive';

@@ -1,5 +1,6 @@
 import type { V1ReplyOf } from '@rrmq/contract';
-import type { MoveTask, QueueView } from '@rrmq/queue';
+import type { QueueView } from '@rrmq/queue';
+import type { MoveTask } from '@rrmq/queue/internal';
 import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
 import { timeText } from '../../json/message-text.ts';
 import { type Reply, invalidField, jsonReply } from '../../replies/reply.ts';

@@ -1,5 +1,6 @@
 // Ends the delays of one step of a bulk operation. Each message has its own command, and they are committed together.
-import { type Command, type QueueResult, type QueueView, proposeLaterPart } from '@rrmq/queue';
+import type { Command, QueueResult, QueueView } from '@rrmq/queue';
+import { proposeLaterPart } from '@rrmq/queue/internal';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import { commandError } from '../../request/queue-errors.ts';

@@ -1,10 +1,9 @@
+import type { ClusterView, MemberView } from '@rrmq/contract';
 import {
-  type ClusterView,
   type ConfigurationBody,
   MEMBER_IDS_MAX,
-  type MemberView,
   type NodeAddressBody,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import {
   type Configuration,
   type Member,
@@ -14,9 +13,9 @@ import {
   type NodeId,
   type PeerGauges,
   type TransferRefusal,
-  type VersionOffer,
   nodeId,
 } from '@rrmq/raft';
+import type { VersionOffer } from '@rrmq/raft/internal';
 import { versionView } from '../../node/cluster-version.ts';
 import { type ServingNode, baseUrl } from '../../node/serving-node.ts';
 import { asSentence } from '../../replies/error-text.ts';

@@ -1,4 +1,4 @@
-import type { NodeEventBody, NodeReport } from '@rrmq/contract';
+import type { NodeEventBody, NodeReport } from '@rrmq/contract/internal';
 import type { NodeEvent } from '@rrmq/raft';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { dataOf, isStreamedEvent } from './cluster-events.ts';

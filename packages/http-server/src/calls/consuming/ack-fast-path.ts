@@ -1,17 +1,15 @@
 // Validates the common forms of acks without the schema, because one request can contain a thousand of them.
+import { DELAY_MS_MAX, MESSAGES_PER_CALL_MAX, TOKEN_LENGTH } from '@rrmq/contract';
 import {
-  DELAY_MS_MAX,
-  MESSAGES_PER_CALL_MAX,
   type ParsedBody,
   type ReceiveBody,
   type SettleBody,
-  TOKEN_LENGTH,
   deliveriesOf,
   parseBody,
   receiveBodySchema,
   settleBodySchema,
   tokenOfPart,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import { isObject } from '../../json/parse-json.ts';
 import { isWithin } from '../publishing/message-fast-path.ts';
 

@@ -1,4 +1,4 @@
-import { rangeOfToken } from '@rrmq/queue';
+import { rangeOfToken } from '@rrmq/queue/internal';
 import { jsonReply } from '../../replies/reply.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';

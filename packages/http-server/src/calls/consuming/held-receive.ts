@@ -1,7 +1,7 @@
 // Keeps a receive request open past its `waitMs`. See `docs/decisions/0050-held-receives.md`.
 import type { Socket } from 'node:net';
-import { RECEIVE_WAIT_MS_MAX, hasDeliveryLimits } from '@rrmq/contract';
-import { HOLD } from '@rrmq/contract/internal';
+import { RECEIVE_WAIT_MS_MAX } from '@rrmq/contract';
+import { HOLD, hasDeliveryLimits } from '@rrmq/contract/internal';
 import type { TopicSettings } from '@rrmq/queue';
 import type { Call } from '../../request/call.ts';
 import { FastHttpResponse } from '../../wire/fast-http/response.ts';

@@ -1,5 +1,5 @@
-import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract';
-import type { Settled } from '@rrmq/queue';
+import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract/internal';
+import type { Settled } from '@rrmq/queue/internal';
 import { type Clocks, timeText } from '../../json/message-text.ts';
 import { ErrorReply, invalidBody, jsonTextReply } from '../../replies/reply.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';

@@ -1,5 +1,6 @@
 // Tells a worker which of its new jobs have durable steps, so that it lists the steps of only those jobs.
-import type { Delivery, DeliveryRun, QueueView } from '@rrmq/queue';
+import type { Delivery, QueueView } from '@rrmq/queue';
+import type { DeliveryRun } from '@rrmq/queue/internal';
 
 /** Returns the sequences of the delivered messages that have steps or signals. Topics without any pay nothing. */
 export function findJobsWithSteps(

@@ -1,5 +1,6 @@
 import { STREAM_CREDIT_DEFAULT } from '@rrmq/contract';
-import type { Delivery, MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue';
+import type { Delivery } from '@rrmq/queue';
+import type { MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue/internal';
 import { JsonText } from '../../json/message-text.ts';
 import { quote } from '../../replies/error-text.ts';
 import { ErrorReply } from '../../replies/reply.ts';

@@ -1,4 +1,4 @@
-import type { NewStepBody } from '@rrmq/contract';
+import type { NewStepBody } from '@rrmq/contract/internal';
 import { quote } from '../../replies/error-text.ts';
 import { type ErrorReply, invalidBody, invalidField } from '../../replies/reply.ts';
 

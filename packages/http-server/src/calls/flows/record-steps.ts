@@ -1,4 +1,5 @@
-import { type QueueResult, commandEffect, proposeWhole } from '@rrmq/queue';
+import { type QueueResult, commandEffect } from '@rrmq/queue';
+import { proposeWhole } from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
 import { ErrorReply, jsonTextReply } from '../../replies/reply.ts';

@@ -1,13 +1,12 @@
 import { OUTPUT_VALUE_BYTES_MAX, type V1BodyOf, type V1ReplyOf } from '@rrmq/contract';
+import { type QueueResult, commandEffect, commandFeature } from '@rrmq/queue';
 import {
-  type QueueResult,
+  type JobOutput,
+  type OutputItem,
   bufferOf,
-  commandEffect,
-  commandFeature,
   proposeLaterPart,
   proposeWhole,
-} from '@rrmq/queue';
-import type { JobOutput, OutputItem } from '@rrmq/queue/internal';
+} from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
 import { checkFeature } from '../../node/cluster-version.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';

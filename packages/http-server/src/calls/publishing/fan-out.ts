@@ -1,13 +1,11 @@
 // Reads the subscriptions that a publish passes through. The queue's state machine makes the copies.
+import type { Message, NewMessage, QueueView } from '@rrmq/queue';
 import {
   type AttributeFilter,
-  type Message,
-  type NewMessage,
   PatternMatcher,
-  type QueueView,
   type Subscription,
   attributeNamesIn,
-} from '@rrmq/queue';
+} from '@rrmq/queue/internal';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { quote } from '../../replies/error-text.ts';
 import { type ErrorReply, type Reply, invalidField } from '../../replies/reply.ts';

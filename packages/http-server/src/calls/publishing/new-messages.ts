@@ -1,12 +1,11 @@
+import { DELAY_MS_MAX, headers } from '@rrmq/contract';
 import {
-  DELAY_MS_MAX,
   type NewMessageBody,
   contentTypeSchema,
-  headers,
   newMessageSchema,
   parseBody,
   publishManySchema,
-} from '@rrmq/contract';
+} from '@rrmq/contract/internal';
 import type { Attributes, NewMessage } from '@rrmq/queue';
 import {
   type Content,

@@ -1,21 +1,14 @@
 import { PassThrough } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
+import { MESSAGES_PER_CALL_MAX, PROBLEM_MEDIA_TYPE, headers } from '@rrmq/contract';
 import {
-  MESSAGES_PER_CALL_MAX,
-  PROBLEM_MEDIA_TYPE,
   type PartlyPublished,
   type PublishedLines,
-  reducedBatchSize,
-  headers,
   problemOf,
-} from '@rrmq/contract';
-import {
-  type NewMessage,
-  type Publish,
-  type QueueResult,
-  messagesFeature,
-  encodeCommand,
-} from '@rrmq/queue';
+  reducedBatchSize,
+} from '@rrmq/contract/internal';
+import { type NewMessage, type QueueResult, encodeCommand } from '@rrmq/queue';
+import { type Publish, messagesFeature } from '@rrmq/queue/internal';
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
 import { explainLine } from '../../json/json-reader.ts';
 import { parsePublish, stripBom } from '../../json/parse-json.ts';

@@ -1,5 +1,7 @@
-import { BODY_BYTES_MAX, BYTES_CODING, headers, listsBytesCoding } from '@rrmq/contract';
-import { type Published, type QueueView, messageId } from '@rrmq/queue';
+import { BODY_BYTES_MAX, headers } from '@rrmq/contract';
+import { BYTES_CODING, listsBytesCoding } from '@rrmq/contract/internal';
+import { type QueueView, messageId } from '@rrmq/queue';
+import type { Published } from '@rrmq/queue/internal';
 import type { LogTime } from '@rrmq/raft';
 import { type Clocks, timeText } from '../../json/message-text.ts';
 import { ErrorReply, type Reply, invalidParameter, jsonTextReply } from '../../replies/reply.ts';

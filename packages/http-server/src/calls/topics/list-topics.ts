@@ -1,4 +1,4 @@
-import type { TopicPage } from '@rrmq/contract';
+import type { TopicPage } from '@rrmq/contract/internal';
 import { NotInLog } from '@rrmq/raft';
 import { type Reply, jsonReply } from '../../replies/reply.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';

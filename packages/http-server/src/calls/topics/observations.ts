@@ -1,4 +1,4 @@
-import type { HistoryBody, WorkerList } from '@rrmq/contract';
+import type { HistoryBody, WorkerList } from '@rrmq/contract/internal';
 import type { TopicView } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { STEP_MS } from '../../observations/series.ts';

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type PutTopicBody, type RateBody, defaultBurst } from '@rrmq/contract';
-import { type KeySettings, type Rate, type TopicSettings, defaultKeySettings } from '@rrmq/queue';
+import { type PutTopicBody, type RateBody, defaultBurst } from '@rrmq/contract/internal';
+import type { TopicSettings } from '@rrmq/queue';
+import { type KeySettings, type Rate, defaultKeySettings } from '@rrmq/queue/internal';
 
 type Names = 'concurrency' | 'rate' | 'keys' | 'onCopied';
 

@@ -1,6 +1,7 @@
 // Decides which deliveries fit in memory. The leader asks only when it has messages to hand out, so
 // an idle request uses no room. See `docs/decisions/0052-memory-budget.md#large-bodies`.
-import { RECEIVE_BYTES_MAX, type QueueView } from '@rrmq/queue';
+import type { QueueView } from '@rrmq/queue';
+import { RECEIVE_BYTES_MAX } from '@rrmq/queue/internal';
 import { ByteTotals } from './byte-totals.ts';
 import { LARGE_BYTES_MIN } from './large-transfers.ts';
 import type { SendBudget } from './send-budget.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Delivery, LeasedNow } from '@rrmq/queue';
-import type { LaneReport } from '@rrmq/queue/internal';
+import type { Delivery } from '@rrmq/queue';
+import type { LaneReport, LeasedNow } from '@rrmq/queue/internal';
 
 /** A lane is remembered for one to two of these periods. After that, only the leases know their requests. */
 const GENERATION_MS = 10_000;

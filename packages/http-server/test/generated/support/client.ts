@@ -1,4 +1,5 @@
-import { type V1Endpoint, deliveriesOf, tokenOfPart, v1Endpoints } from '@rrmq/contract';
+import { type V1Endpoint, v1Endpoints } from '@rrmq/contract';
+import { deliveriesOf, tokenOfPart } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 import type { Answer } from '../../support/node-under-test.ts';
 import type { Listing } from './contents.ts';

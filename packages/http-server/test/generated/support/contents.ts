@@ -1,5 +1,5 @@
-import type { MessageState, PeekedMessage, QueueView } from '@rrmq/queue';
-import type { OutputEvent } from '@rrmq/queue/internal';
+import type { MessageState, QueueView } from '@rrmq/queue';
+import type { OutputEvent, PeekedMessage } from '@rrmq/queue/internal';
 
 /** The messages of all topics by message ID, with the name of each message's topic. */
 export type Listing = ReadonlyMap<string, PeekedMessage & { readonly topic: string }>;

@@ -1,4 +1,5 @@
-import type { PeekedMessage, QueueView } from '@rrmq/queue';
+import type { QueueView } from '@rrmq/queue';
+import type { PeekedMessage } from '@rrmq/queue/internal';
 import type { Listing } from './contents.ts';
 import type { Report } from './rules.ts';
 

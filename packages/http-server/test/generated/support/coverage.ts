@@ -1,4 +1,5 @@
-import type { JsonSchema, Place } from '@rrmq/contract/openapi';
+import type { Place } from '@rrmq/contract/internal';
+import type { JsonSchema } from '@rrmq/contract/openapi';
 import type { Request } from './client.ts';
 import { PLACES, SCHEMAS } from './scenario.ts';
 

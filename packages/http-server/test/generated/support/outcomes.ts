@@ -1,4 +1,4 @@
-import { type SettleBody, tokensOf } from '@rrmq/contract';
+import { type SettleBody, tokensOf } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 import { isDroppedResult } from '@rrmq/queue/internal';
 import type { Lease, Request, ResponseBody } from './client.ts';

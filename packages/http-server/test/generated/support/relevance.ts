@@ -1,4 +1,4 @@
-import { tokensOf } from '@rrmq/contract';
+import { tokensOf } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 
 /** The parts of a request that decide whether it is relevant. */

@@ -2,7 +2,7 @@ import { Agent } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
 import { jest } from '@jest/globals';
 import { type HttpServer, createHttpServer } from '@rrmq/http-server';
-import { DueWorkRunner, ScheduleRunner } from '@rrmq/queue';
+import { DueWorkRunner, ScheduleRunner } from '@rrmq/queue/internal';
 import { findViolations } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import { pino } from 'pino';

@@ -1,4 +1,5 @@
-import { type Place, openApiDocument, placesOf } from '@rrmq/contract/openapi';
+import { type Place, placesOf } from '@rrmq/contract/internal';
+import { openApiDocument } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 import { Swarm } from './swarm.ts';
 import { Placeholder, type Pool, Values, placeholders } from './values.ts';

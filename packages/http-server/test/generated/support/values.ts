@@ -1,4 +1,5 @@
-import { RESULT_BYTES_MAX, tokenSchema } from '@rrmq/contract';
+import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import { tokenSchema } from '@rrmq/contract/internal';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 import type { Swarm } from './swarm.ts';

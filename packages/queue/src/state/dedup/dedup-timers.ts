@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { encode } from '../../bytes/byte-writer.ts';
 import { SortedList } from '../../collections/sorted-list.ts';

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { RESULTS_PER_PRODUCER_MAX, PRODUCERS_MAX } from '../../limits.ts';
 import { KeyKind, SLOT_KEY_BYTES, slotKey } from '../../store/keys.ts';
 import { begin, ensureComplete, openValue, seal } from '../../store/sealing.ts';

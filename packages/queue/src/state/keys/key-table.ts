@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { RowKind, nameText, slotPrefix, u64Text, u8Text } from '../../store/keys.ts';
 import type { RowChange } from '../../store/store-map.ts';

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { encode } from '../../bytes/byte-writer.ts';
 import { Cache } from '../../collections/cache.ts';
 import { incomingOf } from '../../message/incoming-message.ts';

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { U64, fromBytes, toBytes } from '../../bytes/layout.ts';
 import { type DeliveryHistory, HISTORY, NEVER_DELIVERED } from '../../message/delivery-history.ts';
 import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../../store/keys.ts';

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { endOf, lastU64Of, u64Text } from '../../store/keys.ts';
 import type { Row } from '../../store/store-map.ts';
 import type { Rows } from './rows.ts';

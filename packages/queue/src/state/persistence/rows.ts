@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft';
+import { assert } from '@rrmq/raft/internal';
 import { type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
 import { Cache } from '../../collections/cache.ts';
 import { SortedList, byCodeUnits } from '../../collections/sorted-list.ts';

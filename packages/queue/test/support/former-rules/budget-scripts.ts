@@ -1,5 +1,5 @@
 // Scripts for the former ways of measuring the work of an entry.
-import { defaultKeySettings } from '@rrmq/queue';
+import { defaultKeySettings } from '@rrmq/queue/internal';
 import type { Text } from '../script.ts';
 import { JOB } from '../step-updates.ts';
 import type { LogScript, RuleScript } from './script-recorder.ts';

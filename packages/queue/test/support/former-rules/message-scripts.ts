@@ -1,5 +1,6 @@
 // Scripts for the former rules of commands, messages, schedules and subscriptions.
-import { SCHEDULES_MAX, encodeCommand } from '@rrmq/queue';
+import { encodeCommand } from '@rrmq/queue';
+import { SCHEDULES_MAX } from '@rrmq/queue/internal';
 import type { ScheduleTiming } from '../../../src/views/schedule-view.ts';
 import { receiveOf } from '../script.ts';
 import type { LogScript, RuleScript } from './script-recorder.ts';

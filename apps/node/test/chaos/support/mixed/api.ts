@@ -3,10 +3,10 @@ import {
   type V1Endpoint,
   type V1EndpointName,
   type V1ReplyOf,
-  problemCodesOf,
   problemSchema,
   v1Endpoints,
 } from '@rrmq/contract';
+import { problemCodesOf } from '@rrmq/contract/internal';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { PATIENCE_MS } from '@rrmq/test-support/until';
 import { type History, brief } from './history.ts';

@@ -1,4 +1,9 @@
-import { DEDUP_PREFIX, type PeekedBody, type SchedulePage, type TopicBody } from '@rrmq/contract';
+import {
+  DEDUP_PREFIX,
+  type PeekedBody,
+  type SchedulePage,
+  type TopicBody,
+} from '@rrmq/contract/internal';
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import { type Actor, type Era, TOPICS } from './actor.ts';
 import type { Api } from './api.ts';

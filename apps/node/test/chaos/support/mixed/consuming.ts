@@ -1,4 +1,4 @@
-import type { DeliveryBody, DeliveryRun, SettledBody } from '@rrmq/contract';
+import type { DeliveryBody, DeliveryRun, SettledBody } from '@rrmq/contract/internal';
 import { type Action, type Actor, remember } from './actor.ts';
 import type { Outcome } from './api.ts';
 import { bodyOf, resultOf } from './bodies.ts';

@@ -1,4 +1,4 @@
-import type { FlowBody } from '@rrmq/contract';
+import type { FlowBody } from '@rrmq/contract/internal';
 import { type Action, type Actor, remember } from './actor.ts';
 import {
   KEYS,

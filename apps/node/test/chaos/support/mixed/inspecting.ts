@@ -1,4 +1,4 @@
-import type { PeekedBody } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import type { Action, Actor } from './actor.ts';
 import { bodyOf } from './bodies.ts';
 import { type KnownMessage, jobIdOf } from './ledger.ts';

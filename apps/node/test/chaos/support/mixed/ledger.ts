@@ -1,4 +1,4 @@
-import type { FlowBody, PeekedBody, TopicBody } from '@rrmq/contract';
+import type { FlowBody, PeekedBody, TopicBody } from '@rrmq/contract/internal';
 import { type Content, resultOf, tagOf } from './bodies.ts';
 import { type History, brief } from './history.ts';
 import { OutputLedger } from './output-ledger.ts';

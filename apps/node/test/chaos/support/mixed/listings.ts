@@ -1,4 +1,4 @@
-import type { PeekedBody, TopicBody } from '@rrmq/contract';
+import type { PeekedBody, TopicBody } from '@rrmq/contract/internal';
 import type { Api, Request } from './api.ts';
 import { PREVIEW_BYTES } from './inspecting.ts';
 

@@ -1,5 +1,5 @@
 // Checks that the dry run of a destructive operation counts the messages that listings show.
-import type { PeekedBody } from '@rrmq/contract';
+import type { PeekedBody } from '@rrmq/contract/internal';
 import type { Era } from './actor.ts';
 import type { Api } from './api.ts';
 import { type TopicView, readTopic } from './listings.ts';

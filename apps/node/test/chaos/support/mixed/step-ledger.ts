@@ -1,4 +1,4 @@
-import type { JobStepBody } from '@rrmq/contract';
+import type { JobStepBody } from '@rrmq/contract/internal';
 import { type History, brief } from './history.ts';
 
 /** A value, and the logical time at which a response had confirmed it. */

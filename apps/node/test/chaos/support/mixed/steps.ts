@@ -1,4 +1,4 @@
-import type { StepUpdateBody } from '@rrmq/contract';
+import type { StepUpdateBody } from '@rrmq/contract/internal';
 import type { Action, Actor } from './actor.ts';
 import { receive, settleOne } from './consuming.ts';
 import { touchMessage } from './inspecting.ts';

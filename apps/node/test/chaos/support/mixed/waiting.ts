@@ -1,4 +1,5 @@
-import type { JobStatusBody, Problem, WaitOutcomeBody } from '@rrmq/contract';
+import type { Problem } from '@rrmq/contract';
+import type { JobStatusBody, WaitOutcomeBody } from '@rrmq/contract/internal';
 import { PATIENCE_MS } from '@rrmq/test-support/until';
 import type { Action, Actor } from './actor.ts';
 import { resultOf } from './bodies.ts';
