@@ -503,23 +503,3 @@ export const buildSettings = (getValue: (setting: TopicSetting) => unknown) =>
 /** Returns the `backoff.maxMs` of a policy that sets only `initialMs`. A cap that would prevent any doubling is lifted. */
 export const inheritBackoffCap = (initialMs: number, inheritedMs: number): number =>
   initialMs > 0 && inheritedMs <= initialMs ? DELAY_MS_MAX : inheritedMs;
-
-/** The feature that a field of a request needs, either always or only for one value. */
-export type FieldFeature = readonly [path: string, feature: Feature, value?: string];
-
-/** Lists the features that topic settings need. An object such as `retention` is listed once if its fields agree. */
-export function listSettingFeatures(): FieldFeature[] {
-  const whole = new Map<string, Feature>();
-  const [fields, values]: [FieldFeature[], FieldFeature[]] = [[], []];
-  for (const setting of topicSettings) {
-    const { path, feature, valueFeatures = {} } = setting;
-    const [name = ''] = path.split('.');
-    const choices = setting.kind === 'choice' ? setting.choices : undefined;
-    for (const value of Object.keys(choices ?? valueFeatures))
-      values.push([path, valueFeatures[value] ?? feature, value]);
-    if (choices !== undefined) continue;
-    if (!whole.has(name)) whole.set(name, feature);
-    if (whole.get(name) !== feature) fields.push([path, feature]);
-  }
-  return [...whole, ...fields, ...values];
-}

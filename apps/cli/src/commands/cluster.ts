@@ -280,7 +280,6 @@ const describeBackup = (savedAt: string | null): string =>
 
 /** Returns the cluster version, and one line for each sentence about an incomplete upgrade. */
 function versionLines({ clusterVersion }: ClusterView): string[] {
-  if (clusterVersion === undefined) return [];
   const { current, detail } = clusterVersion;
   return [`Cluster version ${current}`, ...(detail?.split(/(?<=\.) /) ?? [])];
 }

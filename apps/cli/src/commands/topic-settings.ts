@@ -196,7 +196,7 @@ function describeSetting({ path, kind, flag }: TopicSetting, settings: Settings)
   if (kind === 'tags')
     return Object.entries(settings.tags ?? {}).map(([name, value]) => [`tag ${name}`, value]);
   if (kind === 'exceptions') {
-    return Object.entries(settings.keys?.exceptions ?? {}).flatMap(([key, own]): Facts => [
+    return Object.entries(settings.keys.exceptions).flatMap(([key, own]): Facts => [
       [`concurrency of ${key}`, formatValue('count', own.concurrency)],
       [`rate of ${key}`, formatValue('rate', own.rate)],
     ]);

@@ -59,7 +59,6 @@ export function limitChanges(before: TopicSettingsBody, after: TopicSettingsBody
 }
 
 export function Limits(settings: TopicSettingsBody) {
-  if (settings.keys === undefined) return null;
   return (
     <section class="card" aria-labelledby="limits">
       <h2 id="limits">Limits</h2>

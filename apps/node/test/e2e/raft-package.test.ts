@@ -183,6 +183,6 @@ describe('the packed @rrmq/raft', () => {
     const printed = project.run(join(modules, '.bin/tsc'), ...flags, ...ofNode, 'typed.ts');
     expect(await printed.catch((error: { stdout: string }) => error.stdout)).toBe('');
     const declarations = readFileSync(installed('dist/index.d.ts'), 'utf8');
-    expect(declarations).toMatch(/@internal \*\/\s*assert\b/);
+    expect(declarations).not.toMatch(/\bassert,|\bassert \}/);
   });
 });

@@ -15,8 +15,6 @@ export class RecordingProxy extends TestProxy {
   isDiskFull = false;
   /** Whether to refuse receives and settlements too, as a leader with no space at all does. */
   refusesWrites = false;
-  /** Whether to report the cluster's version, which durable steps need. The proxy then poses as the node. */
-  showsCluster = false;
   override intercept = (exchange: Exchange) => this.#record(exchange);
 
   /** Returns the parsed bodies of the requests whose path ends with `suffix`. */
@@ -27,12 +25,7 @@ export class RecordingProxy extends TestProxy {
 
   async #record({ method, path, body, response, forward, respond }: Exchange): Promise<void> {
     // Hide the member list, because a client that knows the node's own URL could bypass the proxy.
-    if (path === '/v1/cluster' && !this.showsCluster) return void response.writeHead(404).end();
-    if (path === '/v1/cluster') {
-      const view = await (await fetch(this.target + path)).text();
-      response.setHeader('content-type', 'application/json');
-      return void response.end(view.replaceAll(this.target, this.url));
-    }
+    if (path === '/v1/cluster') return void response.writeHead(404).end();
     this.requests.push({ path, body: body.toString() });
     const grows = method === 'PUT' || method === 'PATCH' || body.includes('"publish":');
     const isRefused = this.refusesWrites && /\/(receive|settle)$/.test(path);
