@@ -369,7 +369,7 @@ export const v1Parameters = {
     in: 'query',
     name: 'paused',
     schema: trueOrFalse,
-    summary: 'If `true`, all schedules and receiving from all topics start paused.',
+    summary: 'Whether all schedules and receiving from all topics start paused. Default: `true`.',
   },
   credit: {
     in: 'query',

@@ -101,7 +101,7 @@ export const v1Endpoints = {
     title: 'Restore a backup',
     summary: 'Restores a backup into an empty cluster.',
     notes:
-      'The cluster must have no topics or schedules. Other writes are rejected until the restore finishes. If the leader changes, the request can fail with a retryable error. Send the same backup again, and the restore continues where it stopped. After other failures, the partly restored data is discarded. The tokens in the backup become valid, even if they were revoked later, and the response lists them in `tokens`.',
+      'The cluster must have no topics or schedules. The restored schedules and receiving from all topics stay paused until you [resume them](#resume-after-a-paused-restore), unless you send `paused=false`. Other writes are rejected until the restore finishes. If the leader changes, the request can fail with a retryable error. Send the same backup again, and the restore continues where it stopped. After other failures, the partly restored data is discarded. The tokens in the backup become valid, even if they were revoked later, and the response lists them in `tokens`.',
     access: 'admin',
     answeredBy: 'leader',
     parameters: ['restorePaused'],
@@ -129,12 +129,12 @@ export const v1Endpoints = {
     method: 'POST',
     path: '/v1/backup/resume',
     title: 'Resume after a paused restore',
-    summary: 'Resumes the topics and schedules that a restore with `paused=true` has paused.',
+    summary: 'Resumes the topics and schedules that a restore has paused.',
     notes:
       'Topics and schedules stay paused if they were already paused in the backup, or if you have paused them explicitly since the restore. Schedule runs that fell due before this request are skipped. If the request fails, part of the work may be done, and you can safely repeat the request.',
     access: 'admin',
     answeredBy: 'leader',
-    parameters: ['timeoutMs'],
+    parameters: ['idempotencyKey', 'timeoutMs'],
     body: undefined,
     replies: { 200: resumedSchema },
     errors: ['restoring'],

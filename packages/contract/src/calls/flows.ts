@@ -344,7 +344,7 @@ export const flowEndpoints = {
     summary: 'Discards all messages of a flow that have not completed, including dead letters.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['dryRun', 'timeoutMs'],
+    parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
     body: undefined,
     replies: {
       200: object({

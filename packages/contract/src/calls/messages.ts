@@ -491,7 +491,7 @@ export const messageEndpoints = {
     notes: 'Messages that were already moved are not moved back.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['timeoutMs'],
+    parameters: ['idempotencyKey', 'timeoutMs'],
     body: undefined,
     replies: { 200: redrivenSchema },
     errors: ['unknown-topic', 'no-redrive', 'overloaded', 'not-committed-in-time'],

@@ -83,7 +83,7 @@ export const moveEndpoints = {
     summary: 'Stops the running move task. Messages that were already moved are not moved back.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['timeoutMs'],
+    parameters: ['idempotencyKey', 'timeoutMs'],
     body: undefined,
     replies: { 200: moveSchema },
     errors: ['unknown-topic', 'no-move'],

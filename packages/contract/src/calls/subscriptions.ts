@@ -127,7 +127,7 @@ export const subscriptionEndpoints = {
     notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['ifMatch', 'ifNoneMatch', 'timeoutMs'],
+    parameters: ['ifMatch', 'ifNoneMatch', 'idempotencyKey', 'timeoutMs'],
     body: subscribeBodySchema,
     replies: { 200: subscriptionSchema, 201: subscriptionSchema },
     errors: [
@@ -169,7 +169,7 @@ export const subscriptionEndpoints = {
     summary: 'Stops copying messages from `source` into this topic. Existing copies are kept.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['ifMatch', 'timeoutMs'],
+    parameters: ['ifMatch', 'idempotencyKey', 'timeoutMs'],
     body: undefined,
     replies: { 200: subscriptionSchema },
     errors: ['unknown-topic', 'unknown-subscription', 'version-mismatch', 'member-outdated'],
