@@ -246,6 +246,7 @@ const COMMON_ERRORS: ReadonlySet<string> = new Set<ProblemCode>([
   'leader-unreachable',
   'index-not-reached',
   'key-reused',
+  'request-forgotten',
   'member-outdated',
   'restoring',
   'shutting-down',

@@ -30,6 +30,8 @@ export interface V1Endpoint extends CallDocs {
    * `RRMQ-Forward: never`.
    */
   readonly answeredBy: 'leader' | 'any-node';
+  /** Set on a write that cannot take effect twice, even without an idempotency key. See `repeatRuleOf`. */
+  readonly safeToRepeat?: true;
   /** Query and header parameters. Path parameters are derived from `path`. */
   readonly parameters?: readonly V1ParameterName[];
   /** Schema of the JSON request body, `backup` for a backup stream, or `undefined` to reject any body except `{}`. An empty body is parsed as `{}`. */
@@ -46,6 +48,27 @@ export interface V1Endpoint extends CallDocs {
   readonly replies: Readonly<Record<number, z.ZodType | 'backup' | 'events' | 'lines' | 'nothing'>>;
   /** Error codes specific to this endpoint. `problemCodesOf` adds the codes implied by the other fields. */
   readonly errors: readonly ProblemCode[];
+}
+
+/**
+ * How a client may repeat a request after an attempt that may have taken effect:
+ * - `safe`: at any time.
+ * - `keyed`: with the `Idempotency-Key` of the first attempt and with `Idempotency-Age-Ms`, until that age reaches
+ *   `REPEAT_AGE_MS_MAX`. A dry run and a publish with producer numbers are safe instead.
+ * - `never`: not at all.
+ */
+export type RepeatRule = 'safe' | 'keyed' | 'never';
+
+/** A client stops repeating a keyed request at this age, which is one minute before the cluster forgets the key. */
+export const REPEAT_AGE_MS_MAX = 240_000;
+
+/** Returns how a client may repeat a request to an endpoint. Only the leader serves writes. */
+export function repeatRuleOf(
+  endpoint: Pick<V1Endpoint, 'method' | 'answeredBy' | 'safeToRepeat' | 'parameters'>,
+): RepeatRule {
+  const isRead = endpoint.method === 'GET' || endpoint.answeredBy === 'any-node';
+  if (isRead || endpoint.safeToRepeat) return 'safe';
+  return endpoint.parameters?.includes('idempotencyKey') === true ? 'keyed' : 'never';
 }
 
 /** Documentation of an endpoint, used in the OpenAPI document and the API reference. */

@@ -12,6 +12,11 @@ export const headers = {
   producerSequence: 'Producer-Sequence',
   /** Makes a request safe to retry. See `idempotencyKeySchema`. */
   idempotencyKey: 'Idempotency-Key',
+  /**
+   * The milliseconds since the first attempt of a request that may have taken effect. If the cluster may have forgotten
+   * an idempotency key of that age, the request fails with `request-forgotten` instead of running again.
+   */
+  idempotencyAgeMs: 'Idempotency-Age-Ms',
   /** This and the next eleven headers set message options in a publish request. See `MESSAGE_OPTIONS`. */
   key: 'RRMQ-Key',
   priority: 'RRMQ-Priority',

@@ -409,7 +409,15 @@ export const v1Parameters = {
     name: headers.idempotencyKey,
     schema: idempotencyKeySchema,
     summary:
-      'Unique value, such as a UUID, that makes the request safe to retry. A retry with the same key within five minutes returns the original response.',
+      'Unique value, such as a UUID, that makes the request safe to retry. A retry with the same key returns the original response while the cluster remembers the key, which is for up to five minutes.',
+  },
+  /** Every endpoint that lists `idempotencyKey` also accepts this parameter. */
+  idempotencyAgeMs: {
+    in: 'header',
+    name: headers.idempotencyAgeMs,
+    schema: wholeNumber(0),
+    summary:
+      'Milliseconds since you sent the first attempt that may have taken effect. Send it with each retry. If the cluster may have forgotten that attempt, the retry fails with `request-forgotten` instead of running again.',
   },
   producerId: {
     in: 'header',

@@ -118,6 +118,11 @@ export const problemCodes = {
   'nothing-settled': none(409, true, 'Stream closed because its leases kept expiring'),
   /** Another restore is running or has replaced this one. */
   'restore-conflict': none(409, false, 'Another restore is in progress'),
+  /**
+   * The request repeats an attempt that the cluster may have forgotten, so it was not executed. Check whether that
+   * attempt took effect.
+   */
+  'request-forgotten': unknown(409, false, 'Outcome of the first attempt is unknown'),
   /** The request has `If-None-Match: *`, but the topic exists. */
   'topic-exists': none(412, false, 'Topic already exists'),
   /** The request has `If-None-Match: *`, but the schedule exists. */

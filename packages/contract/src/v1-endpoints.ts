@@ -104,6 +104,7 @@ export const v1Endpoints = {
       'The cluster must have no topics or schedules. The restored schedules and receiving from all topics stay paused until you [resume them](#resume-after-a-paused-restore), unless you send `paused=false`. Other writes are rejected until the restore finishes. If the leader changes, the request can fail with a retryable error. Send the same backup again, and the restore continues where it stopped. After other failures, the partly restored data is discarded. The tokens in the backup become valid, even if they were revoked later, and the response lists them in `tokens`.',
     access: 'admin',
     answeredBy: 'leader',
+    safeToRepeat: true,
     parameters: ['restorePaused'],
     body: 'backup',
     replies: { 200: restoredSchema },
@@ -210,7 +211,7 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     // The leader's response to a forwarded request can be lost.
     ...when(answeredBy === 'leader' && method !== 'GET', 'not-committed-in-time'),
     ...when(access === 'manage' && method !== 'GET', 'restoring'),
-    ...when(parameters?.includes('idempotencyKey') === true, 'key-reused'),
+    ...when(parameters?.includes('idempotencyKey') === true, 'key-reused', 'request-forgotten'),
     ...when(body !== undefined, 'unsupported-media-type'),
     // An endpoint without a body rejects any body other than `{}`.
     ...when(body !== 'backup', 'invalid-body', 'body-too-large'),

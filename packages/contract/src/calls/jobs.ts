@@ -54,6 +54,7 @@ export const jobEndpoints = {
       'The change is stored immediately, so it survives a crash of the worker. The lease is neither extended nor ended, and you can safely repeat the request. To change a message that is not leased, use [Update a message](#update-a-message).',
     access: 'receive',
     answeredBy: 'leader',
+    safeToRepeat: true,
     parameters: ['timeoutMs'],
     body: updateJobBodySchema,
     keepsBody: true,

@@ -87,6 +87,7 @@ export const outputEndpoints = {
     notes: `Each job succeeds or fails independently. Events that the cluster already has are skipped, so you can safely repeat the request. Wait for the response before you record a step of the job or settle it.\n\nThe output of a job can have ${OUTPUT_BYTES_MAX} bytes. Each value counts with its JSON, its step name and ${OUTPUT_EVENT_OVERHEAD_BYTES} more bytes.`,
     access: 'receive',
     answeredBy: 'leader',
+    safeToRepeat: true,
     parameters: ['worker', 'timeoutMs'],
     body: strictObject({
       jobs: [

@@ -255,6 +255,7 @@ const settling = {
   method: 'POST',
   access: 'receive',
   answeredBy: 'leader',
+  safeToRepeat: true,
   parameters: ['worker', 'idempotencyKey', 'timeoutMs'],
   replies: { 200: settledSchema },
   errors: ['unknown-topic', 'restoring', 'not-committed-in-time'],

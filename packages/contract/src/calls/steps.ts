@@ -164,6 +164,7 @@ export const stepEndpoints = {
     notes: `Steps are matched by name. A \`run\`, \`call\` or \`sleep\` follows the job when an operator redrives or moves it, but the handler of a dead-letter topic has its own names. A signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
     access: 'receive',
     answeredBy: 'leader',
+    safeToRepeat: true,
     parameters: ['worker', 'timeoutMs'],
     body: recordStepsBodySchema,
     replies: { 200: recordedSchema },
@@ -206,6 +207,7 @@ export const stepEndpoints = {
       'Each job succeeds or fails independently. If one item is malformed or needs a scope that the client lacks, the whole request fails and records nothing. You can safely repeat the request or any of its items.',
     access: 'receive',
     answeredBy: 'leader',
+    safeToRepeat: true,
     parameters: ['worker', 'timeoutMs'],
     body: stepBatchSchema,
     replies: {
@@ -320,6 +322,7 @@ export const stepEndpoints = {
       'Use this endpoint if a handler continues after its job was suspended. The request succeeds only if the job has not been delivered since. If its key, a delivery limit or a pause prevents a lease, the job becomes ready instead. Repeating the request returns the same token.',
     access: 'receive',
     answeredBy: 'leader',
+    safeToRepeat: true,
     parameters: ['worker', 'prefer', 'timeoutMs'],
     body: strictObject({
       token: [singleToken, 'Lease token with which the job was suspended.'],

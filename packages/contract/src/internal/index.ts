@@ -122,7 +122,7 @@ export { crc32 } from '../crc32.ts';
 export { findDedupConflict } from '../dedup-conflict.ts';
 export { defaultBurst, hasDeliveryLimits } from '../delivery-limits.ts';
 export { durationText, readDuration, readRate } from '../durations.ts';
-export type { Access } from '../endpoint.ts';
+export { type Access, REPEAT_AGE_MS_MAX, type RepeatRule, repeatRuleOf } from '../endpoint.ts';
 export { formatErrorHeader, outcomeOfStatus } from '../error-codes.ts';
 export { FAST_ROUTES } from '../fast-routes.ts';
 export { buildFields, fieldAt } from '../field-path.ts';

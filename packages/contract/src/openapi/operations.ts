@@ -24,7 +24,9 @@ export function operationOf(id: string, row: V1Endpoint | Endpoint): Operation {
     ? row.repeatable === 'with-producer'
       ? PRODUCER
       : []
-    : (row.parameters ?? []);
+    : (row.parameters ?? []).flatMap((name) =>
+        name === 'idempotencyKey' ? ([name, 'idempotencyAgeMs'] as const) : [name],
+      );
   const parameters = [...pathParameters(row.path), ...names.flatMap(parameterOf)];
   const [example] = examplesOf(id);
   const errorResponses = isRoot ? rootErrors(row) : v1Errors(id as V1EndpointName);

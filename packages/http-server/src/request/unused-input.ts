@@ -83,7 +83,12 @@ const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
 function acceptedHeadersOf({ parameters = [] }: V1Endpoint): V1ParameterName[] {
   // Some HTTP clients add an idempotency key to every write. Each write that is not safe to repeat honors the key, except
   // for creating a token, where a repetition only creates another token.
-  const accepted: V1ParameterName[] = [...parameters, ...ADVISORY, 'idempotencyKey'];
+  const accepted: V1ParameterName[] = [
+    ...parameters,
+    ...ADVISORY,
+    'idempotencyKey',
+    'idempotencyAgeMs',
+  ];
   // One function evaluates both preconditions.
   if (parameters.includes('ifMatch')) accepted.push('ifNoneMatch');
   return accepted;
