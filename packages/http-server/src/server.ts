@@ -4,7 +4,7 @@ import type { ProblemCode, Restored } from '@rrmq/contract';
 import type { QueueResult, QueueView } from '@rrmq/queue';
 import type { Group, GroupAdmin } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { AccessGuard } from './access/guard.ts';
+import { AccessGuard, REMOTE_PEER } from './access/guard.ts';
 import { WebPages } from './access/web-pages.ts';
 import { AwsApi } from './aws/aws-api.ts';
 import type { AwsDialect } from './aws/dialect.ts';
@@ -51,13 +51,20 @@ export interface HttpServerOptions {
   readonly queue: QueueView;
   readonly node: NodeInfo;
   /**
-   * The admin token, which must not be empty. If the token is omitted, clients on this machine can make admin requests
-   * without a token.
+   * The admin token, which must not be empty. If it is omitted, clients on this machine can make
+   * admin requests without a token, unless every client needs one.
    */
   readonly adminToken?: string | undefined;
-  /** Requires a token from every client, even if the rule that is stored in `queue` makes tokens optional. */
+  /**
+   * With `true`, every client needs a token. With `false`, only admin requests are protected. By
+   * default, every client needs a token if there is an admin token or `queue` has stored that rule.
+   * Otherwise, only clients on other machines or behind a proxy need one.
+   */
   readonly requireTokens?: boolean | undefined;
-  /** The secret that all nodes share. Access keys for SQS and SNS are derived from it. */
+  /**
+   * The secret that all nodes share. Access keys for SQS and SNS are derived from it. Without it,
+   * only peers on this machine are accepted.
+   */
   readonly clusterSecret?: string | undefined;
   /** Enables HTTPS on both ports. All nodes of a cluster must agree on whether TLS is used. */
   readonly tls?: NodeTls | undefined;
@@ -171,6 +178,8 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     { ...limits, connectionsMax: limits.internalConnectionsMax },
     tls,
   );
+  for (const port of [external, internal])
+    port.checkPeer = (request) => (guard.admitsPeer(request) ? undefined : REMOTE_PEER);
   return {
     external,
     internal,

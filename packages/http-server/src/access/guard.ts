@@ -6,8 +6,12 @@ import type { QueueView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { quote } from '../replies/error-text.ts';
 import { ErrorReply } from '../replies/reply.ts';
-import { carriesTokenRequirement } from '../wire/hop-headers.ts';
-import { LocalClients } from './local-client.ts';
+import {
+  REMOTE_HEADER,
+  REQUIRE_TOKENS_HEADER,
+  carriesTokenRequirement,
+} from '../wire/hop-headers.ts';
+import { LocalClients, isLocalRequest } from './local-client.ts';
 import { TokenUses } from './token-uses.ts';
 import {
   ANONYMOUS,
@@ -28,9 +32,12 @@ function accessError(code: ProblemCode, detail: string): ErrorReply {
   return new ErrorReply(code, detail, head, 'access');
 }
 
-const MISSING = accessError(
+const REMEDIES =
+  'Send a token in the header "Authorization: Bearer <token>". To serve everyone without a token instead, start the nodes with --no-require-tokens.';
+const MISSING = accessError('unauthorized', `This request requires a token. ${REMEDIES}`);
+const MISSING_REMOTE = accessError(
   'unauthorized',
-  'This request requires a token. Send the token in the header "Authorization: Bearer <token>".',
+  `This request requires a token, because it comes from another machine or through a proxy. ${REMEDIES}`,
 );
 const MISSING_ADMIN = accessError(
   'unauthorized',
@@ -69,6 +76,10 @@ const FOREIGN_PAGE = accessError(
   'page-not-allowed',
   'Requests from web pages on other sites are blocked. Send a token, or start the nodes with --allow-origin set to the origin of the page.',
 );
+export const REMOTE_PEER = accessError(
+  'forbidden',
+  'This node has no cluster secret, so it accepts only peers on its own machine. Start all nodes with the same --cluster-secret-file.',
+);
 const UNCONFIRMED = accessError(
   'no-leader',
   'This node does not recognize the token and has no leader to verify the token with. Retry once a leader is available.',
@@ -102,14 +113,11 @@ const BEARER = /^Bearer +(\S+) *$/i;
 interface AccessGuardOptions {
   readonly queue: Pick<QueueView, 'tokens' | 'time' | 'aheadMs'>;
   readonly group: Pick<Group<unknown>, 'read'>;
-  /**
-   * The initial admin token, which must not be empty. If there is none, local clients can make admin requests without a
-   * token, unless the cluster requires tokens.
-   */
+  /** The initial admin token, which must not be empty. */
   readonly adminToken?: string | undefined;
-  /** The secret from which access keys are derived. Without it, tokens have no access keys. */
+  /** The secret from which access keys are derived. Without it, tokens have no access keys, and peers must be local. */
   readonly clusterSecret?: string | undefined;
-  /** Whether this node requires tokens regardless of the rule that is stored in the queue. */
+  /** Whether every client needs a token. See `HttpServerOptions`. */
   readonly requireTokens?: boolean | undefined;
   readonly pages: Pick<WebPages, 'isForeign' | 'isLocalDashboard'>;
 }
@@ -220,24 +228,33 @@ export class AccessGuard {
     return this.#adminDigest !== undefined;
   }
 
-  /** Whether this node was started with `--require-tokens`. */
-  get overridesStoredRule(): boolean {
-    return this.#options.requireTokens === true;
+  get hasClusterSecret(): boolean {
+    return this.#clusterSecret !== undefined;
   }
 
-  /** Whether clients of this node need a token. Use this instead of the stored rule. */
+  /** Whether every client of this node needs a token, even a local one. */
   get requiresTokens(): boolean {
-    return this.overridesStoredRule || this.#options.queue.tokens.required;
-  }
-
-  /** Returns whether this node, or a node that forwarded the request, overrides the stored rule. */
-  isOverriddenFor(request: IncomingMessage): boolean {
-    return this.overridesStoredRule || carriesTokenRequirement(request);
+    const { requireTokens, queue } = this.#options;
+    return requireTokens ?? (this.hasAdminToken || queue.tokens.required);
   }
 
   /** Returns whether a request needs a token, which a node that forwarded it can also demand. */
   needsToken(request: IncomingMessage): boolean {
-    return this.requiresTokens || carriesTokenRequirement(request);
+    if (this.requiresTokens || carriesTokenRequirement(request)) return true;
+    return this.#options.requireTokens !== false && !isLocalRequest(request);
+  }
+
+  /** Returns the headers that keep a client from gaining access when this node calls another node for it. */
+  restrictionsFor(request: IncomingMessage): string[] {
+    return [
+      ...(this.needsToken(request) ? [REQUIRE_TOKENS_HEADER, 'yes'] : []),
+      ...(isLocalRequest(request) ? [] : [REMOTE_HEADER, 'yes']),
+    ];
+  }
+
+  /** Returns whether a request may come from a peer. Without a cluster secret, only its origin identifies a peer. */
+  admitsPeer(request: IncomingMessage): boolean {
+    return this.hasClusterSecret || isLocalRequest(request);
   }
 
   /** Returns whether this client may make admin requests. */
@@ -247,23 +264,14 @@ export class AccessGuard {
     return !(this.authorize(accessRequest) instanceof ErrorReply);
   }
 
-  /**
-   * Returns whether the client may load the dashboard. If admin requests need a token, anyone may load the dashboard to
-   * reach the login page. Following a link from another site is allowed, because loading the page has no side effects.
-   */
-  async mayOpenDashboard(request: IncomingMessage): Promise<boolean> {
-    if (this.hasAdminToken || this.requiresTokens) return true;
-    if (this.#localClients.originOf(request, true) === undefined)
-      await this.identifyClient(request);
-    return this.#localClients.originOf(request, true) === 'local';
-  }
-
   #authorizeAnonymous(request: IncomingMessage, access: Access, fullAccess: Access): Verdict {
     if (access !== 'admin') {
-      if (this.needsToken(request)) return MISSING;
+      if (this.needsToken(request))
+        return this.requiresTokens || isLocalRequest(request) ? MISSING : MISSING_REMOTE;
       return this.#options.pages.isForeign(request.headers, fullAccess) ? FOREIGN_PAGE : ANONYMOUS;
     }
-    if (this.hasAdminToken || this.needsToken(request)) return MISSING_ADMIN;
+    if (this.hasAdminToken || this.requiresTokens || carriesTokenRequirement(request))
+      return MISSING_ADMIN;
     const origin = this.#localClients.originOf(
       request,
       this.#options.pages.isLocalDashboard(request.headers),

@@ -1,14 +1,23 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { type Socket, isIP, isIPv4 } from 'node:net';
-import { hostname } from 'node:os';
+import { hostname, networkInterfaces } from 'node:os';
+import { REMOTE_HEADER, clientAddressOf, hopsOf } from '../wire/hop-headers.ts';
 import { type ClientProcess, clientProcessOf } from './client-process.ts';
 
 /** Headers that a browser adds to requests from a web page, which could belong to any site. */
 const pageHeaders = ['origin', 'sec-fetch-site'];
 
 /** Headers that proxies add. If one is present, the real client could be anywhere. */
-const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via'];
+const proxyHeaders = [
+  'forwarded',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-proto',
+  'x-real-ip',
+  'via',
+  REMOTE_HEADER.toLowerCase(),
+];
 
 /**
  * Where a request comes from.
@@ -19,7 +28,7 @@ const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-rea
  */
 type Origin = 'local' | 'remote' | 'indirect' | 'hidden';
 
-/** Distinguishes clients on the node's own machine from all others, without relying on a token. */
+/** Decides who may make admin requests without a token. It is stricter and slower than `isLocalRequest`. */
 export class LocalClients {
   /**
    * The kind of process that sent each request. The key is the request rather than the connection, because a proxy
@@ -51,16 +60,52 @@ export class LocalClients {
   }
 }
 
+/** Returns whether a request comes from this machine, and no proxy or node has reported another origin. */
+export function isLocalRequest(request: IncomingMessage): boolean {
+  const { headers, socket } = request;
+  if (!isLocalConnection(socket)) return false;
+  for (const name of proxyHeaders) if (headers[name] !== undefined) return false;
+  if (hopsOf(request) === 0) return true;
+  // A follower whose newest cluster version is 24 reports only its client's address.
+  const client = clientAddressOf(request);
+  return client === socket.localAddress || isOwnAddress(client);
+}
+
+/** A socket forgets its addresses when it closes, but its requests may be authorized again later. */
+const localConnections = new WeakMap<Socket, boolean>();
+
 /**
  * Returns whether a connection comes from this machine. That is the case if the connection uses the loopback interface
  * or has the same source and destination address.
  */
-function isLocalConnection({ remoteAddress = '', localAddress }: Socket): boolean {
-  const ip = remoteAddress.replace(/^::ffff:/i, '');
-  return (
-    (isIPv4(ip) ? ip.startsWith('127.') : ip === '::1') ||
-    (ip !== '' && remoteAddress === localAddress)
-  );
+function isLocalConnection(socket: Socket): boolean {
+  let isLocal = localConnections.get(socket);
+  if (isLocal === undefined) {
+    const { remoteAddress: address } = socket;
+    isLocal = address !== undefined && (isLoopback(address) || address === socket.localAddress);
+    localConnections.set(socket, isLocal);
+  }
+  return isLocal;
+}
+
+const unmap = (address: string): string => address.replace(/^::ffff:/i, '');
+
+function isLoopback(address: string): boolean {
+  if (address === '127.0.0.1' || address === '::1') return true;
+  const ip = unmap(address);
+  return isIPv4(ip) && ip.startsWith('127.');
+}
+
+/** Returns whether an IP address belongs to this machine. */
+export function isOwnAddress(address: string): boolean {
+  if (isLoopback(address)) return true;
+  const ip = unmap(address).toLowerCase();
+  try {
+    return Object.values(networkInterfaces()).some((all) => all?.some((own) => own.address === ip));
+  } catch {
+    // A sandbox can forbid listing the interfaces.
+    return false;
+  }
 }
 
 /**

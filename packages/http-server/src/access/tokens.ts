@@ -100,6 +100,7 @@ function allows(scope: Scope, access: Access, topic: string | undefined): boolea
   if (scope.kind === 'admin') return true;
   const isAny = access === 'any-token' || access === 'open';
   if (topic === undefined) return isAny;
+  if (scope.kind === 'metrics') return false;
   const isIncluded = access === 'read' && scope.kind === 'receive';
   if (!isAny && !isIncluded && scope.kind !== access) return false;
   return scope.isPrefix ? topic.startsWith(scope.topic) : topic === scope.topic;

@@ -5,12 +5,7 @@ import { INTERNAL_ERROR, NO_LEADER, groupErrors } from '../replies/errors.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
 import type { Call } from '../request/call.ts';
 import { readParameter } from '../request/parameters.ts';
-import {
-  HOPS_MAX,
-  REQUIRE_TOKENS_HEADER,
-  forwardedRequestHead,
-  hopsOf,
-} from '../wire/hop-headers.ts';
+import { HOPS_MAX, forwardedRequestHead, hopsOf } from '../wire/hop-headers.ts';
 import { hasBody, readBody } from '../wire/request-body.ts';
 import {
   CurrentLeader,
@@ -237,7 +232,7 @@ async function attempt(link: LeaderLink, forwarded: ForwardedCall): Promise<Atte
     host: isSigned ? request.headers.host : undefined,
     head: [
       ...forwardedRequestHead(request, isSigned),
-      ...(call.node.guard.overridesStoredRule ? [REQUIRE_TOKENS_HEADER, 'yes'] : []),
+      ...call.node.guard.restrictionsFor(request),
       ...(asksProgress ? [headers.progress, 'yes'] : []),
       ...(relay === undefined ? [] : [headers.relay, relay.id]),
       ...headOfBody(forwarded),

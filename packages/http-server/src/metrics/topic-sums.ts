@@ -27,7 +27,7 @@ type Count =
   | keyof TopicStats['discarded']
   | 'flowBytes';
 
-interface TopicSum {
+export interface TopicSum {
   readonly topic: string;
   readonly counts: Readonly<Counts>;
   /**

@@ -31,10 +31,11 @@ export class Timings {
     return timings;
   }
 
-  /** Formats the histograms, and frees the labels of deleted topics. */
-  metrics(queue: Pick<QueueView, 'has'>): string[] {
+  /** Formats the histograms, and frees the labels of deleted topics. `isVisible` selects the labels. */
+  metrics(queue: Pick<QueueView, 'has'>, isVisible: (label: string) => boolean): string[] {
     for (const topic of this.#topics.keys()) if (!queue.has(topic)) this.#topics.delete(topic);
-    const all = [...this.#topics.values(), ...(this.#others ? [this.#others] : [])];
+    const all = [...this.#topics].flatMap(([topic, timings]) => (isVisible(topic) ? timings : []));
+    if (this.#others !== undefined && isVisible(OTHERS)) all.push(this.#others);
     return [
       histogram(
         'rrmq_topic_wait_seconds',

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { PROBLEM_KINDS } from '@rrmq/contract/internal';
 import { NotInLog } from '@rrmq/raft';
+import type { Grant } from '../access/tokens.ts';
 import type { ServingNode } from '../node/serving-node.ts';
 import { schedulesAfter } from '../observations/scheduled-jobs.ts';
 import { findDeadLetterTopics } from '../selecting/parked-jobs.ts';
@@ -328,3 +329,13 @@ const isDormant = ({ hasChanged, changedAt, readAt }: Watched, now: number): boo
 
 const rankOf = ({ fields: { kind, severity } }: Finding): number =>
   PROBLEM_KINDS.indexOf(kind) + (severity === 'critical' ? 0 : PROBLEM_KINDS.length);
+
+/** Returns the topics that a problem affects, or `undefined` for a problem of the cluster. */
+export const listTopics = ({
+  fields: { topic },
+  affectedTopics,
+}: Problem): readonly string[] | undefined => (topic === undefined ? affectedTopics : [topic]);
+
+/** Returns whether a client may know that a problem exists. */
+export const isVisibleTo = (grant: Grant, problem: Problem): boolean =>
+  listTopics(problem)?.some((topic) => grant.may('any-token', topic)) ?? true;

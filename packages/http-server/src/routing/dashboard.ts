@@ -1,4 +1,4 @@
-// Serves the dashboard's files at `/ui/`.
+// Serves the dashboard's files at `/ui/`. They need no token, because they include the login page.
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -23,13 +23,6 @@ export const DASHBOARD_PATHS = Object.keys(FILES) as DashboardPath[];
 /** The redirect is relative, so that the redirect works behind a proxy that adds a path prefix. */
 export const TO_DASHBOARD = textReply(302, 'The dashboard is at ui/', ['Location', 'ui/']);
 
-const LOCAL_ONLY = textReply(
-  403,
-  `This node has no admin token, so its dashboard is available only to browsers that connect directly from the same machine.
-To use it remotely, start the nodes with --admin-token-file <file> and log in with that token.
-Alternatively, open an SSH tunnel (ssh -L 7001:127.0.0.1:<node port> <node host>) and go to http://127.0.0.1:7001/ui/`,
-);
-
 /** Matches URLs that can be listed in a Content Security Policy, which does not allow IPv6 addresses. */
 const POLICY_SOURCE = /^https?:\/\/[a-z\d.-]+:\d+$/i;
 
@@ -51,7 +44,6 @@ export class Dashboard {
   }
 
   async serve(path: DashboardPath, request: IncomingMessage, response: ServerResponse) {
-    if (!(await this.#node.guard.mayOpenDashboard(request))) return send(response, LOCAL_ONLY);
     const [name, type] = FILES[path];
     const file = this.#files.get(name) ?? (await load(join(this.#folder, name)));
     this.#files.set(name, file);

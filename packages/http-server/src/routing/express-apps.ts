@@ -1,7 +1,7 @@
 import express, { type ErrorRequestHandler, type Express } from 'express';
 import helmet from 'helmet';
 import type { Logger } from 'pino';
-import type { AccessGuard } from '../access/guard.ts';
+import { REMOTE_PEER } from '../access/guard.ts';
 import type { ServingNode } from '../node/serving-node.ts';
 import { MALFORMED_PATH, INTERNAL_ERROR } from '../replies/errors.ts';
 import { ErrorReply, jsonReply, headOf } from '../replies/reply.ts';
@@ -32,7 +32,7 @@ const UNKNOWN_PATH = new ErrorReply(
 /** Creates the app for the client port, with all routes, the metrics and the probes. */
 export function externalApp(parts: RouterParts): Express {
   const { node, routes } = parts;
-  const app = newApp(parts, node.guard);
+  const app = newApp(parts);
   const apis = new Map(routes.map(({ row, api }) => [row.path, api]));
   for (const [path, api] of apis) mountPath(app, path, api, parts);
   if (parts.dashboardFolder !== undefined)
@@ -50,8 +50,8 @@ export function internalApp(parts: RouterParts): Express {
   return app;
 }
 
-/** Creates the base app. With a `guard`, `/metrics` needs a token whenever the cluster requires tokens. */
-function newApp({ node, metrics }: RouterParts, guard?: AccessGuard): Express {
+/** Creates an app with the paths that both ports serve. */
+function newApp({ node, metrics }: RouterParts): Express {
   const app = express();
   app.disable('x-powered-by');
   app.disable('etag');
@@ -61,9 +61,9 @@ function newApp({ node, metrics }: RouterParts, guard?: AccessGuard): Express {
   // Disable HSTS, because a node that serves plain HTTP must not make browsers insist on HTTPS.
   app.use(helmet({ strictTransportSecurity: false }));
   app.get('/metrics', async (request, response) => {
-    const verdict = await guard?.authorizeAnyToken(request);
+    const verdict = await node.guard.authorizeAnyToken(request);
     if (verdict instanceof ErrorReply) return rootApi.send(request, response, verdict);
-    const body = await metrics.text();
+    const body = await metrics.text(verdict);
     send(response, { status: 200, head: headOf(METRICS_TYPE, body), body });
   });
   // Probe requests are normally handled before they reach Express. The probes are also mounted here so that Express
@@ -97,6 +97,7 @@ function mountRepair(app: Express, { node: { guard, info } }: RouterParts): void
   if (repair === undefined) return;
   for (const step of ['permit', 'check'] as const) {
     app.post(`/repair/${step}`, async (request, response) => {
+      if (!guard.admitsPeer(request)) return v1Api.send(request, response, REMOTE_PEER);
       if (!(await guard.isOperator(request))) return v1Api.send(request, response, NOT_ADMIN);
       const query = new URLSearchParams(request.url.split('?')[1]);
       send(response, jsonReply(200, await repair(step, query)));

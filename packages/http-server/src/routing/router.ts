@@ -7,6 +7,7 @@ import {
   v1Endpoints,
 } from '@rrmq/contract';
 import { FAST_ROUTES } from '@rrmq/contract/internal';
+import { REMOTE_PEER } from '../access/guard.ts';
 import { MALFORMED_PATH } from '../replies/errors.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
 import type { PathParams, Route } from '../request/call.ts';
@@ -93,6 +94,7 @@ export class Router {
     }
     if (method !== 'POST' || withoutQuery(url) !== RELAYED_PATH) return false;
     readBody(request, node.bodyBudget, { bodyBytesMax: V1_BODY_BYTES_MAX }, (body) => {
+      if (!node.guard.admitsPeer(request)) return send(response, REMOTE_PEER);
       if (!(body instanceof ErrorReply))
         node.leaseRenewer.relayed.handleReport(body.toString('latin1'));
       send(response, NO_CONTENT);
