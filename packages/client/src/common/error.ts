@@ -175,11 +175,8 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   'no-retention':
     'In the SDK, use client.topics.update(name, { retention: { completedMs: 3_600_000 } }).',
   paused: 'In the SDK, use client.topics.resume(name).',
-  unauthorized:
-    'In the SDK, pass the token option to connect(). adminToken covers only administrative calls.',
+  unauthorized: 'In the SDK, pass a token to connect() as token or adminToken.',
   forbidden: 'In the SDK, an administrator can create a token with client.tokens.create().',
-  'would-lock-out':
-    'In the SDK, create a token with client.tokens.create() and pass the token to connect().',
   'admin-token-required': 'In the SDK, pass the admin token to connect() as adminToken.',
   timeout: 'Check that the nodes are running and not overloaded, or increase timeoutMs.',
   'connection-lost': 'Check the node, the network and any proxy in between.',

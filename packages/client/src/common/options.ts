@@ -87,8 +87,8 @@ export interface ConnectOptions extends NetworkOptions {
   /** Client token to send with every request. Create one with `client.tokens.create`. */
   readonly token?: string | undefined;
   /**
-   * Admin token, sent instead of `token` for cluster changes, backups and token management.
-   * `problems()` uses it for the details that only administrators see.
+   * Admin token. Without `token`, it is sent with every request. Otherwise it is sent only for cluster changes, backups,
+   * token management, and the details of `problems()` that only administrators see.
    */
   readonly adminToken?: string | undefined;
   /** Called before each retry, for logging and metrics. The callback must not throw. */
@@ -123,6 +123,7 @@ export interface Settings extends Pick<Addresses, 'logins'> {
   readonly rawJson: boolean;
   /** The percent-encoded worker name. */
   readonly worker: string | undefined;
+  /** The token for ordinary requests, which is the admin token if the client has no other. */
   readonly token: string | undefined;
   readonly adminToken: string | undefined;
   readonly network: Network;
@@ -141,6 +142,7 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 export function parseOptions(options: ConnectOptions): Omit<Settings, 'logins'> {
   const responseTimeout = (defaultMs: number): number =>
     wholeNumber('answerTimeoutMs', options.answerTimeoutMs ?? defaultMs, TIMER_MS_MAX);
+  const adminToken = parseToken('adminToken', options.adminToken);
   return {
     timeoutMs: parseTimeoutMs(options.timeoutMs ?? 10_000),
     answerTimeoutMs: responseTimeout(1500),
@@ -161,8 +163,8 @@ export function parseOptions(options: ConnectOptions): Omit<Settings, 'logins'> 
     ),
     rawJson: options.rawJson ?? false,
     worker: parseWorker(options.worker),
-    token: parseToken('token', options.token),
-    adminToken: parseToken('adminToken', options.adminToken),
+    token: parseToken('token', options.token) ?? adminToken,
+    adminToken,
     network: parseNetwork(options),
     onRetry: options.onRetry ?? (() => undefined),
     onRequest: options.onRequest,
