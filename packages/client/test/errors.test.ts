@@ -48,7 +48,6 @@ function callsOf(client: RrmqClient): Record<string, () => Promise<unknown>> {
     deleteToken: () => tokens.delete('a'),
     required: () => tokens.required(),
     access: () => tokens.access(),
-    require: () => tokens.require(true),
     clusterStatus: () => cluster.status(),
     addMember: () => cluster.addMember({ address }),
     removeMembers: () => cluster.removeMembers([1]),

@@ -21,7 +21,6 @@ describe('A slow node', () => {
     ['topics.create', 201, topicBody('t'), ({ topics }) => topics.create('t')],
     ['topics.update', 200, topicBody('t'), ({ topics }) => topics.update('t', {})],
     ['topics.delete', 200, { number: 1, messages: 0 }, ({ topics }) => topics.delete('t')],
-    ['tokens.require', 200, { tokensRequired: true }, async ({ tokens }) => tokens.require(true)],
   ];
 
   it.each(calls)('gets more time with each attempt: %s', async (_name, status, body, call) => {
