@@ -29,7 +29,7 @@ export interface OptionRules {
 
 /** The options that must not be dropped, in addition to the message options. */
 const SIGNIFICANT: ReadonlySet<string> = new Set(
-  `contentType leaseMs jobTimeoutMs ordered schema settings dryRun ifMatch ifNoneMatch paused only to after runAnyway
+  `contentType leaseMs jobTimeoutMs ordered schema settings dryRun ifMatch ifNoneMatch paused only both to after runAnyway
    result publish freeDedupId idempotencyKey`.split(/\s+/),
 );
 
@@ -60,6 +60,7 @@ export const ALIASES: Readonly<Record<string, string>> = {
   dryRun: 'dry preview',
   ifMatch: 'etag version',
   only: 'publishing receiving',
+  both: 'all',
   to: 'target',
   copyDeadTo: 'deadLetter',
   concurrency: 'localConcurrency teamConcurrency teamSize',
