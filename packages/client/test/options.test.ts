@@ -131,18 +131,43 @@ describe('a destructive call', () => {
     },
   );
 
-  it('warns of a filter that is undefined, and proceeds', async () => {
-    const warnings = spyOnWarnings();
-    const options = {
-      topic: 't',
-      state: 'all',
-      key: undefined,
-      signal: AbortSignal.abort(),
-    } as const;
-    expect(await errorOf(fixture().connect().jobs.delete(options))).toMatchObject({
-      code: 'aborted',
-    });
-    expect(warnings()).toEqual([expect.stringContaining('"key" of jobs.delete() is undefined')]);
+  const SELECTING = {
+    redriveJobs: (client, options) => client.jobs.redrive(options),
+    runJobsNow: (client, options) => client.jobs.runNow(options),
+    rejectJobs: (client, options) => client.jobs.reject({ state: 'ready', ...options }),
+    deleteJobs: (client, options) => client.jobs.delete({ state: 'ready', ...options }),
+    purge: (client, options) => client.topics.purge('t', options),
+    redrive: (client, options) => client.topic('t').deadLetters.redrive(options),
+    move: (client, options) => client.topic('t').moves.start(options),
+  } satisfies Record<string, Call>;
+  /** The options that select nothing. The test takes any new option for a filter. */
+  const OPTIONAL = 'signal timeoutMs dryRun onProgress ratePerSecond to fromStep recordedReason';
+
+  it.each(Object.entries(SELECTING))('refuses each undefined filter of %s', async (rule, call) => {
+    const client = fixture().connect();
+    for (const name of Object.keys(OPTIONS[rule as keyof typeof SELECTING].known)) {
+      if (name === 'signal') continue;
+      const error = await errorOf(call(client, { signal: AbortSignal.abort(), [name]: undefined }));
+      const refused = { code: 'invalid-parameter', outcome: 'none', field: name };
+      const expected = OPTIONAL.split(' ').includes(name) ? { code: 'aborted' } : refused;
+      expect([name, error]).toMatchObject([name, expected]);
+    }
+  });
+
+  it('refuses an undefined value inside a filter', async () => {
+    const onRequest = jest.fn();
+    const client = fixture().connect({ onRequest });
+    const missing = undefined as never;
+    for (const call of [
+      () => client.jobs.delete({ topic: 't', state: 'all', ids: [missing] }),
+      () => client.jobs.delete({ topic: 't', state: 'all', ids: [{ dedupId: missing }] }),
+      () => client.topic('t').deadLetters.redrive({ ids: [missing] }),
+      () => client.topic('t').cancel({ dedupId: missing }),
+      () => client.topics.subscribe('t', 'u', { filter: { customer: missing } }),
+      () => client.topics.subscribe('t', 'u', { match: { body: { customer: { id: missing } } } }),
+    ])
+      expect((await errorOf(call())).code).toMatch(/^invalid-/);
+    expect(onRequest).not.toHaveBeenCalled();
   });
 });
 

@@ -4,7 +4,7 @@ import { emitWarning } from '../platform/runtime.ts';
  * message, as with BullMQ's `delay`. Any other unknown option causes one warning, except in a destructive call.
  */
 import { publishOptions } from './api-summary.computed.ts';
-import { invalidCall } from './error.ts';
+import { type RrmqError, invalidCall } from './error.ts';
 
 /** Option names that a method always rejects, separated by spaces, and the advice for those names. */
 export type Unsupported = readonly [names: string, advice: string];
@@ -18,7 +18,7 @@ export interface OptionRules {
   readonly neverSuggested?: string;
   /**
    * `strict` rejects every unknown option and every wrong type, because ignoring one could select too many jobs.
-   * `selection` also warns of each filter that is present but `undefined`.
+   * `selection` also rejects each filter that is present but `undefined`.
    */
   readonly policy?: 'strict' | 'selection';
   /** The only options of this method that must not be misspelled. Default: the message options and `SIGNIFICANT`. */
@@ -131,7 +131,7 @@ const warned = new Set<string>();
 const UNKNOWN_OPTION = 'RRMQ_UNKNOWN_OPTION';
 
 /**
- * Checks the options passed to `method`. Properties that are `undefined` are ignored.
+ * Checks the options passed to `method`. Properties that are `undefined` are ignored, except for filters.
  * @throws {RrmqError} `invalid-parameter` if ignoring an option would change what the call does to messages.
  */
 export function checkOptions(method: string, options: object, rules: OptionRules): void {
@@ -152,7 +152,7 @@ export function checkOptions(method: string, options: object, rules: OptionRules
   }
   if (known['priority'] && known['backoff']) checkBackoff(Reflect.get(options, 'backoff'));
   if (known['dryRun']) checkType(options, 'dryRun');
-  if (policy === 'selection') warnOfUndefinedFilters(method, options);
+  if (policy === 'selection') checkFilters(method, options);
 }
 
 /** Refuses Bull's `backoff: 5000` and `backoff: { type, delay }` on a message. */
@@ -175,9 +175,22 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
   onProgress: ['function'],
 };
 
-/** The options that narrow a destructive call. */
-const FILTER_NAMES =
-  'topic ids state olderThanMs search since until reason cause key attribute waitsFor'.split(' ');
+/** The options that narrow a call that changes or deletes jobs. */
+const FILTER_NAMES = [
+  'topic', 'ids', 'state', 'olderThanMs', 'search', 'in', 'since', 'until', 'reason', 'cause', 'key', 'attribute', 'waitsFor', 'max', 'cursor',
+] as const;
+
+/**
+ * The options of a call that changes or deletes jobs. A filter that is present cannot be `undefined`, even without
+ * `exactOptionalPropertyTypes`. `Given` is inferred from the argument, so this type also rejects unknown options.
+ */
+export type Selection<Given, Options> = Given & {
+  readonly [Name in keyof Given]: Name extends keyof Options
+    ? Name extends (typeof FILTER_NAMES)[number]
+      ? Exclude<Options[Name], undefined>
+      : unknown
+    : never;
+};
 
 /** Works like `typeof`, but tells plain objects from `null`, arrays, promises and other built-in objects. */
 export const describeType = (value: unknown): string =>
@@ -201,12 +214,16 @@ function checkType(options: object, name: string, code?: OptionRules['code']): v
   );
 }
 
-function warnOfUndefinedFilters(method: string, options: object): void {
-  for (const name of FILTER_NAMES) {
-    if (!(name in options) || Reflect.get(options, name) !== undefined) continue;
-    const problem = `The filter "${name}" of ${method} is undefined, so it does not limit the selection.`;
-    warnOnce(`${problem} Omit the filter if you intend this.`, 'RRMQ_UNDEFINED_FILTER');
-  }
+function checkFilters(method: string, options: object): void {
+  for (const name of FILTER_NAMES)
+    if (name in options && Reflect.get(options, name) === undefined)
+      throw undefinedFilter(method, name);
+}
+
+/** Creates the error for a filter that would select everything, probably because a variable has no value. */
+export function undefinedFilter(method: string, field: string): RrmqError {
+  const text = `The filter "${field}" of ${method} is undefined, so nothing was changed. Pass a value, or omit the property to select without this filter.`;
+  return invalidCall('invalid-parameter', text, field);
 }
 
 function checkUnknown(method: string, options: object, name: string, rules: OptionRules): void {
