@@ -20,13 +20,14 @@ const REFUSING_MS_MAX = 1000;
 const TOPIC_BACKOFF_MAX = 16;
 const ROW_BACKOFF_MAX = 256;
 
-/** Errors that are not retryable, but would affect every other row of the topic too. */
+/** Errors that are not retryable, but are not the fault of a row. */
 const TOPIC_CODES: readonly unknown[] = [
   'unknown-topic',
   'unauthorized',
   'forbidden',
   'disk-full',
   'closed',
+  'request-forgotten',
   'unexpected-reply',
   'untrusted-certificate',
   'wrong-scheme',

@@ -12,7 +12,9 @@ import {
 import {
   type OptionContext,
   type OptionIn,
+  type RepeatRule,
   listOptions,
+  repeatRuleOf,
   topicSettings,
 } from '@rrmq/contract/internal';
 import type { Shape } from './shape.ts';
@@ -21,6 +23,8 @@ interface Route extends Pick<V1Endpoint, 'method' | 'path'> {
   /** Set if any node serves the route from its local state. Other routes need the leader. */
   readonly isLocal?: true;
   readonly needsAdmin?: true;
+  /** Set if a request is not safe to repeat at any time. */
+  readonly repeatRule?: Exclude<RepeatRule, 'safe'>;
 }
 
 /** The route of each endpoint, and a description of each of its successful JSON responses by HTTP status. */
@@ -92,6 +96,7 @@ function summarize<Name extends string, Reply>(
 ): Routes<Name, Reply> {
   const summaries = (Object.keys(definitions) as Name[]).map((name) => {
     const { method, path, access, answeredBy, replies } = definitions[name];
+    const repeatRule = repeatRuleOf(definitions[name]);
     const described = Object.entries(replies).flatMap(([status, schema]) =>
       typeof schema === 'string' || Number(status) >= 400
         ? []
@@ -102,6 +107,7 @@ function summarize<Name extends string, Reply>(
       method,
       ...(access === 'admin' && { needsAdmin: true }),
       ...(answeredBy !== 'leader' && { isLocal: true }),
+      ...(repeatRule !== 'safe' && { repeatRule }),
     };
     return [name, { ...route, replies: Object.fromEntries(described) }];
   });

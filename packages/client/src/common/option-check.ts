@@ -177,7 +177,21 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
 
 /** The options that narrow a call that changes or deletes jobs. */
 const FILTER_NAMES = [
-  'topic', 'ids', 'state', 'olderThanMs', 'search', 'in', 'since', 'until', 'reason', 'cause', 'key', 'attribute', 'waitsFor', 'max', 'cursor',
+  'topic',
+  'ids',
+  'state',
+  'olderThanMs',
+  'search',
+  'in',
+  'since',
+  'until',
+  'reason',
+  'cause',
+  'key',
+  'attribute',
+  'waitsFor',
+  'max',
+  'cursor',
 ] as const;
 
 /**

@@ -3,7 +3,7 @@ import { parseProblem } from '../common/api-schemas.ts';
 import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { encodeDetached, encodeInline } from '../messages/detached-bodies.ts';
 import { type PublishReceipt, decodePublished, encodePublish } from '../messages/message-codec.ts';
-import { HAS_SOCKETS, randomUUID } from '../platform/runtime.ts';
+import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { type ApiCaller, ACCEPT_BYTES } from '../transport/api-caller.ts';
 import { CallScope } from '../transport/call-scope.ts';
@@ -209,10 +209,9 @@ export class PublishBatch {
 
   /** Sends the batch with retries that cannot create duplicates. */
   async #publish(): Promise<readonly PublishReceipt[]> {
-    // Nodes reject requests that have both deduplication IDs and producer sequence numbers, so use an idempotency key
-    // instead.
-    if (this.publishes.some(({ hasDedupId }) => hasDedupId))
-      return this.#request({ [names.idempotencyKey]: randomUUID() }, false);
+    // Nodes reject requests that have both deduplication IDs and producer sequence numbers. A request without those
+    // numbers gets an idempotency key.
+    if (this.publishes.some(({ hasDedupId }) => hasDedupId)) return this.#request({}, false);
     const { session } = this.#route;
     // The loop ends after at most two rounds, because the second round starts a new epoch at sequence number 1.
     for (let step = this.step ?? session.next(); ; step = session.next()) {

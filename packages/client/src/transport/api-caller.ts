@@ -8,7 +8,7 @@ import {
 } from '@rrmq/contract';
 import { BYTES_CODING, HOLD, listsBytesCoding } from '@rrmq/contract/internal';
 import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
-import { invalidTopicName, type RrmqError } from '../common/error.ts';
+import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
 import { HAS_SOCKETS } from '../platform/runtime.ts';
@@ -18,7 +18,7 @@ import type { CallScope } from './call-scope.ts';
 import type { Hold } from './connection.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { type ReceiveLane, ReceiveLanes } from './receive-lane.ts';
-import { type RepeatWindow, tooLateToRepeat } from './repeat-window.ts';
+import { type RepeatHeaders, RepeatGuard, describeSubject } from './repeat-guard.ts';
 import {
   type ReplyBody,
   type AttemptResult,
@@ -63,12 +63,6 @@ export interface V1Request<Name extends V1EndpointName> {
   readonly text?: string;
   /** How long the node may wait before it responds, if the request is a long poll. */
   readonly waitMs?: number;
-  /**
-   * Marks a request that is not idempotent. Such a request is not retried after an attempt that may have taken effect.
-   */
-  readonly isNonIdempotent?: boolean;
-  /** Ends the retries before the cluster forgets the request's idempotency key. */
-  readonly repeatWindow?: RepeatWindow;
 }
 
 /** A request that carries messages. The caller encodes and decodes the bodies. */
@@ -114,6 +108,7 @@ interface Attempt<Name extends V1EndpointName> {
   readonly scope: CallScope;
   /** Response timeout for a request that can be retried. */
   readonly answerTimeoutMs: number;
+  readonly repeatHeaders?: RepeatHeaders;
 }
 
 /** One attempt of a `DataRequest`. */
@@ -123,6 +118,12 @@ interface DataAttempt {
   readonly silenceMs: number;
   readonly lane: ReceiveLane | undefined;
   readonly hold: Hold | undefined;
+  readonly repeatHeaders: RepeatHeaders;
+}
+
+/** An operation whose attempts take the headers of the rule for repeats. */
+interface GuardedOperation<Value> extends Omit<Operation<Value>, 'attempt'> {
+  attempt(url: string, repeatHeaders?: RepeatHeaders): Promise<AttemptResult<Value>>;
 }
 
 /** Sends HTTP API requests, using the endpoint definitions in `@rrmq/contract`. */
@@ -178,27 +179,47 @@ export class ApiCaller {
     request: V1Request<Name>,
     scope: CallScope,
   ): Promise<V1Success<Name>> {
-    const { name, params = {}, isNonIdempotent, repeatWindow } = request;
+    return this.#call(request, scope, createGuard(request));
+  }
+
+  /**
+   * Repeats a request that waits for its own background task until `isFinal` accepts a response. Returns the last
+   * response if the call times out first, or if a repeat could start the task again.
+   */
+  async follow<Name extends V1EndpointName>(
+    request: V1Request<Name>,
+    scope: CallScope,
+    isFinal: (body: V1ReplyOf<Name>) => boolean,
+  ): Promise<V1ReplyOf<Name>> {
+    const guard = createGuard(request);
+    let last = await this.#call(request, scope, guard);
+    try {
+      while (!isFinal(last.body) && guard?.isOver !== true)
+        last = await this.#call(request, scope, guard);
+    } catch (error) {
+      const isLate = guard?.isOver === true || hasCode(error, 'request-forgotten');
+      if (scope.end === 'aborted' || (scope.end === undefined && !isLate)) throw error;
+    }
+    return last.body;
+  }
+
+  #call<Name extends V1EndpointName>(
+    request: V1Request<Name>,
+    scope: CallScope,
+    guard: RepeatGuard | undefined,
+  ): Promise<V1Success<Name>> {
+    const { name, params = {} } = request;
     fillPath(routes[name].path, params);
     // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
-    const attempt = async (url: string): Promise<AttemptResult<V1Success<Name>>> => {
-      // The wait before an attempt can be long, for example if the process was suspended.
-      if (repeatWindow?.isOver === true) return failed(tooLateToRepeat());
+    const attempt: GuardedOperation<V1Success<Name>>['attempt'] = async (url, repeatHeaders) => {
       const sentMs = performance.now();
-      const tried = await this.#askLeader(url, {
-        request,
-        scope,
-        answerTimeoutMs: ownTimeout.ms(),
-      });
+      const answerTimeoutMs = ownTimeout.ms();
+      const tried = await this.#askLeader(url, { request, scope, answerTimeoutMs, repeatHeaders });
       ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
-      const mayHaveRun = tried.kind === 'success' || tried.error.outcome === 'unknown';
-      if (mayHaveRun && request.query?.['dryRun'] === undefined) repeatWindow?.start(sentMs);
       return tried;
     };
-    const retryInTime = ({ retryable }: RrmqError): boolean => retryable && !repeatWindow?.isOver;
-    const shouldRetry = isNonIdempotent === true ? retryIfNoEffect : retryInTime;
-    const called = this.#run({ name, attempt, shouldRetry }, scope);
+    const called = this.#run({ name, attempt, needsLeader: !routes[name].isLocal }, scope, guard);
     if (request.waitMs !== undefined) return called;
     this.#calls++;
     return called.finally(() => this.#calls--);
@@ -210,7 +231,7 @@ export class ApiCaller {
     // Fast responses to other requests must not keep a slow request from getting more time.
     let silenceMs = 0;
     const { lane } = request;
-    const attempt = async (url: string): Promise<AttemptResult<Value>> => {
+    const attempt: GuardedOperation<Value>['attempt'] = async (url, repeatHeaders) => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
       let dueMs = performance.now() + waitMs;
       const mayHold = HAS_SOCKETS && performance.now() >= this.#holdsResumeMs;
@@ -226,7 +247,13 @@ export class ApiCaller {
           return onInterim(fields);
         },
       };
-      const raw = this.#encodeData(request, path, text, { waitMs, silenceMs, lane, hold });
+      const raw = this.#encodeData(request, path, text, {
+        waitMs,
+        silenceMs,
+        lane,
+        hold,
+        repeatHeaders,
+      });
       const asked = await this.#caller.askLeader(url, raw, scope);
       const lateMs = performance.now() - dueMs;
       if (asked.kind === 'failure') {
@@ -243,7 +270,7 @@ export class ApiCaller {
       if (HAS_SOCKETS && reply.status === 415 && typeof text !== 'string') {
         // A proxy may refuse the content encoding of the binary format, so resend the request as JSON.
         this.#bytesNodes.delete(url);
-        return attempt(url);
+        return attempt(url, repeatHeaders);
       }
       if (reply.status !== 200 && reply.status !== 201) {
         request.onErrorReply?.(reply);
@@ -258,7 +285,11 @@ export class ApiCaller {
         : { kind: 'success', value };
     };
     const { name, shouldRetry, earlierError } = request;
-    return this.#run({ name, attempt, shouldRetry, earlierError }, scope);
+    const needsLeader = !routes[name].isLocal;
+    // The cluster applies a producer's sequence number at most once, however late a retry is.
+    const isNumbered = request.headers?.[headers.producerId] !== undefined;
+    const guard = isNumbered ? undefined : createGuard({ name, params: { topic: request.topic } });
+    return this.#run({ name, attempt, needsLeader, shouldRetry, earlierError }, scope, guard);
   }
 
   /** Returns to ordinary polls for a while, because a proxy that mishandles interim responses looks like a dead connection. */
@@ -283,10 +314,9 @@ export class ApiCaller {
         );
         return asked.kind === 'failure' ? asked : parseRootReply('pop', asked.value);
       };
-      return this.#caller.run(
-        { name: 'pop', attempt, needsLeader: true, shouldRetry: retryIfNoEffect },
-        scope,
-      );
+      // The root API removes a message with a GET.
+      const guard = new RepeatGuard('never', describeSubject(request.path, { topic }));
+      return this.#run({ name: 'pop', attempt, needsLeader: true }, scope, guard);
     });
   }
 
@@ -333,7 +363,7 @@ export class ApiCaller {
     const { waitMs } = request;
     const isLeaderOnly =
       waitMs !== undefined || (!routes[request.name].isLocal && !changesCluster(request.name));
-    const dueMs = request.isNonIdempotent === true ? asked.answerTimeoutMs : (waitMs ?? 0);
+    const dueMs = hasOneAttempt(request.name) ? asked.answerTimeoutMs : (waitMs ?? 0);
     const tried = isLeaderOnly
       ? await this.#caller.askLeader(url, { ...raw, dueMs }, scope)
       : await this.#caller.ask(url, raw, scope);
@@ -361,21 +391,21 @@ export class ApiCaller {
     return chosen === undefined ? {} : { authorization: `Bearer ${chosen}` };
   }
 
-  /**
-   * Runs the retry loop. By default, an attempt is retried even if it may have taken effect. That is safe because `/v1`
-   * requests are idempotent, or carry an idempotency key or a producer sequence number.
-   */
+  /** Runs the retry loop. Without a guard, an attempt is retried even if it may have taken effect. */
   #run<Value>(
-    {
-      name,
-      attempt,
-      shouldRetry,
-      earlierError,
-    }: Omit<Operation<Value>, 'needsLeader'> & { readonly name: V1EndpointName },
+    operation: GuardedOperation<Value>,
     scope: CallScope,
+    guard: RepeatGuard | undefined,
   ): Promise<Value> {
-    const needsLeader = !routes[name].isLocal;
-    return this.#caller.run({ name, attempt, needsLeader, shouldRetry, earlierError }, scope);
+    if (guard === undefined) return this.#caller.run(operation, scope);
+    const guarded: Operation<Value> = {
+      ...operation,
+      attempt: (url) => guard.attempt((fields) => operation.attempt(url, fields)),
+      shouldRetry: (error) => (operation.shouldRetry?.(error) ?? error.retryable) && !guard.isOver,
+    };
+    return this.#caller
+      .run(guarded, scope)
+      .catch((error: unknown) => Promise.reject(guard.explain(error)));
   }
 
   /** Builds one attempt. This is the hot path, so it avoids object spread, which is several times slower. */
@@ -383,7 +413,7 @@ export class ApiCaller {
     request: DataRequest<Value>,
     path: string,
     body: RequestBody,
-    { waitMs, silenceMs, lane, hold }: DataAttempt,
+    { waitMs, silenceMs, lane, hold, repeatHeaders }: DataAttempt,
   ): LeaderRequest {
     const { name, onHeaders } = request;
     const answerTimeoutMs = this.#responseTimeout.ms(Math.max(silenceMs, this.#silenceMs));
@@ -392,7 +422,7 @@ export class ApiCaller {
     fields[headers.timeoutMs] = String(waitMs + Math.ceil(answerTimeoutMs * NODE_SHARE));
     fields['content-type'] = 'application/json';
     if (HAS_SOCKETS && typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
-    Object.assign(fields, request.headers);
+    Object.assign(fields, repeatHeaders, request.headers);
     if (lane !== undefined) fields[headers.prefer] = lane.next(fields[headers.prefer]);
     return {
       name,
@@ -411,15 +441,15 @@ export class ApiCaller {
     request,
     scope,
     answerTimeoutMs,
+    repeatHeaders,
   }: Attempt<Name>): RawRequest {
-    const { name, params = {}, query, body, isNonIdempotent, waitMs = 0 } = request;
+    const { name, params = {}, query, body, waitMs = 0 } = request;
     const text = body === undefined ? request.text : encodeOptions(body);
     const { method, path } = routes[name];
     const noRetryMs = Math.min(this.#settings.noRetryTimeoutMs, scope.timeoutMs);
-    const defaultMs =
-      isNonIdempotent === true
-        ? noRetryMs
-        : Math.max(answerTimeoutMs, SCANS_TOPIC.has(name) ? noRetryMs / 2 : 0);
+    const defaultMs = hasOneAttempt(name)
+      ? noRetryMs
+      : Math.max(answerTimeoutMs, SCANS_TOPIC.has(name) ? noRetryMs / 2 : 0);
     const responseTimeoutMs = changesCluster(name) ? scope.timeoutMs : defaultMs + waitMs;
     const clientWaitMs = Math.min(V1_TIMEOUT_MS, Math.ceil(responseTimeoutMs * NODE_SHARE));
     return {
@@ -430,19 +460,31 @@ export class ApiCaller {
         ...this.headersFor(name),
         ...(method === 'GET' ? {} : { [headers.timeoutMs]: String(clientWaitMs) }),
         ...(text === undefined ? {} : { 'content-type': 'application/json' }),
+        ...repeatHeaders,
+        // The application can choose the idempotency key of a flow.
         ...request.headers,
       },
       body: text,
       responseTimeoutMs,
       // These requests are rare, and get no second attempt after a silent one.
-      needsNewConnection: isNonIdempotent === true || changesCluster(name),
+      needsNewConnection: hasOneAttempt(name) || changesCluster(name),
     };
   }
 }
 
-/** Retry policy for non-idempotent requests. An attempt is retried only if it is known to have had no effect. */
-const retryIfNoEffect = ({ retryable, outcome }: RrmqError): boolean =>
-  retryable && outcome === 'none';
+/** Returns the guard for a request, or `undefined` if the request is safe to repeat at any time. */
+function createGuard({
+  name,
+  params = {},
+  query,
+}: Pick<V1Request<V1EndpointName>, 'name' | 'params' | 'query'>): RepeatGuard | undefined {
+  const { repeatRule, path } = routes[name];
+  if (repeatRule === undefined || query?.['dryRun'] === 'true') return undefined;
+  return new RepeatGuard(repeatRule, describeSubject(path, params));
+}
+
+/** Returns whether a request ends with its first attempt that may have taken effect. */
+const hasOneAttempt = (name: V1EndpointName): boolean => routes[name].repeatRule === 'never';
 
 function rootRequest(name: 'pop' | 'status', params: Record<string, string>): RawRequest {
   const { method, path } = rootRoutes[name];
