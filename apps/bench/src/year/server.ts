@@ -96,7 +96,6 @@ export class AgingServer {
     const ports = { client, peer, clock, webhook: await listen(webhook) };
     const server = new AgingServer(run, ports, backups);
     await server.#start();
-    await server.admin.tokens.require(true);
     return server;
   }
 

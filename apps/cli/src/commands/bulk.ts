@@ -1,5 +1,6 @@
 // Previews, runs and reports a change to all jobs that match a filter.
 import type { BulkOptions, BulkResult } from '@rrmq/client';
+import { defined } from '../command.ts';
 import { Failure, exitCodes, toFailure } from '../failure.ts';
 import { topicArgument } from '../hints.ts';
 import { formatMessages } from '../message-content.ts';
@@ -62,7 +63,11 @@ async function execute(
 ): Promise<BulkResult> {
   using progress = new Progress(io, countingTo(pastOf(verb), total));
   try {
-    return await run({ ...call, cursor, onProgress: ({ changed }) => progress.reach(changed) });
+    return await run({
+      ...call,
+      ...defined({ cursor }),
+      onProgress: ({ changed }) => progress.reach(changed),
+    });
   } catch (error) {
     if (progress.count === 0 && !io.stop.aborted) throw error;
     const { message, exitCode } = toFailure(error);

@@ -125,7 +125,7 @@ async function runNow(
     max,
     isDryRun: options.dryRun === true,
     fields: { topic },
-    run: (step) => client.jobs.runNow({ ...step, ...selection, ...pace, state }),
+    run: (step) => client.jobs.runNow({ ...step, ...defined({ ...selection, ...pace }), state }),
     describe: (found) => `${formatMessages(found, state)} in ${describeScope(topic)} to run now`,
     confirm: runsEarly ? (question) => confirm(io, question) : askForAll,
   });
@@ -193,7 +193,7 @@ async function reject(
     verb: 'reject',
     isDryRun: options.dryRun === true,
     fields: { topic },
-    run: (step) => client.jobs.reject({ ...step, ...selection, state, recordedReason }),
+    run: (step) => client.jobs.reject({ ...step, ...defined(selection), state, recordedReason }),
     describe: (found) => `${formatMessages(found, state)} in ${describeScope(topic)}`,
     confirm: yes || ids.length > 0 ? undefined : (question) => confirm(io, question),
   });

@@ -110,7 +110,7 @@ async function purgeMatching(
     verb: 'purge',
     isDryRun: options.dryRun === true,
     fields: { topic },
-    run: (step) => session.client.jobs.delete({ ...step, ...filter, ...defined({ topic }), state }),
+    run: (step) => session.client.jobs.delete({ ...step, ...defined({ ...filter, topic }), state }),
     describe: (count) =>
       `${formatMessages(count, state)} from ${topic === undefined ? 'all topics' : `"${topic}"`}`,
     confirm: options.yes ? undefined : (question) => confirm(session.io, question),

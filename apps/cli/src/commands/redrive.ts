@@ -141,13 +141,7 @@ async function redriveMatching(
 ): Promise<void> {
   const { client } = session;
   const { to, max, rate, dryRun = false } = options;
-  const selection = {
-    ...filter,
-    ...defined({ topic }),
-    to,
-    max,
-    ratePerSecond: rate && Math.floor(rate),
-  };
+  const selection = defined({ ...filter, topic, to, max, ratePerSecond: rate && Math.floor(rate) });
   const result = await runBulkCommand(session, {
     verb: 'move',
     max,

@@ -1,9 +1,7 @@
 import type { TokenInfo } from '@rrmq/client';
-import { Argument } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
-import { warn } from '../terminal/text.ts';
 import { parseLongDuration } from '../units.ts';
 
 export function addTokenCommands(program: RrmqCommand): void {
@@ -65,40 +63,6 @@ Examples:
         await output.note(`Revoked token ${id}.`);
       }
     });
-
-  token
-    .command('require')
-    .description('Set whether every request needs a token')
-    .addArgument(new Argument('<on|off>').choices(['on', 'off']))
-    .details(`
-Give every client a token first. Tokens are validated even while they are
-optional, so you can find mistakes in advance. To require tokens, you must
-authenticate with the admin token or a client token with the admin scope.
-
-This command stores the rule with the data, so backups keep it. A node that was
-started with --require-tokens requires tokens even if the stored rule is off.
-
-Examples:
-  $ rrmq token require on --token-file operator.token
-  $ rrmq token require off --token-file operator.token`)
-    .runConnected(setRequirement);
-}
-
-async function setRequirement({ client, output, call, io }: Session, mode: 'on' | 'off') {
-  await client.tokens.require(mode === 'on', call);
-  const { storedTokensRequired } = await client.tokens.access(call);
-  const isOverridden = storedTokensRequired !== undefined;
-  if (!isOverridden)
-    await output.note(mode === 'on' ? 'Tokens are now required.' : 'Tokens are now optional.');
-  else if (mode === 'on')
-    await output.note(
-      'Tokens were already required by --require-tokens. The rule is now also stored with the data, so new backups keep it.',
-    );
-  else
-    warn(
-      io,
-      'Tokens are still required, because --require-tokens overrides the stored rule, which is now off. To make tokens optional, restart the nodes without that flag and without RRMQ_REQUIRE_TOKENS.',
-    );
 }
 
 interface CreateOptions {

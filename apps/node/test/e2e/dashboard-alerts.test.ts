@@ -39,7 +39,6 @@ withBrowser('Alerts in a browser', () => {
     const created = await v1(url, 'POST', 'tokens', { name: 'admin', scopes: ['admin'] });
     adminToken = String(created.body['token']);
     client = connect(url, { token: adminToken, timeoutMs: PATIENCE_MS });
-    await client.tokens.require(true);
   });
 
   afterAll(() => Promise.all([client.close(), browser.close(), cluster[Symbol.asyncDispose]()]));

@@ -159,10 +159,8 @@ describe('a restore', () => {
     await using client = connect(cluster.urls, { token });
     const revoked = await client.tokens.create({ name: 'revoked', scopes: ['publish:*'] });
     const expired = await client.tokens.create({ name: 'expired', scopes: ['admin'], ttlMs: 1 });
-    await client.tokens.require(true);
     const saved = await save(client);
     for (const { id } of [revoked, expired]) await client.tokens.delete(id);
-    await client.tokens.require(false);
 
     const reported: unknown[] = [];
     const onTokensRestored = (tokens: unknown): void => void reported.push(tokens);

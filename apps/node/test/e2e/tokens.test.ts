@@ -23,9 +23,7 @@ describe('client tokens', () => {
       scopes: ['publish:orders.*', 'receive:orders.*'],
     });
     const operator = await local.tokens.create({ name: 'operator', scopes: ['admin'] });
-    expect(await codeOf(local.tokens.require(true))).toBe('would-lock-out');
     await using admin = connect(cluster.urls, { token: operator.token });
-    await admin.tokens.require(true);
     expect(await codeOf(local.topics.get('orders.eu'))).toBe('unauthorized');
 
     await using app = connect(cluster.urls, { token: made.token });
