@@ -48,10 +48,28 @@ export class Output {
     if (this.#format === 'json') return this.#line(this.#json(rows, 2));
     if (this.isTable) return this.#line(this.tableLines(rows, columns).join('\n'));
     const line = (row: Row): string =>
-      this.#format === 'jsonl'
-        ? this.#json(row)
-        : columns.map((c) => onOneLine(c.text(row))).join('\t');
+      this.#format === 'jsonl' ? this.#json(row) : formatPlainLine(row, columns);
     return this.text(rows.map((row) => `${line(row)}\n`).join(''));
+  }
+
+  /** Writes each row as it arrives, as plain columns or as the JSON of `toRecord`. Resolves to their number. */
+  async stream<Row extends object>(
+    rows: AsyncIterable<Row>,
+    columns: readonly Column<Row>[],
+    toRecord: (row: Row) => object = (row) => row,
+  ): Promise<number> {
+    const records = this.#list<object>(() => '');
+    let count = 0;
+    try {
+      for await (const row of rows) {
+        if (this.isJson) await records.add(toRecord(row));
+        else await this.#line(formatPlainLine(row, columns));
+        count += 1;
+      }
+    } finally {
+      await records.end();
+    }
+    return count;
   }
 
   /** Writes `value` if the output format is JSON or JSONL. Otherwise writes `rows` as a table or as plain lines. */
@@ -150,6 +168,9 @@ export class Output {
     return gridLines(rows, columns, { colors: this.#colors, width });
   }
 }
+
+const formatPlainLine = <Row>(row: Row, columns: readonly Column<Row>[]): string =>
+  columns.map((column) => onOneLine(column.text(row))).join('\t');
 
 /** A list that is being streamed. See `Output.list`. */
 export interface RecordList<Row> {

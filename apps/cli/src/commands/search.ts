@@ -2,9 +2,9 @@ import type { JobFilter, StateFilter, StoredMessage } from '@rrmq/client';
 import { Argument, Option } from 'commander';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
+import { createLimitOption, noteLimit, printTables, resolveLimit, take } from '../list-limit.ts';
 import { recordOf } from '../message-content.ts';
 import type { Session } from '../session.ts';
-import { parseInteger } from '../units.ts';
 import {
   type FilterOptions,
   STATE_FILTERS,
@@ -19,12 +19,15 @@ import { findMessages } from './peek.ts';
 import { plainColumns, printResults } from './search-results.ts';
 
 interface SearchOptions extends FilterOptions {
-  readonly number: number;
+  readonly number?: number;
   readonly state?: StateFilter;
   readonly exact?: true;
 }
 
-const MORE = 'There may be more. Pass a larger -n.';
+const LISTED_DEFAULT = 20;
+
+/** The number of IDs that a search remembers to skip duplicates, which take a few megabytes. */
+const REMEMBERED_IDS_MAX = 100_000;
 
 export function addSearchCommand(program: RrmqCommand): void {
   const command = program
@@ -35,7 +38,7 @@ export function addSearchCommand(program: RrmqCommand): void {
         parseText,
       ),
     )
-    .option('-n, --number <n>', 'Maximum number of results', parseInteger(1, 10_000), 20)
+    .addOption(createLimitOption('results', LISTED_DEFAULT))
     .choice(
       '--state <state>',
       'Only include this state; "all" omits completed jobs (default: every state)',
@@ -71,7 +74,8 @@ async function search(
   options: SearchOptions,
 ): Promise<void> {
   const { io, client, output, call } = session;
-  const { allTopics, state, exact, number } = options;
+  const { allTopics, state, exact } = options;
+  const number = resolveLimit(io, options.number, LISTED_DEFAULT);
   const [topic, text] = allTopics && second === undefined ? [undefined, first] : [first, second];
   checkScope(topic, options);
   if (text !== undefined && options.search !== undefined)
@@ -82,39 +86,53 @@ async function search(
       "Missing required argument 'text'.",
       'Run `rrmq search TOPIC TEXT` or `rrmq search --all-topics TEXT`.',
     );
-  if (topic !== undefined && !exact) return searchTopic(session, topic, filter, options);
+  if (topic !== undefined && !exact) return searchTopic(session, { topic, filter, number }, state);
   const results = client.jobs.search({ ...call, ...filter, topic, state, exact });
   const count = await printResults(session, results, number);
-  if (count === number) await output.note(MORE);
+  if (count === number) await noteLimit(session);
   if (count === 0)
     await output.note('No job or flow matches. Only topics with retention keep completed jobs.');
 }
 
+interface TopicSearch {
+  readonly topic: string;
+  readonly filter: JobFilter;
+  readonly number: number;
+}
+
 async function searchTopic(
   session: Session,
-  topic: string,
-  filter: JobFilter,
-  options: SearchOptions,
+  wanted: TopicSearch,
+  state: StateFilter | undefined,
 ): Promise<void> {
-  const { client, output, call } = session;
+  const { io, client, output, call } = session;
+  const { topic, filter, number } = wanted;
   const { settings } = await client.topics.get(topic, call);
   const hasHistory = settings.retention !== undefined;
-  const states = hasHistory ? (['all', 'completed'] as const) : (['all'] as const);
-  // A message that completes between the two scans is found twice, and the later state wins.
-  const found = new Map<string, StoredMessage>();
-  for (const state of options.state === undefined ? states : [options.state]) {
-    const number = options.number - found.size;
-    if (number === 0) break;
-    for await (const message of findMessages(session, { topic, filter, state, number }))
-      found.set(message.id, message);
-  }
-  const rows = [...found.values()];
-  if (output.isJson) return output.records(rows.map(recordOf), []);
-  if (!output.isTable) return output.records(rows, plainColumns);
-  const wanted = filter.search === undefined ? 'the filters' : `"${filter.search}"`;
-  if (rows.length > 0) await showMessageTable(session, rows, 'all');
-  else await output.note(`No job in topic "${topic}" matches ${wanted}.`);
-  if (rows.length === options.number) await output.note(MORE);
+  const usual = hasHistory ? (['all', 'completed'] as const) : (['all'] as const);
+  const found = take(findInStates(session, wanted, state === undefined ? usual : [state]), number);
+  const count = output.isTable
+    ? await printTables(io, found, (rows) => showMessageTable(session, rows, 'all'))
+    : await output.stream(found, plainColumns, recordOf);
+  const what = filter.search === undefined ? 'the filters' : `"${filter.search}"`;
+  if (count === 0) await output.note(`No job in topic "${topic}" matches ${what}.`);
+  if (count === number) await noteLimit(session);
   else if (!hasHistory)
     await output.note('Acked jobs are gone, because the topic has no retention.');
+}
+
+/** Scans one state after the other, and skips a job that has completed since the first scan found it. */
+async function* findInStates(
+  session: Session,
+  wanted: TopicSearch,
+  states: readonly StateFilter[],
+): AsyncGenerator<StoredMessage> {
+  const seen = new Set<string>();
+  for (const state of states) {
+    for await (const message of findMessages(session, { ...wanted, state })) {
+      if (seen.has(message.id)) continue;
+      if (seen.size < REMEMBERED_IDS_MAX) seen.add(message.id);
+      yield message;
+    }
+  }
 }
