@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { defineConfig, type Options } from 'tsup';
+import { computedFiles } from './scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from './scripts/packing/license-notices.ts';
 
 type PluginBuild = Parameters<NonNullable<Options['esbuildPlugins']>[number]['setup']>[0];
@@ -106,6 +107,7 @@ const page: Options = {
   noExternal: [/./],
   splitting: false,
   minify: true,
+  esbuildPlugins: [computedFiles, licenseNotices],
   esbuildOptions(options) {
     options.conditions = ['@rrmq/source']; // Lets esbuild drop the contract's unused files, and zod with them.
   },

@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import { useAsyncEffect } from '../store.ts';
 import { Problem } from './notices.tsx';
 
-export const DRY_RUN = { query: { dryRun: true }, isRepeatable: true } as const;
+export const DRY_RUN = { query: { dryRun: true } } as const;
 
 interface DryRun<Result> {
   readonly result?: Result | undefined;

@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { noteChange } from '../polling.ts';
+import { Submissions } from '../repeats.ts';
 import { Problem, messageOf, notify } from './notices.tsx';
 
 export const onSubmit = (submit: (form: FormData) => void) => (event: SubmitEvent) => {
@@ -80,6 +81,7 @@ export function Dialog(props: FormDialogProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: unknown }>({});
+  const [submissions] = useState(() => new Submissions());
   useLayoutEffect(() => dialog.current?.showModal(), []);
   // Scroll to the bottom after submitting, because the error or preview may be out of view in a long form.
   useLayoutEffect(() => {
@@ -89,7 +91,7 @@ export function Dialog(props: FormDialogProps) {
     if (isBusy === true) return;
     setState({ isBusy: true });
     try {
-      const result = await props.submit?.(form);
+      const result = await submissions.run(async () => props.submit?.(form));
       setState({ isBusy: false });
       if (result === undefined) return;
       dialog.current?.close();

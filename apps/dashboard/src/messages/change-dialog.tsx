@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { call, messagePath, idempotent } from '../api.ts';
+import { call, messagePath } from '../api.ts';
 import {
   Choice,
   DurationField,
@@ -24,7 +24,7 @@ interface Props {
 }
 
 const patch = ({ topic, message }: Props, body: object | string) =>
-  call<'patchMessage'>(messagePath(topic, message.id), { ...idempotent('PATCH'), body });
+  call<'patchMessage'>(messagePath(topic, message.id), { method: 'PATCH', body });
 
 /** Renders the edit button. Only ready and delayed messages can be edited. */
 export function ChangeActions(props: Props) {

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { call, idempotent, topicPath } from '../api.ts';
+import { call, topicPath } from '../api.ts';
 import { NumberField, durationOf } from '../components/fields.tsx';
 import {
   Dialog,
@@ -42,9 +42,6 @@ function remainingTimes({ state, until, expiresAt }: Partial<Message> = {}) {
 }
 
 export function PublishDialog({ topic, original, onClose }: Props) {
-  // Reuse the idempotency key while the message is unchanged, so that resubmitting after a lost response does not
-  // publish a duplicate.
-  const [sent] = useState({ body: '', options: idempotent() });
   const [{ delayMs, ttlMs }] = useState(() => remainingTimes(original));
   const submit = async (form: FormData) => {
     const body = encodeMessage(await encodeContent(form, original), {
@@ -57,9 +54,8 @@ export function PublishDialog({ topic, original, onClose }: Props) {
       ...overridesOf(form),
       ...readDedupFields(form),
     });
-    if (body !== sent.body) Object.assign(sent, { body, options: idempotent() });
     const { messages } = await call<'publishMessages'>(`${topicPath(topic)}/messages`, {
-      ...sent.options,
+      method: 'POST',
       body,
     });
     const [{ id, duplicate, replaced } = {}] = messages;
@@ -74,7 +70,6 @@ export function PublishDialog({ topic, original, onClose }: Props) {
     await call(`${topicPath(topic)}/bulk`, {
       method: 'POST',
       body: removal,
-      isRepeatable: true,
     }).catch((error: unknown) => {
       throw new Error(`${result} The original could not be deleted. ${messageOf(error)}`);
     });

@@ -105,7 +105,7 @@ export function listResumes(problems: readonly Problem[]): Control[] {
     if (topic === undefined || !may('manage', topic)) return [];
     const resume = async () => {
       const body = { [side]: true };
-      await call(`${topicPath(topic)}/resume`, { method: 'POST', body, isRepeatable: true });
+      await call(`${topicPath(topic)}/resume`, { method: 'POST', body });
       return `Resumed ${side}.`;
     };
     return { text: `Resume ${side}`, run: () => act(resume) };

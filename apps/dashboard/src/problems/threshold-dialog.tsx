@@ -44,7 +44,7 @@ export function ThresholdDialog({ topic, exceeded, onClose }: Thresholds & Dialo
     const alerts = Object.fromEntries(
       changed.map(({ setting, value }) => [setting.path.replace('alerts.', ''), value]),
     );
-    await call(topicPath(topic), { method: 'PATCH', body: { alerts }, isRepeatable: true });
+    await call(topicPath(topic), { method: 'PATCH', body: { alerts } });
     const values = changed.map(({ setting, value }) => formatThreshold(setting, value));
     const subject = values.length === 1 ? 'The threshold is' : 'The thresholds are';
     return `${subject} now ${values.join(' and ')}.`;

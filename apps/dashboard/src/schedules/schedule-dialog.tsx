@@ -207,7 +207,6 @@ function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedul
           method: 'PUT',
           query: { dryRun: true },
           body: { ...plan, message: { body: null } },
-          isRepeatable: true,
           signal,
         },
       ).catch(messageOf);

@@ -1,5 +1,4 @@
-import { useState } from 'preact/hooks';
-import { call, hasCode, idempotent, ifMatch, schedulePath } from '../api.ts';
+import { call, hasCode, ifMatch, schedulePath } from '../api.ts';
 import { Dialog, type DialogProps, DialogButton, act } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
@@ -97,7 +96,7 @@ export function ManageButtons(schedule: Managed) {
   const { name, paused, pausedByRestore } = schedule;
   const setPaused = (pauses: boolean) => async () => {
     const path = `${schedulePath(name)}/${pauses ? 'pause' : 'resume'}`;
-    await call(path, { method: 'POST', isRepeatable: true });
+    await call(path, { method: 'POST' });
     return pauses ? 'Schedule paused.' : 'Schedule resumed.';
   };
   return (
@@ -113,10 +112,8 @@ export function ManageButtons(schedule: Managed) {
 }
 
 function RunDialog({ name, topic, onClose }: DialogProps & Schedule) {
-  // Reuse one idempotency key, so that retrying after a lost response does not run the schedule twice.
-  const [options] = useState(() => idempotent());
   const submit = async () => {
-    const { id } = await call<'runSchedule'>(`${schedulePath(name)}/run`, options);
+    const { id } = await call<'runSchedule'>(`${schedulePath(name)}/run`, { method: 'POST' });
     return `Published job ${id}.`;
   };
   return (

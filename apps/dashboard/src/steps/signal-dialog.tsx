@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { call, idempotent, messagePath } from '../api.ts';
+import { call, messagePath } from '../api.ts';
 import {
   Dialog,
   type DialogProps,
@@ -21,7 +21,7 @@ export function SignalDialog({ job, onClose, wait }: DialogProps & { job: Job; w
     parseJson('The payload is', payload);
     const dedupId = textOf(form, 'dedupId') || undefined;
     const { duplicate } = await call<'sendSignal'>(`${messagePath(job.topic, job.id)}/signals`, {
-      ...idempotent(),
+      method: 'POST',
       body: encodeMessage(`{"payload":${payload}}`, { name, ...(append && { append, dedupId }) }),
     });
     if (duplicate && dedupId !== undefined)

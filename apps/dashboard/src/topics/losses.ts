@@ -39,7 +39,7 @@ async function describeRelatives(
   selections: readonly Selection[],
   isAll: boolean,
 ): Promise<string[]> {
-  const options = { method: 'POST', query: { dryRun: true }, isRepeatable: true } as const;
+  const options = { method: 'POST', query: { dryRun: true } } as const;
   try {
     const counts = await Promise.all(
       selections.map((body) =>

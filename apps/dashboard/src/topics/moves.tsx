@@ -1,8 +1,7 @@
 // Starts and follows move tasks, which take the ready messages out of a dead-letter topic.
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { TopicBody } from '@rrmq/contract/internal';
-import { useState } from 'preact/hooks';
-import { call, idempotent, topicPath } from '../api.ts';
+import { call, topicPath } from '../api.ts';
 import { NumberField } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, act, numberOf, textOf } from '../components/forms.tsx';
 import { formatCount, plural } from '../format.ts';
@@ -49,13 +48,9 @@ export function LastMove({ topic, task }: { topic: string; task: Task }) {
 }
 
 export function MoveDialog({ topic, onClose }: DialogProps & { readonly topic: TopicBody }) {
-  // Reuse the idempotency key while the request is unchanged, so that a resubmission does not start a second task.
-  const [sent] = useState({ text: '', options: idempotent() });
   const submit = async (form: FormData) => {
     const body = { to: textOf(form, 'to') || undefined, ratePerSecond: numberOf(form, 'rate') };
-    const text = JSON.stringify(body);
-    if (text !== sent.text) Object.assign(sent, { text, options: idempotent() });
-    const { total } = await call<'startMove'>(movesPath(topic.name), { ...sent.options, body });
+    const { total } = await call<'startMove'>(movesPath(topic.name), { method: 'POST', body });
     return `Started moving ${plural(total, 'job')}.`;
   };
   return (

@@ -1,6 +1,6 @@
 import type { TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
-import { type CallOptions, call, idempotent, topicPath } from '../api.ts';
+import { type CallOptions, call, topicPath } from '../api.ts';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field, DialogButton, textOf } from '../components/forms.tsx';
 import { PageActions } from '../components/page-actions.tsx';
@@ -64,7 +64,7 @@ function PauseDialog({ topic: { name, paused }, onClose }: Props) {
       const replacesRestorePause = side === 'receiving' && paused.byRestore;
       if (form.has(side) === paused[side] && !replacesRestorePause) continue;
       const path = `${topicPath(name)}/${form.has(side) ? 'pause' : 'resume'}`;
-      await call(path, { method: 'POST', body: { [side]: true }, isRepeatable: true });
+      await call(path, { method: 'POST', body: { [side]: true } });
     }
     return form.has('publishing') || form.has('receiving') ? 'Topic paused.' : 'Topic resumed.';
   };
@@ -91,7 +91,7 @@ const STATES = ['all', 'ready', 'leased', 'delayed', 'waiting', 'dead', 'complet
 
 function PurgeDialog({ topic, onClose }: Props) {
   const [state, setState] = useState<(typeof STATES)[number]>('all');
-  const purge = (options: CallOptions) =>
+  const purge = (options: CallOptions = {}) =>
     call<'purgeTopic'>(`${topicPath(topic.name)}/purge`, {
       ...options,
       method: 'POST',
@@ -99,7 +99,7 @@ function PurgeDialog({ topic, onClose }: Props) {
     });
   const preview = useDryRun((signal) => purge({ ...DRY_RUN, signal }), state);
   const submit = async () => {
-    const { purged, goesOn, ...cascade } = await purge(idempotent());
+    const { purged, goesOn, ...cascade } = await purge();
     return withCascade(`Purged ${plural(purged, 'job')}${goesOn ? ' so far' : ''}.`, cascade);
   };
   return (
