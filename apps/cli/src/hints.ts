@@ -239,13 +239,11 @@ const hints: Hints = {
   'unknown-schedule': 'Run `rrmq schedule ls` to list the schedules.',
   'too-many-schedules':
     'Find unused schedules with `rrmq schedule ls`, and remove them with `rrmq schedule delete`.',
-  unauthorized: 'Pass a valid token with --token-file, or set RRMQ_TOKEN.',
+  unauthorized: 'Pass a valid token with --token-file, or set RRMQ_TOKEN or RRMQ_ADMIN_TOKEN. For `rrmq dev`, unset both variables.',
   forbidden: 'Use a token with the required scope. `rrmq token ls` lists the scopes of each token.',
   'unknown-token': 'Run `rrmq token ls` to list the token IDs.',
   'too-many-tokens':
     'Find unused tokens with `rrmq token ls`, and revoke them with `rrmq token rm`.',
-  'would-lock-out':
-    'Create a token with `rrmq token create NAME admin`, and pass it with --token-file.',
   'admin-token-required':
     "Run the command on the node's machine as the user who runs the node. Alternatively, start the nodes with an admin token and pass that token with --token-file.",
   'unknown-member': 'Run `rrmq cluster status` to list the member IDs.',

@@ -109,7 +109,7 @@ export function buildProgram(io: Io, version: string, help = noHelp()): Command 
     )
     .option(
       '--token-file <file>',
-      'File that contains a client token or the admin token (default: the token in RRMQ_TOKEN)',
+      'File that contains a client token or the admin token (default: RRMQ_TOKEN, or else RRMQ_ADMIN_TOKEN)',
     )
     .option(
       '--ca <file>',

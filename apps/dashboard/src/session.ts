@@ -8,6 +8,8 @@ interface Session {
   readonly caller?: Caller;
   /** Whether the dashboard has finished checking if a login is required. */
   readonly isKnown: boolean;
+  /** Whether the node has an admin token, once the node has said so. */
+  readonly adminTokenSet?: boolean | undefined;
   /** The error that ended the previous session or caused the last login to fail. */
   readonly error?: unknown;
 }
@@ -16,6 +18,9 @@ export const session = new Store<Session>({ isKnown: false });
 
 /** A proxy can serve several clusters from one origin, and each must get only its own token. */
 const TOKEN_KEY = `rrmq-token ${location.pathname}`;
+
+const METRICS_ONLY =
+  'This token has only the metrics scope, which is for /metrics. Log in with a token that has a scope for a topic.';
 
 function keepToken(token: string | undefined): void {
   withStorage('sessionStorage', (storage) =>
@@ -30,10 +35,13 @@ function keepToken(token: string | undefined): void {
 export async function logIn(token: string | undefined, isKept: boolean): Promise<void> {
   credentials.token = token;
   const caller = await call<'getCaller'>('caller');
-  if (!caller.hasToken && (caller.adminTokenSet || caller.scopes.length === 0)) return logOut();
+  const { hasToken, adminTokenSet, scopes } = caller;
+  session.set({ ...session.value, adminTokenSet });
+  if (!hasToken && (adminTokenSet || scopes.length === 0)) return logOut();
+  if (scopes.every((scope) => scope === 'metrics')) return logOut(new Error(METRICS_ONLY));
   noteMembers((await call<'getCluster'>('cluster')).members);
   keepToken(isKept ? token : undefined);
-  return session.set({ caller, isKnown: true });
+  return session.set({ caller, adminTokenSet, isKnown: true });
 }
 
 /** Starts the session of a page that has just loaded, with the token that this tab has kept, if any. */
@@ -54,7 +62,7 @@ export function logOut(error?: unknown): void {
 
 function endSession(error: unknown): void {
   credentials.token = undefined;
-  session.set({ isKnown: true, error });
+  session.set({ adminTokenSet: session.value.adminTokenSet, isKnown: true, error });
 }
 
 credentials.onUnauthorized = logOut;

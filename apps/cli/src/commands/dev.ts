@@ -41,8 +41,9 @@ export function addDevCommand(program: RrmqCommand): void {
       parseInteger(2 ** 27, 2 ** 49),
     )
     .details(`
-The cluster runs until you press Ctrl-C. It lists the server's RRMQ_* variables
-that it finds in the environment, and says which of them it applies.
+The cluster runs until you press Ctrl-C, and needs no token on this machine. It
+ignores the secrets, the backup location and the alert URL in the environment,
+and says which of the server's other RRMQ_* variables it applies.
 
 Examples:
   $ rrmq dev                         # three nodes on ports 7001 to 7003

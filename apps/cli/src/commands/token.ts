@@ -5,7 +5,7 @@ import { type Column, field } from '../terminal/drawing.ts';
 import { parseLongDuration } from '../units.ts';
 
 export function addTokenCommands(program: RrmqCommand): void {
-  const token = program.command('token').description('Manage client tokens and authentication');
+  const token = program.command('token').description('Create, list and revoke client tokens');
 
   token
     .command('create')
@@ -13,7 +13,7 @@ export function addTokenCommands(program: RrmqCommand): void {
     .argument('<name>', 'Name that identifies the client')
     .argument(
       '<scope...>',
-      'Permissions: publish:TOPIC, read:TOPIC, receive:TOPIC, manage:TOPIC or admin',
+      'Permissions: publish:TOPIC, read:TOPIC, receive:TOPIC, manage:TOPIC, metrics or admin',
     )
     .option(
       '--ttl <duration>',
@@ -27,11 +27,13 @@ Use RRMQ_TOKEN or --token-file with this CLI, the token option with the SDK, and
 an Authorization: Bearer header with other HTTP clients.
 
 The read scope shows jobs and problems, but cannot take or change a job. The
-receive scope includes it.
+receive scope includes it. The metrics scope shows the counts of all topics at
+/metrics, but no job.
 
 Examples:
   $ rrmq token create billing 'publish:orders.*' receive:invoices --ttl 90d
   $ rrmq token create support 'read:*'
+  $ rrmq token create prometheus metrics > prometheus.token
   $ rrmq token create operator admin > operator.token
   $ rrmq token create celery 'publish:*' 'receive:*' --access-key > celery.env`)
     .runConnected(create);

@@ -125,7 +125,7 @@ function warnOfTokens(io: Io, { restored, nowRequired }: NonNullable<Restored['t
   if (nowRequired) {
     warn(
       io,
-      'The cluster now requires a token for every request, as it did when the backup was saved. Change this with `rrmq token require off`.',
+      'The cluster now requires a token for every request, as it did when the backup was saved.',
     );
   }
 }

@@ -79,7 +79,7 @@ export class ScratchProcess {
   }
 }
 
-const isSetting = (variable: string): boolean => /^(?:RRMQ|AWS)_/.test(variable);
+const isSetting = (variable: string): boolean => /^(?:RRMQ|AWS)_/i.test(variable);
 
 /** Asks Linux to kill this process first if memory runs out. It would otherwise pick the largest one, the server. */
 function offerToOomKiller(pid: number): void {

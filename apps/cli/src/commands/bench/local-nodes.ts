@@ -22,7 +22,7 @@ const TUNING_VARIABLES: ReadonlySet<string> = new Set([
 ]);
 
 const isInherited = (variable: string): boolean =>
-  !variable.startsWith('RRMQ_') || TUNING_VARIABLES.has(variable);
+  !/^RRMQ_/i.test(variable) || TUNING_VARIABLES.has(variable);
 
 /** A disposable cluster on this machine. Its data is kept in a temporary directory that `end` removes. */
 export class LocalNodes {
