@@ -7,6 +7,7 @@ import {
   RepeatableOption,
   ineffectiveOptions,
   passedFlags,
+  refuseEmptyValues,
   refuseRepeats,
   refuseSwallowedDryRun,
 } from './options.ts';
@@ -86,6 +87,7 @@ export class RrmqCommand extends Command {
       let session: Session | undefined;
       const connect = (options?: ConnectOptions): Session =>
         (session ??= openSession(io, globals(), options));
+      refuseEmptyValues(this);
       for (const warning of ineffectiveOptions(this)) warn(io, warning);
       try {
         await action({ io, output: new Output(io, globals().output), connect }, ...(args as Args));

@@ -74,6 +74,21 @@ export function refuseSwallowedDryRun(command: Command, args: readonly string[])
     command.error(`Option '${args[at - 1]}' needs a value before --dry-run.`);
 }
 
+/** The arguments and options that select what a command reads or changes. */
+const SELECTORS: ReadonlySet<string> = new Set(['topic', 'source', 'to', 'id', 'flow', 'schedule', 'key', 'fromStep']);
+
+/** Fails if a selector is empty, as an unset shell variable makes it. An empty value must not select everything. */
+export function refuseEmptyValues(command: Command): void {
+  const isEmpty = (name: string, value: unknown): boolean =>
+    SELECTORS.has(name) && [value].flat().includes('');
+  for (const [index, argument] of command.registeredArguments.entries())
+    if (isEmpty(argument.name(), command.processedArgs[index]))
+      command.error(`Argument '${argument.name()}' must not be empty.`);
+  for (const option of command.options)
+    if (isEmpty(option.attributeName(), command.getOptionValue(option.attributeName())))
+      command.error(`Option '${option.flags}' must not be empty.`);
+}
+
 /** Returns the long flags of the command's own options that appear on the command line. */
 export function passedFlags(command: Command): string[] {
   return command.options

@@ -117,7 +117,7 @@ async function runNow(
   const usual = ids.length > 0 ? 'delayed' : 'retrying';
   const { waitsFor, state = waitsFor ? 'step-retrying' : usual, max, rate, yes } = options;
   const selection = select(session, topic, ids, options);
-  const pace = { max, ratePerSecond: rate && Math.floor(rate) };
+  const pace = defined({ max, ratePerSecond: rate && Math.floor(rate) });
   const runsEarly = !state.endsWith('retrying') && ids.length === 0 && !yes;
   const askForAll = topic === undefined ? confirmOnTerminal(session, options) : undefined;
   const result = await runBulkCommand(session, {

@@ -1,5 +1,6 @@
 // Previews and confirms a redrive that reruns jobs from a durable step.
 import type { BulkResult } from '@rrmq/client';
+import { defined } from '../command.ts';
 import type { Session } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
 import { warn } from '../terminal/text.ts';
@@ -35,7 +36,7 @@ export async function rerunFromStep(
   if (hasWork) await confirm?.(withCascade(`Move ${describe(preview)}?`, preview));
   // The cursor leaves out a job that has failed again since the preview, because its steps may have changed.
   const result = hasWork
-    ? await client.jobs.redrive({ ...call, ...selection, cursor: preview.cursor })
+    ? await client.jobs.redrive({ ...call, ...selection, ...defined({ cursor: preview.cursor }) })
     : preview;
   await reportChange(session, result, {
     isDryRun,
