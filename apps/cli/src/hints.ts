@@ -236,6 +236,8 @@ const hints: Hints = {
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',
   'unknown-flow': 'Run `rrmq flow ls` to list the flow IDs.',
+  'schedule-exists':
+    'Choose another name. To move the schedule to this topic, delete it first with `rrmq schedule delete`, or use `rrmq apply`.',
   'unknown-schedule': 'Run `rrmq schedule ls` to list the schedules.',
   'too-many-schedules':
     'Find unused schedules with `rrmq schedule ls`, and remove them with `rrmq schedule delete`.',

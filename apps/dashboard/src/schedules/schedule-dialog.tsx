@@ -1,6 +1,6 @@
 import type { ScheduleBody } from '@rrmq/contract/internal';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { call, saveDefinition, schedulePath } from '../api.ts';
+import { call, ifMatch, saveDefinition, schedulePath } from '../api.ts';
 import {
   Choice,
   DurationField,
@@ -201,11 +201,13 @@ function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedul
       if (!plan?.topic || (plan.cron ?? plan.everyMs ?? plan.at) === undefined)
         return show('Enter a topic and a schedule to preview the next runs.');
       await pause(TYPING_MS, signal);
+      const replaced = existing?.paused === false ? existing : undefined;
       const response = await call<'putSchedule'>(
-        schedulePath(existing?.paused === false ? existing.name : unused),
+        schedulePath(replaced?.name ?? unused),
         {
           method: 'PUT',
           query: { dryRun: true },
+          ...(replaced && { headers: ifMatch(replaced) }),
           body: { ...plan, message: { body: null } },
           signal,
         },

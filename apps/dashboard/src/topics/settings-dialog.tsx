@@ -124,7 +124,7 @@ function readSettings(form: FormData, before: TopicSettingsBody): object {
     retention,
     deadRetention: isBlank(deadRetention) ? undefined : deadRetention,
     alerts: readAlerts(form),
-    copyDeadTo: copyTopic === '' ? undefined : { topic: copyTopic },
+    copyDeadTo: copyTopic === '' ? null : { topic: copyTopic },
     deadLetterTo: topic === '' ? undefined : { ...valuesIn('deadLetterTo.'), topic },
     ...readLimits(form, before),
   };

@@ -30,6 +30,12 @@ export function actionOf({ before, after }: Change): Action {
   return after === undefined ? 'delete' : 'update';
 }
 
+/** Returns the settings that replace those of a topic. A `copyDeadTo` that the file omits is kept. */
+export function settingsToSend(before: Resource | undefined, after: Fields): Fields {
+  const copyDeadTo = before?.info?.settings.copyDeadTo;
+  return copyDeadTo === undefined ? after : { copyDeadTo, ...after };
+}
+
 /** Lists the differences between a file and a cluster. The order of the file does not affect the result. */
 export function differences(wanted: Resources, current: Resources, prune: boolean): Change[] {
   const changes: Change[] = [];

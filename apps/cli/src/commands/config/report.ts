@@ -50,6 +50,9 @@ export function describe(change: Change): string {
     messages === undefined
       ? ''
       : ` and its ${formatContents(messages, before?.info?.stats.completed)}`;
+  const [from, to] = [before?.fields['topic'], change.after?.['topic']];
+  if (change.kind === 'schedule' && from !== undefined && to !== undefined && from !== to)
+    return `move ${labelOf(change)} from topic ${JSON.stringify(from)} to ${JSON.stringify(to)}`;
   const cascade = describeCascade(change, 'preview').join(' ');
   return `${actionOf(change)} ${labelOf(change)}${loss}${cascade && ` (${cascade})`}`;
 }

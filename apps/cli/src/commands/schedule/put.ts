@@ -63,7 +63,8 @@ Specify exactly one of --cron, --every and --at. A cron expression has five
 fields: minute, hour, day of month, month and day of week. With six fields, the
 first is the second. You can also use @hourly, @daily, @weekly, @monthly or
 @yearly. The body is parsed as in \`rrmq publish\` and is limited to 64 KiB.
-Running the same command again changes nothing.
+Running the same command again changes nothing. All topics share the names of
+schedules, so the command fails if the name belongs to another topic's schedule.
 
 Examples:
   $ rrmq schedule put nightly reports '{"report":"sales"}' \\
