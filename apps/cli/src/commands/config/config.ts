@@ -16,8 +16,9 @@ function addExport(program: RrmqCommand): void {
     .option('--schema', 'Print the JSON Schema of the file format instead, for editors')
     .details(`
 The output is a configuration file for \`rrmq apply\`. It omits settings that have
-their default values, and one-off schedules that have already run. It contains
-no jobs, pauses or tokens. To print JSON, pass -o json.
+their default values, one-off schedules that have already run, and the schedules
+of periodic tasks. It contains no jobs, pauses or tokens. To print JSON, pass
+-o json.
 
 Examples:
   $ rrmq export > rrmq.yaml
@@ -52,7 +53,7 @@ invalid, nothing is changed.
 The command asks for confirmation before it deletes a topic, or changes a
 setting that deletes stored jobs, such as a lower retention. With --prune,
 each YAML file must end with the line "...", which shows that the file is not
-truncated.
+truncated. --prune keeps the schedules of periodic tasks, which workers store.
 
 The output has the status, action, kind, name and source of each change. JSON
 output adds the settings "before" and "after". A dry run exits with code 0 even

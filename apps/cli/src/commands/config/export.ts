@@ -15,6 +15,7 @@ import {
   type Resource,
   type Resources,
   describeUnknown,
+  isDeclarable,
   labelOf,
   ofKind,
   referencesOf,
@@ -42,7 +43,7 @@ export async function exportConfig({ io, output, connect }: Context): Promise<vo
 function configOf(resources: Resources): object {
   const sorted = (kind: Kind): Resource[] =>
     ofKind(resources, kind)
-      .filter(({ isFinished }) => isFinished !== true)
+      .filter(isDeclarable)
       .toSorted((a, b) => byCodeUnit(a.source ?? '', b.source ?? '') || byCodeUnit(a.name, b.name));
   const byName = (kind: Kind): object =>
     Object.fromEntries(sorted(kind).map(({ name, fields }) => [name, fields]));
@@ -58,18 +59,19 @@ function warningsOf(resources: Resources): string[] {
   const all = [...resources.values()];
   const warnings = all.flatMap((resource) =>
     referencesOf(resource)
-      .filter(([, topic]) => resource.isFinished !== true && !resources.has(topicLabel(topic)))
+      .filter(([, topic]) => isDeclarable(resource) && !resources.has(topicLabel(topic)))
       .map(
         ([, topic]) =>
           `${capitalize(labelOf(resource))} refers to ${topicLabel(topic)}, which is not in the export.`,
       ),
   );
   const finished = all.filter(({ isFinished }) => isFinished).length;
-  if (finished === 0) return warnings;
-  return [
-    ...warnings,
-    `The export omits ${formatQuantity(finished, 'finished one-off schedule')}.`,
-  ];
+  if (finished > 0)
+    warnings.push(`The export omits ${formatQuantity(finished, 'finished one-off schedule')}.`);
+  const periodic = all.filter(({ isPeriodic }) => isPeriodic).length;
+  if (periodic > 0)
+    warnings.push(`The export omits ${formatQuantity(periodic, 'schedule')} that workers store for their periodic tasks.`);
+  return warnings;
 }
 
 /** Matches characters that could control a terminal, or that some YAML parsers reject or read as line breaks. */

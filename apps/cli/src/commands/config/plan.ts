@@ -6,6 +6,7 @@ import {
   type Kind,
   type Resource,
   type Resources,
+  isDeclarable,
   isSame,
   labelOf,
   ofKind,
@@ -52,8 +53,7 @@ export function differences(wanted: Resources, current: Resources, prune: boolea
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
   for (const [label, before] of prune ? current : []) {
-    // An export omits finished schedules, so their absence from a file means nothing.
-    if (wanted.has(label) || before.isFinished || copyTargets.has(label)) continue;
+    if (wanted.has(label) || !isDeclarable(before) || copyTargets.has(label)) continue;
     changes.push({ ...before, before, after: undefined });
   }
   return changes.toSorted((a, b) => byCodeUnit(labelOf(a), labelOf(b)));

@@ -31,6 +31,8 @@ export type Resource = Identity & {
   readonly etag?: string | undefined;
   /** Whether this is a one-off schedule that has already run. */
   readonly isFinished?: boolean;
+  /** Whether this is the schedule of a periodic task, which its workers store. */
+  readonly isPeriodic?: boolean;
   /** The paths of the fields that the cluster reports and this release does not know. `fields` lacks them. */
   readonly unknownPaths?: readonly string[];
 };
@@ -49,6 +51,10 @@ export function describeUnknown(resource: Resource | undefined): string | undefi
   if (!resource?.unknownPaths?.length) return undefined;
   return `The ${labelOf(resource)} has settings that this release of rrmq does not know: ${resource.unknownPaths.join(', ')}.`;
 }
+
+/** Returns whether a resource belongs in a file. An export omits the others, and `--prune` spares them. */
+export const isDeclarable = ({ isFinished, isPeriodic }: Resource): boolean =>
+  isFinished !== true && isPeriodic !== true;
 
 export const topicLabel = (name: string): string => labelOf({ kind: 'topic', name });
 
