@@ -82,8 +82,11 @@ function addRestore(backup: RrmqCommand): void {
     .command('restore')
     .description('Restore a backup into an empty cluster')
     .argument('<file>', 'Backup file, s3://bucket/key, or - for standard input')
-    .option('--paused', 'Keep schedules and deliveries paused until `rrmq backup resume`')
+    .option('--paused', 'Wait for `rrmq backup resume`, as every restore does')
     .details(`
+Jobs that have finished since the backup would run again, so schedules and
+deliveries stay paused until you run `rrmq backup resume`.
+
 A file is verified before it is uploaded. Standard input is verified by the
 cluster during the upload. The cluster rejects other writes until the restore
 finishes. A restore is atomic: if it is interrupted, the cluster stays empty.
@@ -96,16 +99,15 @@ command lists them, so that you can revoke them again with \`rrmq token rm\`.
 
 Examples:
   $ rrmq backup restore orders.backup
-  $ rrmq backup restore orders.backup --paused
   $ zstd -dc orders.backup.zst | rrmq backup restore -`)
-    .run(async ({ io, output, connect }, file: string, { paused = false }) => {
+    .run(async ({ io, output, connect }, file: string) => {
       const source = toSource(io, file);
       if (file !== STREAM) await verifyChecksums(io, source);
       const { client, call } = connect();
       const read = (): AsyncGenerator<Uint8Array> => readBackup(io, source, 'restored');
       const restored = await client.backup.restore(file === STREAM ? read() : read, {
         ...call,
-        paused,
+        paused: true,
         onTokensRestored: (tokens) => warnOfTokens(io, tokens),
       });
       await output.record(restored, [field('topics'), field('messages', 'jobs')]);
@@ -138,7 +140,7 @@ const pausedText = ({ topics, schedules }: NonNullable<Restored['paused']>): str
 function addResume(backup: RrmqCommand): void {
   backup
     .command('resume')
-    .description('Resume the topics and schedules that `restore --paused` paused')
+    .description('Resume the topics and schedules that a restore paused')
     .details(`
 Topics and schedules stay paused if they were already paused in the backup, or
 if you have paused them since the restore. Schedule runs that fell due in the
