@@ -6,6 +6,7 @@ import {
   type TopicSummary,
 } from '@rrmq/client';
 import { isCoveredByProblems } from '@rrmq/contract/internal';
+import { Option } from 'commander';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { describeError, topicArgument } from '../hints.ts';
@@ -39,13 +40,8 @@ export function addTopicCommands(program: RrmqCommand): void {
   addShow(topic);
   addCreate(topic);
   addSet(topic);
-  addPause(topic, 'pause', 'Pause publishing, receiving or both').details(`
-Examples:
-  $ rrmq topic pause orders
-  $ rrmq topic pause orders --only receiving    # publishing continues`);
-  addPause(topic, 'resume', 'Resume a paused topic').details(`
-Examples:
-  $ rrmq topic resume orders`);
+  addPause(topic);
+  addResume(topic);
   addSubscriptionCommands(topic);
   addDelete(topic);
   addPurge(topic);
@@ -357,21 +353,43 @@ Examples:
 
 interface SetOptions extends SettingOptions, DestroyOptions {}
 
-function addPause(topic: RrmqCommand, verb: 'pause' | 'resume', description: string): RrmqCommand {
-  return topic
-    .command(verb)
-    .description(description)
-    .argument('<topic>')
-    .choice('--only <what>', `Only ${verb} publishing or receiving (default: both)`, [
-      'publishing',
-      'receiving',
-    ])
-    .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) => {
-      const paused = await client.topics[verb](name, { ...call, ...options });
-      const active = output.wording({ table: 'active', plain: 'goes on' });
-      await output.record(paused, [
-        { title: 'publishing', text: ({ publishing }) => (publishing ? 'paused' : active) },
-        { title: 'receiving', text: ({ receiving }) => (receiving ? 'paused' : active) },
-      ]);
-    });
+const SIDES = ['publishing', 'receiving'] as const;
+
+function addPause(topic: RrmqCommand): void {
+  topic
+    .command('pause <topic>')
+    .description('Pause receiving, publishing or both')
+    .choice('--only <what>', 'What to pause (default: receiving)', SIDES)
+    .addOption(new Option('--both', 'Pause publishing as well as receiving').conflicts('only'))
+    .details(`
+By default, workers get no jobs, while producers and schedules keep adding them.
+If publishing is paused, the topic refuses new jobs, including scheduled runs.
+
+Examples:
+  $ rrmq topic pause orders
+  $ rrmq topic pause orders --both`)
+    .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) =>
+      showPaused(output, await client.topics.pause(name, { ...call, ...options })),
+    );
+}
+
+function addResume(topic: RrmqCommand): void {
+  topic
+    .command('resume <topic>')
+    .description('Resume a paused topic')
+    .choice('--only <what>', 'Only resume publishing or receiving (default: both)', SIDES)
+    .details(`
+Examples:
+  $ rrmq topic resume orders`)
+    .runConnected(async ({ client, output, call }, name: string, options: Pick<PauseOptions, 'only'>) =>
+      showPaused(output, await client.topics.resume(name, { ...call, ...options })),
+    );
+}
+
+function showPaused(output: Output, paused: TopicInfo['paused']): Promise<void> {
+  const active = output.wording({ table: 'active', plain: 'goes on' });
+  return output.record(paused, [
+    { title: 'publishing', text: ({ publishing }) => (publishing ? 'paused' : active) },
+    { title: 'receiving', text: ({ receiving }) => (receiving ? 'paused' : active) },
+  ]);
 }
