@@ -42,9 +42,7 @@ async function deleteOne(session: Session, name: string, options: DestroyOptions
     `topic "${name}" and its ${formatContents(count, found.stats.completed)}`;
   if (!dryRun && !yes) await confirm(io, withCascade(`Delete ${what(preview.messages)}?`, preview));
   // `ifMatch` makes the delete fail if the topic has been recreated or reconfigured since the request above.
-  const deleted = dryRun ? preview : await client.topics.delete(name, { ...call, ifMatch: found });
-  // The message count is `NaN` if the first response was lost and the request was retried.
-  const result = Number.isNaN(deleted.messages) ? preview : deleted;
+  const result = dryRun ? preview : await client.topics.delete(name, { ...call, ifMatch: found });
   return reportChange(session, result, {
     isDryRun: dryRun,
     text: `${dryRun ? 'Would delete' : 'Deleted'} ${what(result.messages)}.`,
