@@ -75,7 +75,16 @@ export function refuseSwallowedDryRun(command: Command, args: readonly string[])
 }
 
 /** The arguments and options that select what a command reads or changes. */
-const SELECTORS: ReadonlySet<string> = new Set(['topic', 'source', 'to', 'id', 'flow', 'schedule', 'key', 'fromStep']);
+const SELECTORS: ReadonlySet<string> = new Set([
+  'topic',
+  'source',
+  'to',
+  'id',
+  'flow',
+  'schedule',
+  'key',
+  'fromStep',
+]);
 
 /** Fails if a selector is empty, as an unset shell variable makes it. An empty value must not select everything. */
 export function refuseEmptyValues(command: Command): void {

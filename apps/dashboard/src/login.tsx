@@ -22,12 +22,20 @@ export function Login() {
       <h1>Log in</h1>
       {adminTokenSet === false && (
         <p class="muted">
-          This node has no admin token. To create a client token, run <code>rrmq token create NAME admin</code> on the node's machine.
+          This node has no admin token. To create a client token, run{' '}
+          <code>rrmq token create NAME admin</code> on the node's machine.
         </p>
       )}
       {/* Password managers need a user name to save the token under. */}
       <input name="user" autocomplete="username" value="rrmq" hidden />
-      <Field label="Token" hint={adminTokenSet === false ? 'Enter a client token.' : 'Enter the admin token or a client token.'}>
+      <Field
+        label="Token"
+        hint={
+          adminTokenSet === false
+            ? 'Enter a client token.'
+            : 'Enter the admin token or a client token.'
+        }
+      >
         <input name="token" type="password" autocomplete="current-password" required autofocus />
       </Field>
       <label class="check">

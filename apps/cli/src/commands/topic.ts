@@ -381,8 +381,9 @@ function addResume(topic: RrmqCommand): void {
     .details(`
 Examples:
   $ rrmq topic resume orders`)
-    .runConnected(async ({ client, output, call }, name: string, options: Pick<PauseOptions, 'only'>) =>
-      showPaused(output, await client.topics.resume(name, { ...call, ...options })),
+    .runConnected(
+      async ({ client, output, call }, name: string, options: Pick<PauseOptions, 'only'>) =>
+        showPaused(output, await client.topics.resume(name, { ...call, ...options })),
     );
 }
 

@@ -202,16 +202,13 @@ function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedul
         return show('Enter a topic and a schedule to preview the next runs.');
       await pause(TYPING_MS, signal);
       const replaced = existing?.paused === false ? existing : undefined;
-      const response = await call<'putSchedule'>(
-        schedulePath(replaced?.name ?? unused),
-        {
-          method: 'PUT',
-          query: { dryRun: true },
-          ...(replaced && { headers: ifMatch(replaced) }),
-          body: { ...plan, message: { body: null } },
-          signal,
-        },
-      ).catch(messageOf);
+      const response = await call<'putSchedule'>(schedulePath(replaced?.name ?? unused), {
+        method: 'PUT',
+        query: { dryRun: true },
+        ...(replaced && { headers: ifMatch(replaced) }),
+        body: { ...plan, message: { body: null } },
+        signal,
+      }).catch(messageOf);
       if (signal.aborted) return undefined;
       return show(
         typeof response !== 'string' && response.next.length === 0

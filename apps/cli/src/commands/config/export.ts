@@ -70,7 +70,9 @@ function warningsOf(resources: Resources): string[] {
     warnings.push(`The export omits ${formatQuantity(finished, 'finished one-off schedule')}.`);
   const periodic = all.filter(({ isPeriodic }) => isPeriodic).length;
   if (periodic > 0)
-    warnings.push(`The export omits ${formatQuantity(periodic, 'schedule')} that workers store for their periodic tasks.`);
+    warnings.push(
+      `The export omits ${formatQuantity(periodic, 'schedule')} that workers store for their periodic tasks.`,
+    );
   return warnings;
 }
 

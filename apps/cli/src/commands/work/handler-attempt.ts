@@ -87,7 +87,10 @@ export class Handlers {
     const folder = await mkdtemp(join(tmpdir(), 'rrmq-work-'));
     try {
       const file = join(folder, 'results.json');
-      await writeFile(file, `{${members.join(',')}}\n`, { mode: 0o600, signal: run.stopped.signal });
+      await writeFile(file, `{${members.join(',')}}\n`, {
+        mode: 0o600,
+        signal: run.stopped.signal,
+      });
       run.stopped.signal.throwIfAborted();
       return await this.#runProcess(run, { RRMQ_RESULTS_FILE: file });
     } finally {
