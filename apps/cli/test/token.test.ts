@@ -1,22 +1,15 @@
-import { writeFileSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RealNodes } from './support/real-nodes.ts';
 import { rrmq } from './support/shell.ts';
 
 let real: RealNodes;
-let folder: string;
 
 beforeAll(async () => {
   real = await RealNodes.start();
-  folder = await mkdtemp(join(tmpdir(), 'rrmq-token-'));
 });
 
 afterAll(async () => {
   await real[Symbol.asyncDispose]();
-  await rm(folder, { recursive: true });
 });
 
 describe('rrmq token', () => {
@@ -41,25 +34,25 @@ describe('rrmq token', () => {
     expect((await rrmq(['publish', 'apples', 'x'], { url, env })).err).toContain('[unauthorized]');
   });
 
-  it('turns required tokens on only for an authenticated admin, and off again', async () => {
-    const url = real.url;
-    const alone = await rrmq(['token', 'require', 'on'], { url });
-    expect(alone.code).toBe(1);
-    expect(alone.err).toContain('next: Create a token with `rrmq token create NAME admin`');
-    const file = join(folder, 'operator.token');
-    writeFileSync(file, (await rrmq(['token', 'create', 'me', 'admin'], { url })).out);
-    const withKey = (...args: string[]) => rrmq([...args, '--token-file', file], { url });
-    expect(await withKey('token', 'require', 'on')).toMatchObject({ code: 0, err: '' });
-    expect((await rrmq(['topic', 'ls'], { url })).err).toContain('--token-file');
-    expect((await withKey('topic', 'ls')).code).toBe(0);
-    expect((await withKey('token', 'require', 'off')).code).toBe(0);
-    expect((await rrmq(['topic', 'ls'], { url })).code).toBe(0);
+  it('creates a token that shows the metrics, but no job', async () => {
+    const token = (await real.run(['token', 'create', 'prometheus', 'metrics'])).out.trim();
+    await real.run(['topic', 'create', 'counted']);
+    const headers = { authorization: `Bearer ${token}` };
+    expect(await (await fetch(`${real.url}/metrics`, { headers })).text()).toContain('"counted"');
+    const peeked = await real.run(['peek', 'counted'], { env: { RRMQ_TOKEN: token } });
+    expect(peeked.err).toContain('[forbidden]');
+  });
+
+  it('uses the admin token for every request if there is no other token', async () => {
+    const token = (await real.run(['token', 'create', 'narrow', 'publish:x'])).out.trim();
+    const ran = await real.run(['topic', 'create', 'y'], { env: { RRMQ_ADMIN_TOKEN: token } });
+    expect(ran.err).toContain('[forbidden]');
   });
 
   it.each([
     [['create', 'x']],
     [['create', 'x', 'admin', '--ttl', '1y']],
-    [['require', 'maybe']],
+    [['require', 'on']],
     [['rm']],
   ])('%j is a usage error', async (args) =>
     expect((await rrmq(['token', ...args], { url: real.url })).code).toBe(2),

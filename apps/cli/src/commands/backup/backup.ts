@@ -85,7 +85,7 @@ function addRestore(backup: RrmqCommand): void {
     .option('--paused', 'Wait for `rrmq backup resume`, as every restore does')
     .details(`
 Jobs that have finished since the backup would run again, so schedules and
-deliveries stay paused until you run `rrmq backup resume`.
+deliveries stay paused until you run \`rrmq backup resume\`.
 
 A file is verified before it is uploaded. Standard input is verified by the
 cluster during the upload. The cluster rejects other writes until the restore
