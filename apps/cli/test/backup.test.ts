@@ -198,7 +198,7 @@ describe('rrmq backup restore', () => {
     expect(ran).toEqual({ code: 0, out: '2\t5\n', err: '' });
     expect(node.v1Requests).toEqual([
       {
-        call: 'POST /v1/backup',
+        call: 'POST /v1/backup?paused=true',
         authorization: 'Bearer secret',
         body: backup.toString('latin1'),
       },

@@ -114,7 +114,7 @@ describe('a redrive', () => {
 
   it('fails if the destination does not accept the given IDs', async () => {
     const ids = await createDead('blocked', ['a']);
-    await real.client.topics.pause('blocked');
+    await real.client.topics.pause('blocked', { both: true });
     expect(await real.run(['dead', 'redrive', 'blocked', ...ids])).toMatchObject({
       code: 1,
       err: expect.stringContaining('did not accept 1 dead letter'),

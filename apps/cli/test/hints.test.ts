@@ -11,7 +11,7 @@ beforeAll(async () => {
   await topics.create('full', { limits: { maxMessages: 1 } });
   await topics.create('small', { limits: { maxMessageBytes: 4 } });
   for (const name of ['orders', 'full']) await real.client.topic(name).publish('x');
-  await topics.pause('paused');
+  await topics.pause('paused', { both: true });
   await topics.subscribe('paused', 'events');
 });
 

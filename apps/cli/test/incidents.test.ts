@@ -267,7 +267,7 @@ describe('retrying what failed', () => {
     const [closed, open] = [await create('closed'), await create('open')];
     await fail(closed, 2, 'quota');
     await fail(open, 500, 'quota');
-    await real.client.topics.pause(closed);
+    await real.client.topics.pause(closed, { both: true });
     expect(await run('dead redrive --all-topics --reason quota --max 3')).toMatchObject({
       code: 1,
       out: '3\n',

@@ -19,7 +19,7 @@ afterAll(async () => {
 
 const message = { body: 'tick' };
 
-describe('rrmq backup restore --paused', () => {
+describe('rrmq backup restore', () => {
   it('holds back deliveries and schedules until rrmq backup resume', async () => {
     const { topics, schedules } = real.client;
     const file = join(folder, 'a.backup');
@@ -40,7 +40,7 @@ describe('rrmq backup restore --paused', () => {
       ...names.map((name) => schedules.delete(name)),
     ]);
 
-    expect(await real.run(['backup', 'restore', file, '--paused'])).toEqual({
+    expect(await real.run(['backup', 'restore', file])).toEqual({
       code: 0,
       out: '2\t1\n',
       err: expect.stringMatching(

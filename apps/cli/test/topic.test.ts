@@ -137,6 +137,9 @@ describe('rrmq topic pause and resume', () => {
     await real.client.topics.create('p');
     const pause = await real.run(['topic', 'pause', 'p', '--only', 'receiving']);
     expect(pause.out).toBe('goes on\tpaused\n');
+    await real.client.topics.resume('p');
+    expect((await real.run(['topic', 'pause', 'p'])).out).toBe('goes on\tpaused\n');
+    expect((await real.run(['topic', 'pause', 'p', '--both'])).out).toBe('paused\tpaused\n');
     expect((await real.run(['topic', 'resume', 'p'])).out).toBe('goes on\tgoes on\n');
     expect((await real.run(['topic', 'resume', 'p'], onTerminal)).out).toMatch(
       /\nactive +active\n$/,

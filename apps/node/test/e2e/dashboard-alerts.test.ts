@@ -1,12 +1,15 @@
+import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { PATIENCE_MS } from '@rrmq/test-support/until';
 import type { Browser } from 'playwright-core';
 import { DashboardTab } from '../support/dashboard-tab.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
+const ADMIN = 'an-admin-token-of-some-length';
 const MARKUP = '<img src=x onerror=alert(1)>';
 const ACTIONS =
   /redrive|threshold|publish|delete|settings|purge|pause|move|edit|signal|reject|run/i;
@@ -19,14 +22,18 @@ withBrowser('Alerts in a browser', () => {
   let browser: Browser;
   let cluster: TestCluster;
   let client: RrmqClient;
-  let adminToken = '';
 
-  const open = (view: string, token = adminToken) =>
+  const open = (view: string, token = ADMIN) =>
     DashboardTab.open(browser, `${cluster.url(0)}/ui/#/${view}`, token);
   const readAlerts = async () => (await client.topics.get('orders')).settings.alerts;
 
   beforeAll(async () => {
-    [browser, cluster] = await Promise.all([startBrowser(executable ?? ''), TestCluster.start(1)]);
+    using keys = new TempFolder();
+    writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
+    [browser, cluster] = await Promise.all([
+      startBrowser(executable ?? ''),
+      TestCluster.start(1, ['--admin-token-file', keys.file('admin'), '--no-require-tokens']),
+    ]);
     const url = cluster.url(0);
     const post = (path: string, body: object) => v1(url, 'POST', `topics/orders/${path}`, body);
     await v1(url, 'PUT', 'topics/orders', {});
@@ -36,9 +43,7 @@ withBrowser('Alerts in a browser', () => {
     await post('steps', { token: tokens[0], steps: [step] });
     await post('ack', { tokens: tokens.slice(3) });
     await post('reject', { tokens: tokens.slice(0, 3), reason: MARKUP });
-    const created = await v1(url, 'POST', 'tokens', { name: 'admin', scopes: ['admin'] });
-    adminToken = String(created.body['token']);
-    client = connect(url, { token: adminToken, timeoutMs: PATIENCE_MS });
+    client = connect(url, { token: ADMIN, timeoutMs: PATIENCE_MS });
   });
 
   afterAll(() => Promise.all([client.close(), browser.close(), cluster[Symbol.asyncDispose]()]));

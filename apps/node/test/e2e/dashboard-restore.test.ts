@@ -18,7 +18,11 @@ withBrowser('An unfinished restore in a browser', () => {
     using keys = new TempFolder();
     writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
     await using browser = await startBrowser(executable ?? '');
-    await using cluster = await TestCluster.start(1, ['--admin-token-file', keys.file('admin')]);
+    await using cluster = await TestCluster.start(1, [
+      '--admin-token-file',
+      keys.file('admin'),
+      '--no-require-tokens',
+    ]);
     const url = cluster.url((await cluster.leader()).index);
     const headers = { authorization: `Bearer ${ADMIN}`, 'content-type': BACKUP_MEDIA_TYPE };
     const get = (path: string) => fetch(`${url}/v1/${path}`, { headers });

@@ -24,7 +24,7 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
     [browser, cluster] = await Promise.all([
       startBrowser(executable ?? ''),
-      TestCluster.start(1, ['--admin-token-file', keys.file('admin')]),
+      TestCluster.start(1, ['--admin-token-file', keys.file('admin'), '--no-require-tokens']),
     ]);
     url = cluster.url((await cluster.leader()).index);
   });

@@ -40,7 +40,12 @@ withBrowser('The dashboard in a browser', () => {
     writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
     [browser, cluster] = await Promise.all([
       startBrowser(executable ?? ''),
-      TestCluster.start(3, [...STEADY_LEADER, '--admin-token-file', keys.file('admin')]),
+      TestCluster.start(3, [
+        ...STEADY_LEADER,
+        '--admin-token-file',
+        keys.file('admin'),
+        '--no-require-tokens',
+      ]),
     ]);
     url = cluster.url(((await cluster.leader()).index + 1) % 3);
   });
