@@ -13,7 +13,7 @@ beforeAll(async () => {
   for (const topic of ['ready', 'dead']) await client.topic(topic).publishMany(jobs);
   await client.jobs.reject({ topic: 'dead', state: 'ready' });
   const steps = [{ name: 'only', topic: 'steps', body: 1 }];
-  await Promise.all(jobs.map(() => client.flows.publish({ steps })));
+  await Promise.all(jobs.map(() => client.flows.publish(steps)));
 });
 
 afterAll(() => real[Symbol.asyncDispose]());
