@@ -16,6 +16,8 @@ import {
   nodeId,
 } from '@rrmq/raft';
 import type { VersionOffer } from '@rrmq/raft/internal';
+import { REMOTE_PEER } from '../../access/guard.ts';
+import { isOwnAddress } from '../../access/local-client.ts';
 import { versionView } from '../../node/cluster-version.ts';
 import { type ServingNode, baseUrl } from '../../node/serving-node.ts';
 import { asSentence } from '../../replies/error-text.ts';
@@ -63,6 +65,9 @@ async function addMember(call: Call, { body, waitMs }: Input<'addMember'>): Prom
   const { instanceId, as = 'voter' } = body;
   const { ip, port, internalPort = port } = body.address;
   const address = { ip, port, internalPort };
+  // An operator on another machine may still add a node of this machine.
+  const isAdmitted = node.guard.admitsPeer(call.request) || ip === 'localhost' || isOwnAddress(ip);
+  if (!isAdmitted) return new ErrorReply('invalid-change', REMOTE_PEER.detail);
   const replaces = body.replaces === undefined ? undefined : nodeId(body.replaces);
   const refusal = replaces === undefined ? undefined : await checkReplaceable(node, replaces);
   if (refusal !== undefined || call.isDone) return refusal;
