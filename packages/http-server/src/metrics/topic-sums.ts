@@ -84,6 +84,8 @@ const GROWING = [
 
 const TOTALS = ['ready', 'leased', 'delayed', 'dead', 'published', 'acked'] as const;
 
+type Totals = Record<'topics' | (typeof TOTALS)[number], number>;
+
 const ALL = [...LIVE, ...GROWING] satisfies Count[];
 
 /**
@@ -159,13 +161,27 @@ export class TopicSums {
   }
 
   /** Returns the totals across all topics. */
-  async totals(): Promise<Pick<Counts, (typeof TOTALS)[number]>> {
+  async totals(): Promise<Totals> {
     await this.#update();
     const { ready, leased, delayed, dead, published, acked } = this.#otherTotals;
-    const totals = { ready, leased, delayed, dead, published, acked };
+    const topics = this.#queue.topicCount;
+    const totals = { topics, ready, leased, delayed, dead, published, acked };
     for (const topic of this.#labeled.values()) {
       const stats = this.#queue.stats(topic);
       for (const count of TOTALS) totals[count] += stats?.[count] ?? 0;
+    }
+    return totals;
+  }
+
+  /** Returns the totals of some topics. This is slower than `totals`, because it visits every topic. */
+  async totalsOf(includes: (topic: string) => boolean): Promise<Totals> {
+    const totals = { topics: 0, ready: 0, leased: 0, delayed: 0, dead: 0, published: 0, acked: 0 };
+    for (const [index, name] of this.#queue.topics().entries()) {
+      if (index % BATCH_TOPICS === BATCH_TOPICS - 1) await setImmediate();
+      const stats = includes(name) ? this.#queue.stats(name) : undefined;
+      if (stats === undefined) continue;
+      totals.topics += 1;
+      for (const count of TOTALS) totals[count] += stats[count];
     }
     return totals;
   }
