@@ -5,6 +5,7 @@ import { AwsError, awsError } from '../errors.ts';
 import { type SignedRequest, canonicalRequest, parseTarget } from './canonical-request.ts';
 import {
   ALGORITHM,
+  REMEDIES,
   type Signature,
   checkTime,
   claimedRegion,
@@ -33,7 +34,7 @@ const signingKeys = new WeakMap<Secret, Map<string, Buffer>>();
 export async function authenticate(call: AwsCall): Promise<Caller> {
   const { guard, request, target } = call;
   const { authorization } = request.headers;
-  // AWS SDKs always sign, so signatures are ignored while tokens are optional.
+  // AWS SDKs always sign, so signatures are ignored if this client needs no token.
   if (guard.needsToken(request) && !/^Bearer /i.test(authorization ?? '')) return verify(call);
   const verdict = await guard.authorizeAnyToken(request);
   if (!('detail' in verdict))
@@ -56,7 +57,7 @@ async function verify(call: AwsCall): Promise<Caller> {
   if (key === undefined)
     throw awsError(
       'InvalidClientTokenId',
-      'The security token included in the request is invalid.',
+      `The security token included in the request is invalid. ${REMEDIES}`,
     );
   if (!isSignedWith(key, signature, { request, path, query, body }))
     throw mismatch(

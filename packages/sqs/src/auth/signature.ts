@@ -4,6 +4,9 @@ import { type AwsError, awsError } from '../errors.ts';
 
 export const ALGORITHM = 'AWS4-HMAC-SHA256';
 
+export const REMEDIES =
+  'Sign the request with credentials from "rrmq token create --access-key". To serve everyone without credentials instead, start the nodes with --no-require-tokens.';
+
 /** How far a client's clock may differ from the leader's. AWS allows the same. */
 const SKEW_MS_MAX = 15 * 60_000;
 /** AWS limits the lifetime of a presigned URL to one week. */
@@ -94,7 +97,10 @@ function timestampInDate(date: string | undefined): string {
 function inQuery(query: Query): Fields {
   const given = new Map(query);
   if (!given.has('X-Amz-Algorithm') && !given.has('X-Amz-Signature'))
-    throw awsError('MissingAuthenticationToken', 'Request is missing Authentication Token');
+    throw awsError(
+      'MissingAuthenticationToken',
+      `Request is missing Authentication Token. ${REMEDIES}`,
+    );
   const field = (name: string): string => {
     const value = given.get(name);
     if (value === undefined)
