@@ -134,7 +134,7 @@ export interface AccessRequest {
 }
 
 /**
- * Authorizes requests against this node's copy of the client tokens. A token is validated even if none is required, so
+ * Authorizes requests against this node's copy of the client tokens. A client token is validated even if none is required, so
  * that a misconfigured client is noticed before tokens become mandatory. Secrets are compared by hash, in constant
  * time.
  */
@@ -201,6 +201,10 @@ export class AccessGuard {
     const bearer = authorization === undefined ? undefined : this.#find(authorization);
     const found = bearer ?? this.#findSigner(request);
     if (found === undefined) return this.#authorizeAnonymous(request, access, fullAccess);
+    if (found === UNKNOWN_TOKEN && this.#isUnusedAdminToken(authorization)) {
+      const verdict = this.#authorizeAnonymous(request, access, fullAccess);
+      if (verdict === UNIDENTIFIED || !(verdict instanceof ErrorReply)) return verdict;
+    }
     if (found instanceof ErrorReply || found.may(access, topic)) return found;
     return forbidden(access, topic);
   }
@@ -262,6 +266,14 @@ export class AccessGuard {
     const accessRequest = { request, access: 'admin' } as const;
     if (this.authorize(accessRequest) === UNIDENTIFIED) await this.identifyClient(request);
     return !(this.authorize(accessRequest) instanceof ErrorReply);
+  }
+
+  /**
+   * Returns whether a client has sent something other than a client token to a node without an admin
+   * token. The CLI sends the admin token from its shell to every node, including a development node.
+   */
+  #isUnusedAdminToken(authorization = ''): boolean {
+    return !this.hasAdminToken && BEARER.exec(authorization)?.[1]?.startsWith('rrmq_') === false;
   }
 
   #authorizeAnonymous(request: IncomingMessage, access: Access, fullAccess: Access): Verdict {
