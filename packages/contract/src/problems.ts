@@ -87,7 +87,6 @@ export const problemCodes = {
   /** The job's wait for the signal has timed out, the job has completed, or its output has no room for an answer. */
   'signal-too-late': none(409, false, 'Job no longer accepts this signal'),
   /** A request that makes tokens mandatory must itself include a token. */
-  'would-lock-out': none(409, false, 'Requiring tokens could lock out all clients'),
   'change-in-progress': none(409, true, 'Another membership change is in progress'),
   /** Too few voters of the new configuration are reachable and up to date. */
   'would-lose-quorum': none(409, false, 'Change would leave the cluster without a quorum'),

@@ -7,7 +7,8 @@ import { term } from '@rrmq/raft/internal';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { leaderElsewhere } from './support/test-group.ts';
 
-const options = { adminToken: 'the-admin-token' };
+/** These tests prepare their topics without a token. */
+const options = { adminToken: 'the-admin-token', requireTokens: false };
 const admin = { authorization: `Bearer ${options.adminToken}` };
 
 const json = (answer: Answer): unknown => JSON.parse(answer.text);
@@ -25,12 +26,18 @@ async function create(node: NodeUnderTest, scopes: string[], more: object = {}) 
   return { id, token, headers: { authorization: `Bearer ${token}` } };
 }
 
-const require = (node: NodeUnderTest, tokensRequired: boolean, headers: object = admin) =>
-  node.call('PUT', '/v1/access', { tokensRequired }, headers);
+const storeRule = (node: NodeUnderTest, required: boolean) =>
+  node.group.run({ kind: 'require-tokens', required });
 
-/** A node with an admin token, the topics `orders.eu` and `mail`, and a message in each. */
-async function startWithTopics(): Promise<NodeUnderTest> {
-  const node = await startNode({}, options);
+async function createStored(node: NodeUnderTest, scopes: string[]) {
+  const digest = createHash('sha256').update('secret').digest();
+  await node.group.run({ kind: 'create-token', id: 'stored', name: 'n', digest, scopes });
+  return { authorization: 'Bearer rrmq_stored_secret' };
+}
+
+/** A node with the topics `orders.eu` and `mail`, and a message in each. */
+async function startWithTopics(settings: object = options): Promise<NodeUnderTest> {
+  const node = await startNode({}, settings);
   for (const topic of ['orders.eu', 'mail']) {
     await node.call('PUT', '/topic', { topic });
     await node.call('PUT', '/message', { topic, message: 'm' });
@@ -174,16 +181,17 @@ describe('a client token', () => {
   });
 });
 
-describe('requiring tokens', () => {
+describe('a stored rule that requires tokens', () => {
   it('applies to every request, including the root API, but not to probes', async () => {
-    await using node = await startWithTopics();
-    expect(json(await require(node, true))).toEqual({ tokensRequired: true });
+    await using node = await startWithTopics({});
+    const headers = await createStored(node, ['admin']);
+    await storeRule(node, true);
     for (const [, method, path, body] of calls('mail')) {
       const answer = await node.call(method, path, body);
       expect([path, seen(answer)]).toEqual([path, '401 unauthorized']);
       expect(answer.headers['www-authenticate']).toMatch(/^Bearer/);
       expect(answer.text).toContain(path.startsWith('/v1/') ? 'problem' : '{"success":false}');
-      expect((await node.call(method, path, body, admin)).status).not.toBe(401);
+      expect((await node.call(method, path, body, headers)).status).not.toBe(401);
     }
     for (const path of ['/topic', '/v1/topics', '/v1/cluster', '/v1/access']) {
       expect(seen(await node.call('GET', path))).toBe('401 unauthorized');
@@ -191,83 +199,77 @@ describe('requiring tokens', () => {
     for (const path of ['/', '/livez', '/health', '/readyz', '/status']) {
       expect((await node.call('GET', path)).status).toBe(200);
     }
-    expect((await require(node, false)).status).toBe(200);
-    expect((await node.call('GET', '/topic')).status).toBe(200);
   });
 
-  it('cannot be turned on by a client without a token, even a local one', async () => {
-    await using node = await startNode();
-    expect(seen(await require(node, true, {}))).toBe('409 would-lock-out');
-    const made = await node.call('POST', '/v1/tokens', { name: 'me', scopes: ['admin'] });
-    const { token } = tokenCreatedSchema.parse(json(made));
-    const mine = { authorization: `Bearer ${token}` };
-    expect((await require(node, true, mine)).status).toBe(200);
-    expect(seen(await require(node, false, {}))).toBe('401 unauthorized');
-    expect((await require(node, false, mine)).status).toBe(200);
+  it('is overridden if the flag is off, which leaves admin requests protected', async () => {
+    await using node = await startWithTopics();
+    await storeRule(node, true);
+    expect(json(await node.call('GET', '/v1/access'))).toEqual({ tokensRequired: false });
+    expect(seen(await node.call('GET', '/v1/tokens'))).toBe('401 unauthorized');
   });
 });
 
-describe('a node with --require-tokens', () => {
-  const closed = { ...options, requireTokens: true };
+describe.each([true, undefined])(
+  'a node with an admin token and requireTokens: %s',
+  (requireTokens) => {
+    const closed = { ...options, requireTokens };
 
-  it('rejects every request without a token, whatever rule is stored', async () => {
-    await using node = await startNode({}, closed);
-    const paths = ['/topic', '/metrics', '/v1/cluster', '/v1/problems', '/v1/tokens', '/v1/backup'];
-    for (const stored of [undefined, true, false]) {
-      if (stored !== undefined) await require(node, stored);
-      for (const [, method, path, body] of calls('mail')) {
-        expect([path, seen(await node.call(method, path, body))]).toEqual([
-          path,
-          '401 unauthorized',
-        ]);
-        expect((await node.call(method, path, body, admin)).status).not.toBe(401);
+    it('rejects every request without a token, whatever rule is stored', async () => {
+      await using node = await startNode({}, closed);
+      const paths = [
+        '/topic',
+        '/metrics',
+        '/v1/cluster',
+        '/v1/problems',
+        '/v1/tokens',
+        '/v1/backup',
+      ];
+      for (const stored of [undefined, true, false]) {
+        if (stored !== undefined) await storeRule(node, stored);
+        for (const [, method, path, body] of calls('mail')) {
+          expect([path, seen(await node.call(method, path, body))]).toEqual([
+            path,
+            '401 unauthorized',
+          ]);
+          expect((await node.call(method, path, body, admin)).status).not.toBe(401);
+        }
+        for (const path of paths)
+          expect([path, seen(await node.call('GET', path))]).toEqual([path, '401 unauthorized']);
       }
-      for (const path of paths)
-        expect([path, seen(await node.call('GET', path))]).toEqual([path, '401 unauthorized']);
-    }
-  });
-
-  it('keeps the open endpoints open, and reports that tokens are required', async () => {
-    await using node = await startNode({}, closed);
-    for (const path of ['/', '/livez', '/health', '/readyz', '/status'])
-      expect([path, (await node.call('GET', path)).status]).toEqual([path, 200]);
-    expect(json(await node.call('GET', '/v1/caller'))).toEqual({
-      scopes: [],
-      hasToken: false,
-      adminTokenSet: true,
     });
-    const metrics = await node.call('GET', '/metrics', undefined, admin);
-    expect(metrics.text).toMatch(/^rrmq_tokens_required 1$/m);
-  });
 
-  it('stores the rule, and reports it beside the rule in effect', async () => {
-    await using node = await startNode({}, closed);
-    for (const stored of [true, false]) {
-      const expected = { tokensRequired: true, storedTokensRequired: stored };
-      expect(json(await require(node, stored))).toEqual(expected);
-      expect(json(await node.call('GET', '/v1/access', undefined, admin))).toEqual(expected);
-      expect(node.group.machine.tokens.required).toBe(stored);
-    }
-  });
+    it('keeps the open endpoints open, and reports that tokens are required', async () => {
+      await using node = await startNode({}, closed);
+      for (const path of ['/', '/livez', '/health', '/readyz', '/status'])
+        expect([path, (await node.call('GET', path)).status]).toEqual([path, 200]);
+      expect(json(await node.call('GET', '/v1/caller'))).toEqual({
+        scopes: [],
+        hasToken: false,
+        adminTokenSet: true,
+      });
+      const metrics = await node.call('GET', '/metrics', undefined, admin);
+      expect(metrics.text).toMatch(/^rrmq_tokens_required 1$/m);
+    });
 
-  it('stays closed, and open to the admin token, when the last client token is revoked', async () => {
-    await using node = await startNode({}, closed);
-    const { id, headers } = await create(node, ['admin']);
-    await node.call('PUT', '/topic', { topic: 't' }, headers);
-    const waiting = node.call('POST', '/v1/topics/t/receive', { waitMs: 50_000 }, headers);
-    await until(() => node.server.waitingReceives === 1);
-    await node.call('DELETE', `/v1/tokens/${id}`, undefined, admin);
-    expect(seen(await waiting)).toBe('401 unauthorized');
-    expect(seen(await node.call('GET', '/topic'))).toBe('401 unauthorized');
-    expect((await node.call('GET', '/topic', undefined, admin)).status).toBe(200);
-  });
-});
+    it('stays closed, and open to the admin token, when the last client token is revoked', async () => {
+      await using node = await startNode({}, closed);
+      const { id, headers } = await create(node, ['admin']);
+      await node.call('PUT', '/topic', { topic: 't' }, headers);
+      const waiting = node.call('POST', '/v1/topics/t/receive', { waitMs: 50_000 }, headers);
+      await until(() => node.server.waitingReceives === 1);
+      await node.call('DELETE', `/v1/tokens/${id}`, undefined, admin);
+      expect(seen(await waiting)).toBe('401 unauthorized');
+      expect(seen(await node.call('GET', '/topic'))).toBe('401 unauthorized');
+      expect((await node.call('GET', '/topic', undefined, admin)).status).toBe(200);
+    });
+  },
+);
 
 describe('a waiting receive', () => {
   const receive = (node: NodeUnderTest, headers: object, more: object = {}) =>
     node.call('POST', '/v1/topics/t/receive', { waitMs: 50_000, ...more }, headers);
 
-  it('ends when its token is deleted or expires, or when it is anonymous and tokens become required', async () => {
+  it('ends when its token is deleted or expires', async () => {
     await using node = await startNode({}, options);
     await node.call('PUT', '/topic', { topic: 't' });
     const [deleted, expired, kept] = [
@@ -277,20 +279,26 @@ describe('a waiting receive', () => {
     ];
     const ofDeleted = receive(node, deleted.headers);
     const ofExpired = receive(node, expired.headers);
-    const ofNobody = receive(node, {});
     const ofKept = receive(node, kept.headers);
-    await until(() => node.server.waitingReceives === 4);
+    await until(() => node.server.waitingReceives === 3);
     await node.call('DELETE', `/v1/tokens/${deleted.id}`, undefined, admin);
     expect(seen(await ofDeleted)).toBe('401 unauthorized');
-    expect(node.server.waitingReceives).toBe(3);
+    expect(node.server.waitingReceives).toBe(2);
     node.group.nowMs += 1000;
     await node.group.run({ kind: 'advance' });
     expect(seen(await ofExpired)).toBe('401 unauthorized');
-    await require(node, true);
-    expect(seen(await ofNobody)).toBe('401 unauthorized');
     await node.call('PUT', '/message', { topic: 't', message: 'm' }, admin);
     expect(await ofKept).toMatchObject({ status: 200 });
     expect(node.server.waitingReceives).toBe(0);
+  });
+
+  it('ends when it is anonymous and tokens become required', async () => {
+    await using node = await startNode();
+    await node.call('PUT', '/topic', { topic: 't' });
+    const waiting = receive(node, {});
+    await until(() => node.server.waitingReceives === 1);
+    await storeRule(node, true);
+    expect(seen(await waiting)).toBe('401 unauthorized');
   });
 
   it('reports an unknown outcome if it included settlements', async () => {
@@ -362,8 +370,8 @@ describe('a node that has not applied the whole log', () => {
     ['rejects an anonymous publish', false, '401 unauthorized'],
     ['serves a publish with a token', true, '200 '],
   ])('%s if the log requires tokens', async (_, hasToken, expected) => {
-    await using node = await startWithTopics();
-    const { headers } = await create(node, ['publish:*']);
+    await using node = await startWithTopics({});
+    const headers = await createStored(node, ['publish:*']);
     const send = () =>
       node.call('PUT', '/message', { topic: 'mail', message: 'x' }, hasToken ? headers : {});
     expect(await whileCatchingUp(node, send, { kind: 'require-tokens', required: true })).toBe(

@@ -57,20 +57,17 @@ describe('the files of the dashboard', () => {
   );
 
   it.each([
-    ['a link from another site', { 'Sec-Fetch-Site': 'cross-site' }, 200],
-    ['a proxy', { 'X-Forwarded-For': '192.0.2.1' }, 403],
-    ['a foreign name that leads here', { Host: 'evil.example' }, 403],
-  ])(
-    'requested by %s with %j get %i without an admin token, and 200 with one',
-    async (_, headers, status) => {
-      await using open = await startNode({}, { dashboardFolder });
-      await using locked = await startNode({}, { dashboardFolder, adminToken: 'admin' });
-      expect([
-        (await get(open, '/ui/', headers)).status,
-        (await get(locked, '/ui/', headers)).status,
-      ]).toEqual([status, 200]);
-    },
-  );
+    ['a link from another site', { 'Sec-Fetch-Site': 'cross-site' }],
+    ['a proxy', { 'X-Forwarded-For': '192.0.2.1' }],
+    ['a foreign name that leads here', { Host: 'evil.example' }],
+  ])('are served to %s, which may log in with a token', async (_, headers) => {
+    await using open = await startNode({}, { dashboardFolder });
+    await using locked = await startNode({}, { dashboardFolder, adminToken: 'admin' });
+    expect([
+      (await get(open, '/ui/', headers)).status,
+      (await get(locked, '/ui/', headers)).status,
+    ]).toEqual([200, 200]);
+  });
 
   it('are where / redirects browsers, but not programs', async () => {
     await using node = await startNode({}, { dashboardFolder });

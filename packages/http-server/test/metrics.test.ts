@@ -131,18 +131,6 @@ describe('/metrics', () => {
     }
   });
 
-  it('needs a token when tokens are required, except on the peer port', async () => {
-    const options = { adminToken: 'secret' };
-    await using node = await startNode({}, options);
-    const admin = { authorization: 'Bearer secret' };
-    const { port } = await node.server.internal.listen(0, '127.0.0.1');
-    await node.call('PUT', '/v1/access', { tokensRequired: true }, admin);
-    expect((await node.call('GET', '/metrics')).status).toBe(401);
-    expect(valueOf(await scrape(node, admin), 'rrmq_tokens_required')).toBe(1);
-    const internal = await send({ port, method: 'GET', path: '/metrics', agent: false }, undefined);
-    expect([internal.status, parseExposition(internal.text).size > 30]).toEqual([200, true]);
-  });
-
   it('counts clients that disconnected', async () => {
     await using node = await startNode();
     await node.call('PUT', '/topic', { topic: 't' });

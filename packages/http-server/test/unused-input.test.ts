@@ -27,7 +27,7 @@ describe('every /v1 endpoint', () => {
 
   beforeAll(async () => {
     [leader, follower] = await Promise.all([startNode({}, ADMIN), startNode({}, ADMIN)]);
-    await leader.call('PUT', ORDERS, {});
+    await leader.call('PUT', ORDERS, {}, FORWARDS);
     leader.group.batches.length = 0;
     const address = { ip: '127.0.0.1', port: leader.port, internalPort: leader.port };
     follower.group.overrides = { role: 'follower', leader: { id: nodeId(2), address } };

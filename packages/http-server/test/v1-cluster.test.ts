@@ -130,8 +130,8 @@ describe('GET /v1/cluster', () => {
     });
   });
 
-  it('needs no token, and supports HEAD', async () => {
-    await using node = await startNode({}, { adminToken: 'secret' });
+  it('needs no admin access, and supports HEAD', async () => {
+    await using node = await startNode({}, { adminToken: 'secret', requireTokens: false });
     expect(await node.call('HEAD', '/v1/cluster')).toMatchObject({ status: 200, text: '' });
     expect(await node.call('HEAD', '/v1/backup')).toMatchObject({ status: 405, text: '' });
   });

@@ -260,7 +260,7 @@ describe('Rejected lines', () => {
 
   it('include all lines after the token is deleted', async () => {
     const admin = { Authorization: 'Bearer the-admin-token' };
-    await using node = await startNode({}, { adminToken: 'the-admin-token' });
+    await using node = await startNode({}, { adminToken: 'the-admin-token', requireTokens: false });
     await node.call('PUT', '/v1/topics/orders', {}, admin);
     const wanted = { name: 'n', scopes: ['publish:orders'] };
     const made = await node.call('POST', '/v1/tokens', wanted, admin);

@@ -283,7 +283,7 @@ describe('GET /v1/topics', () => {
   });
 
   it('scans only one page of topics, or more for a client that may see few of them', async () => {
-    await using node = await startNode({}, { adminToken: 'secret' });
+    await using node = await startNode({}, { adminToken: 'secret', requireTokens: false });
     const create = async (topic: string) => node.group.run({ kind: 'create-topic', topic });
     await Promise.all(Array.from({ length: 10_001 }, (_, i) => create(`t${i}`)));
     await create('mine');

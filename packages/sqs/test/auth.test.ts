@@ -10,7 +10,6 @@ import {
   formRequest,
   getRequest,
   jsonRequest,
-  requireTokens,
   sign,
   startSecuredNode,
   transmit,
@@ -206,18 +205,16 @@ describe('an access key', () => {
     expect(await call(node, key, 'ReceiveMessage')).toMatchObject({ status: 403, code });
   });
 
-  it('is not checked until tokens are required', async () => {
-    await using node = await startNode(SECRETS);
+  it('is not checked by an open node', async () => {
+    await using node = await startNode({ ...SECRETS, requireTokens: false });
     const key = await createKey(node, ['publish:other']);
     const others = [{ accessKeyId: 'test' }, { secretAccessKey: 'test' }];
     for (const each of [key, ...others.map((changes) => ({ ...key, ...changes }))])
       expect((await call(node, each, 'CreateQueue', { QueueName: 'jobs' })).status).toBe(200);
-    await requireTokens(node);
-    expect((await call(node, key, 'CreateQueue', { QueueName: 'jobs' })).code).toBe('AccessDenied');
   });
 
-  it('is checked by a node with --require-tokens, although no rule is stored', async () => {
-    await using node = await startNode({ ...SECRETS, requireTokens: true });
+  it('is checked by a node with an admin token', async () => {
+    await using node = await startNode(SECRETS);
     const key = await createKey(node, ['manage:jobs']);
     const create = async (changes: Partial<Credentials>) =>
       (await call(node, { ...key, ...changes }, 'CreateQueue', { QueueName: 'jobs' })).code;
@@ -226,6 +223,16 @@ describe('an access key', () => {
     expect(await create({})).toBeUndefined();
     expect((await node.json('ListQueues', {})).status).toBe(403);
     expect((await node.send('GET', '/?Action=ListTopics&Version=2010-03-31')).status).toBe(403);
+  });
+
+  it('is needed through a proxy, even without an admin token', async () => {
+    await using node = await startNode();
+    for (const action of ['ListQueues', 'ListTopics'])
+      expect((await node.query(action)).status).toBe(200);
+    expect(await node.json('ListQueues', {}, { 'X-Forwarded-For': '192.0.2.1' })).toMatchObject({
+      code: 'MissingAuthenticationToken',
+      text: expect.stringMatching(/--access-key.*--no-require-tokens/),
+    });
   });
 
   it('is returned only on request, and needs a cluster secret', async () => {

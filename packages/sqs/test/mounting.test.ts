@@ -84,7 +84,7 @@ describe('the client port', () => {
   ])(
     'holds %s %j in a new cluster until the version has risen, and responds with %d',
     async (action, fields, status) => {
-      await using node = await startNode({ isBelowFloor: true, adminToken: 'secret' });
+      await using node = await startNode({ isBelowFloor: true });
       const { appliedIndex } = node.queue;
       // A waiting request watches the group again after each retry.
       const waits = jest.spyOn(RaftNode.prototype, 'watchProgress');
@@ -99,10 +99,10 @@ describe('the client port', () => {
   );
 
   it('ends a long poll as empty when the cluster starts requiring tokens', async () => {
-    await using node = await withQueue({ adminToken: 'secret' });
+    await using node = await withQueue();
     const waiting = node.sqs('ReceiveMessage', { QueueUrl: 'orders', WaitTimeSeconds: 20 });
     await until(() => node.server.waitingReceives === 1);
-    await node.v1('PUT', '/access', { tokensRequired: true }, { Authorization: 'Bearer secret' });
+    await node.propose({ kind: 'require-tokens', required: true });
     expect(node.server.waitingReceives).toBe(0);
     expect(await waiting).toEqual({});
   });

@@ -49,8 +49,8 @@ export interface ClusterSample {
   /** Member ID of the responding node. */
   readonly node: number;
   readonly members: readonly WatchedMember[];
-  /** Totals across all topics. `published` and `acked` are counted from each topic's creation. */
   readonly clusterVersion: ClusterVersionView;
+  /** Totals of the topics that the client may see. `published` and `acked` are counted from each topic's creation. */
   readonly totals: Readonly<
     Record<'topics' | 'ready' | 'leased' | 'delayed' | 'dead' | 'published' | 'acked', number>
   >;
@@ -93,7 +93,7 @@ export const monitoringEndpoints = {
     title: 'Watch all nodes',
     summary: 'Streams the status and events of all members every one to two seconds.',
     notes:
-      'Each server-sent event is named `sample`. The event contains `members`, the `clusterVersion`, the `totals` across all topics, and any new `events`. Each member has either a `report` in the format of `GET /v1/node`, or a `problem` that explains why there is no report.\n\nA node sends the same samples to every client connected to this endpoint. The node collects the samples by polling its peers, using the token of one of those clients. A request with `RRMQ-Forward: never` does not cause the node to poll its peers.',
+      'Each server-sent event is named `sample`. The event contains `members`, the `clusterVersion`, the `totals` of the topics on which the token has a scope, and any new `events`. Each member has either a `report` in the format of `GET /v1/node`, or a `problem` that explains why there is no report.\n\nA node sends the same reports to every client connected to this endpoint. The node collects the samples by polling its peers, using the token of one of those clients. A request with `RRMQ-Forward: never` does not cause the node to poll its peers.',
     access: 'any-token',
     answeredBy: 'any-node',
     body: undefined,

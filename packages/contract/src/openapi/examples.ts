@@ -160,7 +160,6 @@ const sequence: readonly (string | Step)[] = [
   'createToken',
   'listTokens',
   'deleteToken',
-  'putAccess',
   'getAccess',
   'getCaller',
   'saveBackup',

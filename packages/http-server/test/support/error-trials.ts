@@ -473,7 +473,6 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       },
     },
   },
-  putAccess: { 'would-lock-out': { body: { tokensRequired: true } } },
   getCluster: unjudged,
   clusterEvents: {
     ...unjudged,

@@ -130,7 +130,6 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
   createToken: { body: { name: 'shop', scopes: ['publish:orders'] } },
   deleteToken: { params: { id: TOKEN_ID }, prepare: withToken },
   getAccess: {},
-  putAccess: { body: { tokensRequired: false } },
   getCluster: {},
   clusterEvents: {},
   addMember: { body: { address }, prepare: changed },

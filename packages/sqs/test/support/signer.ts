@@ -73,14 +73,10 @@ export async function sign(
 export const ADMIN = { Authorization: 'Bearer the-admin-token' };
 export const SECRETS = { adminToken: 'the-admin-token', clusterSecret: 'the-cluster-secret' };
 
-export const requireTokens = (node: TestNode): Promise<unknown> =>
-  node.v1('PUT', '/access', { tokensRequired: true }, ADMIN);
-
 /** Starts a node that requires tokens and has the given queues. */
 export async function startSecuredNode(...queues: string[]): Promise<TestNode> {
   const node = await startNode(SECRETS);
-  for (const QueueName of queues) await node.sqs('CreateQueue', { QueueName });
-  await requireTokens(node);
+  for (const QueueName of queues) await node.json('CreateQueue', { QueueName }, ADMIN);
   return node;
 }
 

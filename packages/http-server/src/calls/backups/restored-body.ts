@@ -1,6 +1,5 @@
 // Builds the response to a successful restore.
 import type { Restored } from '@rrmq/contract';
-import type { QueueView } from '@rrmq/queue';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { messagesIn } from '../topics/topic-body.ts';
 import { schedulesToResume } from './resume-restored.ts';
@@ -16,7 +15,8 @@ export function captureTokens({ queue, guard }: ServingNode): TokensBefore {
   return { ids, wereRequired: guard.requiresTokens };
 }
 
-export function restoredBody(queue: QueueView, isPaused: boolean, before: TokensBefore): Restored {
+export function restoredBody(node: ServingNode, isPaused: boolean, before: TokensBefore): Restored {
+  const { queue } = node;
   const topics = queue.topics();
   const messages = topics.reduce((sum, topic) => sum + messagesIn(queue, topic), 0);
   const paused = {
@@ -25,7 +25,7 @@ export function restoredBody(queue: QueueView, isPaused: boolean, before: Tokens
   };
   // A backup that was saved after a paused restore is still paused.
   const hasPaused = isPaused || paused.topics + paused.schedules > 0;
-  const tokens = tokenChanges(queue, before);
+  const tokens = tokenChanges(node, before);
   return {
     topics: topics.length,
     messages,
@@ -34,18 +34,21 @@ export function restoredBody(queue: QueueView, isPaused: boolean, before: Tokens
   };
 }
 
-function tokenChanges(queue: QueueView, { ids, wereRequired }: TokensBefore): Restored['tokens'] {
+function tokenChanges(
+  { queue, guard }: ServingNode,
+  { ids, wereRequired }: TokensBefore,
+): Restored['tokens'] {
   const now = queue.time - queue.aheadMs;
   const restored = queue.tokens
     .list()
     .filter(({ id, expiresAt = Infinity }) => !ids.has(id) && expiresAt > now)
     .map(({ id, name, scopes }) => ({ id, name, scopes: [...scopes] }));
-  const nowRequired = queue.tokens.required && !wereRequired;
+  const nowRequired = guard.requiresTokens && !wereRequired;
   const warnings = [
     restored.length > 0 &&
       'The tokens in "restored" are now valid, even if they were revoked after the backup was saved. Revoke a token with DELETE /v1/tokens/{id}.',
     nowRequired &&
-      'The cluster now requires a token for every request, as it did when the backup was saved. Change this with PUT /v1/access.',
+      'The cluster now requires a token for every request, as it did when the backup was saved. To serve clients without a token, start the nodes with --no-require-tokens.',
   ].filter((text) => text !== false);
   return warnings.length === 0 ? undefined : { restored, nowRequired, warning: warnings.join(' ') };
 }

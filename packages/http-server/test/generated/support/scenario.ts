@@ -114,7 +114,6 @@ const WEIGHTS: Readonly<Record<string, readonly number[]>> = {
   putTopic: [1],
   deleteTopic: [0, 0, 2],
   pauseTopic: [0, 0, 2],
-  putAccess: [0, 1],
   resumeRestored: [0, 1],
 };
 const WRITE_WEIGHTS = [0, 0, 2, 8];

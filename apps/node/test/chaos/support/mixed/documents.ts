@@ -156,8 +156,6 @@ export async function playDocuments(actor: Actor, nodes: Nodes): Promise<void> {
   const { api, history } = actor.era;
   const { cluster } = nodes;
   history.add('DOCUMENTS');
-  // The SQS pollers do not sign their requests.
-  await api.ensure('putAccess', { body: { tokensRequired: false } });
   await api.ensure('putTopic', { params, body: { leaseMs: 15_000, maxFailures: 'unlimited' } });
   const away = ((await cluster.leader()).index + actor.random.between(1, 2)) % 3;
   await nodes.kill([away]);

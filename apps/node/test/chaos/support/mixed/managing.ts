@@ -175,8 +175,7 @@ async function rotateTokens(actor: Actor): Promise<void> {
   if (deleted.body !== undefined) old.revokedAt ??= history.tick();
 }
 
-async function changeAccess(actor: Actor): Promise<void> {
-  await actor.call('putAccess', { body: { tokensRequired: actor.random.chance(0.5) } });
+async function readAccess(actor: Actor): Promise<void> {
   for (const name of ['getAccess', 'getCaller', 'listTokens'] as const) await actor.call(name);
 }
 
@@ -214,7 +213,7 @@ export const MANAGING: readonly Action[] = [
   { weight: 5, run: subscribe },
   { weight: 4, run: schedule },
   { weight: 4, run: rotateTokens },
-  { weight: 1, run: changeAccess },
+  { weight: 1, run: readAccess },
   { weight: 2, run: monitor },
   { weight: 1, run: administer },
 ];

@@ -43,6 +43,8 @@ export class Nodes {
     await this.stop();
     this.#cluster = await TestCluster.plan(3, [
       `--admin-token-file=${this.#folder.file('admin.token')}`,
+      // The SQS pollers do not sign their requests.
+      '--no-require-tokens',
       `--keep-log-bytes=${KEEP_LOG_BYTES}`,
       '--election-timeout-ms=1000',
       // A check is then almost always running, also during compaction and snapshot installs.
