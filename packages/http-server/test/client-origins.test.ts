@@ -113,17 +113,17 @@ describe("a follower on the leader's machine", () => {
   const forged = { 'RRMQ-Hops': '0', 'RRMQ-Client': '127.0.0.1' };
   const dropped = { authorization: 'Bearer rrmq_a_b', connection: 'authorization, rrmq-remote' };
 
-  it.each<[string, Settings, Settings, object, number]>([
-    ['127.0.0.1', {}, {}, {}, 200],
-    [REMOTE, OPEN, OPEN, {}, 200],
-    [REMOTE, {}, OPEN, {}, 401],
-    [REMOTE, OPEN, {}, {}, 401],
-    [REMOTE, OPEN, {}, forged, 401],
-    [REMOTE, {}, {}, { ...forged, ...dropped }, 401],
-    ['127.0.0.1', { adminToken: 'admin' }, {}, dropped, 401],
+  it.each<[string, [Settings, Settings], object, number]>([
+    ['127.0.0.1', [{}, {}], {}, 200],
+    [REMOTE, [OPEN, OPEN], {}, 200],
+    [REMOTE, [{}, OPEN], {}, 401],
+    [REMOTE, [OPEN, {}], {}, 401],
+    [REMOTE, [OPEN, {}], forged, 401],
+    [REMOTE, [{}, {}], { ...forged, ...dropped }, 401],
+    ['127.0.0.1', [{ adminToken: 'admin' }, {}], dropped, 401],
   ])(
-    'for a client at %s, with %j and a leader with %j, responds to %j with %i',
-    async (from, ofFollower, ofLeader, headers, status) => {
+    'for a client at %s, with the settings %j of the follower and the leader, responds to %j with %i',
+    async (from, [ofFollower, ofLeader], headers, status) => {
       await using leader = await startWithTopic(ofLeader);
       await using follower = await startNode({}, ofFollower);
       const address = { ip: '127.0.0.1', port: leader.port, internalPort: leader.port };

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it, jest } from '@jest/globals';
 import { type Family, parseExposition } from './support/exposition.ts';
-import { type NodeUnderTest, send, startNode } from './support/node-under-test.ts';
+import { type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
 async function scrape(node: NodeUnderTest, headers: object = {}): Promise<Map<string, Family>> {
   const answer = await node.call('GET', '/metrics', undefined, headers);
