@@ -104,10 +104,10 @@ def _encode_task_schedule(task: TaskRef[...], body: object, options: Json) -> by
     own = {name: options[name] for name in RepeatableOptions.__annotations__ if options.get(name) is not None}
     call = task.using(**own)._to_call(args, options.pop("kwargs", {}))
     message = Message(call.body, name=call.options["name"])
-    return _encode_schedule(task._topic.name, message, to_schedule_options(call, options))
+    return encode_schedule(task._topic.name, message, to_schedule_options(call, options))
 
 
-def _encode_schedule(topic: TopicRef | TaskRef[...], body: object, options: Mapping[str, object]) -> bytes:
+def encode_schedule(topic: TopicRef | TaskRef[...], body: object, options: Mapping[str, object]) -> bytes:
     if isinstance(topic, TaskRef):
         return _encode_task_schedule(topic, body, dict(options))
     check_options(options, _TOPIC_OPTIONS)
@@ -125,11 +125,15 @@ class BaseSchedules:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
 
-    async def _put(self, name: str, topic: object, definition: bytes, dry_run: bool | None) -> Schedule:
+    async def _put(
+        self, name: str, topic: object, definition: bytes, dry_run: bool | None, etag: str | None = None
+    ) -> Schedule:
         path = _to_path(name) + ("?dryRun=true" if dry_run else "")
         if isinstance(topic, TaskRef) and not dry_run:
             await topic._create_topic(self._transport)
-        return _parse_schedule((await self._transport.request(path, definition, method="PUT")).json())
+        headers = {"If-Match": etag} if etag else {}
+        response = await self._transport.request(path, definition, method="PUT", headers=headers)
+        return _parse_schedule(response.json())
 
     async def _get(self, name: str) -> Schedule:
         return _parse_schedule(await self._transport.get(_to_path(name)))
@@ -169,13 +173,15 @@ class Schedules(BaseSchedules):
     ) -> Schedule:
         """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts.
 
-        A paused schedule stays paused, and the next run time changes only if the timing does.
+        A paused schedule stays paused, and the next run time changes only if the timing does. If the
+        name belongs to a schedule of another topic, the call raises `RrmqError` with the code
+        "schedule-exists".
 
         In place of a topic and a body, you can pass a task with `args` or `kwargs`. The schedule then has the
         task's options, and a missing topic is created.
         """
         refuse_extra(extra, PUT_USAGE)
-        definition = _encode_schedule(topic, body, options)
+        definition = encode_schedule(topic, body, options)
         return run_blocking(self._put(name, topic, definition, options.get("dry_run")))
 
     def get(self, name: str) -> Schedule:
@@ -216,7 +222,7 @@ class AsyncSchedules(BaseSchedules):
     ) -> Schedule:
         """Creates or replaces a schedule. It is idempotent, so every process can call it when it starts."""
         refuse_extra(extra, PUT_USAGE)
-        definition = _encode_schedule(topic, body, options)
+        definition = encode_schedule(topic, body, options)
         return await await_on(self._put(name, topic, definition, options.get("dry_run")))
 
     async def get(self, name: str) -> Schedule:

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from .._admin.schedules import Schedules, to_schedule_options
+from .._admin.schedules import Schedules, encode_schedule, to_schedule_options
 from .._common.json import Json
 from .._common.log import log
 from .._consuming.consumer import Consumer
@@ -22,6 +22,8 @@ from .periodic import list_periods
 NAME_PART_BYTES_MAX = 125
 # A schedule that has followed its task keeps its name. This attribute has the name that a new one would get.
 SUCCESSOR_ATTRIBUTE = "rrmq-declared-as"
+# Records that a periodic task owns the schedule, so that `rrmq apply --prune` spares it.
+OWNED_ATTRIBUTE = "rrmq-periodic"
 
 _TIMING = ("cron", "timeZone", "everyMs", "catchUp", "overlap")
 
@@ -58,8 +60,10 @@ class TopicSchedules:
             # Under a new name, the schedule would lose its pause, and an old worker would add a second one.
             kept, *surplus = earlier if earlier and name not in stored else [name, *earlier]
             try:
-                self._put(kept, each, label, time_zone)
-                self._log_change(kept, stored.get(kept))
+                before = stored.get(kept) or self._read(kept)
+                self._check_owner(kept, before, each.task)
+                self._put(kept, each, label, time_zone, before)
+                self._log_change(kept, before)
                 for old in surplus:
                     self._remove_duplicate(old, kept, stored)
             except RrmqError as error:
@@ -93,7 +97,29 @@ class TopicSchedules:
             return False
         return self._to_name(path, label) in (name, attributes.get(SUCCESSOR_ATTRIBUTE))
 
-    def _put(self, name: str, schedulable: Schedulable, label: str, time_zone: str | None) -> None:
+    def _check_owner(self, name: str, schedule: Json, task: Declaration) -> None:
+        """Raises if the schedule belongs to another task or service. A task's name can contain a colon."""
+        if not schedule or schedule["message"].get("hidden"):
+            return  # A token that cannot read a schedule cannot replace it either.
+        attributes = _get_attributes(schedule)
+        runs_task = self._find_function(attributes.get("name", "")) is task.function
+        if schedule["topic"] != self._topic:
+            is_own = runs_task and OWNED_ATTRIBUTE in attributes
+        else:
+            # A worker of the previous release does not know the new path of a task that has moved.
+            is_own = runs_task or SUCCESSOR_ATTRIBUTE in attributes
+        if not is_own:
+            raise ValueError(
+                f"Cannot store the schedule of {task.name}, because the schedule {name!r} in topic "
+                f"{schedule['topic']!r} does not belong to this task. Give @periodic another name, "
+                f"or run: rrmq schedule delete {shlex.quote(name)}"
+            )
+
+    def _put(
+        self, name: str, schedulable: Schedulable, label: str, time_zone: str | None, before: Json
+    ) -> None:
+        # Only a conditional request can move a schedule from another topic.
+        etag = before["etag"] if before and before["topic"] != self._topic else None
         task = schedulable.task
         given = list_periods(task.function)[label]
         timing = {key: value for key, value in given.items() if key != "name" and value is not None}
@@ -102,12 +128,23 @@ class TopicSchedules:
         call = schedulable.to_message(args, kwargs)
         options = to_schedule_options(call, timing)
         if "cron" in options and "time_zone" not in options:
-            options["time_zone"] = time_zone or self._read_time_zone(name)
+            options["time_zone"] = time_zone or self._read_time_zone(name, etag)
+        options["attributes"] = {**(options["attributes"] or {}), OWNED_ATTRIBUTE: "true"}
         if (successor := self._to_name(task.name, label)) != name:
-            options["attributes"] = {**(options["attributes"] or {}), SUCCESSOR_ATTRIBUTE: successor}
-        self._schedules.put(name, self._topic, Message(call.body, name=task.name), **options)
+            options["attributes"][SUCCESSOR_ATTRIBUTE] = successor
+        self._send(name, Message(call.body, name=task.name), options, etag)
 
-    def _read_time_zone(self, name: str) -> str | None:
+    def _send(self, name: str, body: object, options: Json, etag: str | None) -> None:
+        definition = encode_schedule(self._topic, body, options)
+        try:
+            run_blocking(self._schedules._put(name, self._topic, definition, options.get("dry_run"), etag))
+        except RrmqError as error:
+            if error.code != "version-mismatch":
+                raise
+            # Another worker has probably moved the schedule first. If not, the cluster refuses this request.
+            self._send(name, body, options, None)
+
+    def _read_time_zone(self, name: str, etag: str | None) -> str | None:
         """Returns the zone in `TZ`, which can also hold a file's path or a POSIX rule."""
         zone = os.environ.get("TZ", "").removeprefix(":")
         if zone in ("", "UTC", "UTC0"):
@@ -118,7 +155,7 @@ class TopicSchedules:
             zone = os.path.realpath(zone).rpartition("/zoneinfo/")[2]
         try:
             # The worker's own system may have no time zone database.
-            self._schedules.put(name, self._topic, cron="@daily", time_zone=zone, dry_run=True)
+            self._send(name, None, {"cron": "@daily", "time_zone": zone, "dry_run": True}, etag)
         except RrmqError as error:
             if error.retryable or error.code in ("forbidden", "disk-full"):
                 raise
@@ -129,7 +166,7 @@ class TopicSchedules:
             return None
         return zone
 
-    def _log_change(self, name: str, before: Json | None) -> None:
+    def _log_change(self, name: str, before: Json) -> None:
         after = self._read(name)
         if not before:
             timing = ", ".join(f"{key} {after[key]!r}" for key in _TIMING if key in after)
@@ -137,10 +174,10 @@ class TopicSchedules:
             return
         changes = [
             f"{key} from {before.get(key)!r} to {after.get(key)!r}"
-            for key in _TIMING
+            for key in ("topic", *_TIMING)
             if before.get(key) != after.get(key)
         ]
-        if before.get("message") != after.get("message"):
+        if _get_job(before) != _get_job(after):
             # The arguments may be secret.
             changes.append("the name, arguments or options of its job")
         if changes:
@@ -172,3 +209,9 @@ class TopicSchedules:
 def _get_attributes(schedule: Json) -> Json:
     attributes: Json = schedule.get("message", {}).get("attributes", {})
     return attributes
+
+
+def _get_job(schedule: Json) -> Json:
+    """Returns the part of a schedule's message that the task's declaration decides."""
+    attributes = {name: each for name, each in _get_attributes(schedule).items() if name != OWNED_ATTRIBUTE}
+    return {**schedule.get("message", {}), "attributes": attributes}
