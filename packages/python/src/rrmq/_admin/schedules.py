@@ -147,16 +147,13 @@ class BaseSchedules:
         return _parse_schedule((await self._transport.request(_to_path(name, action), method="POST")).json())
 
     async def _run(self, name: str) -> str:
-        return str(
-            (await self._transport.request(_to_path(name, "run"), method="POST", once=True)).json()["id"]
-        )
+        return str((await self._transport.request(_to_path(name, "run"), method="POST")).json()["id"])
 
     async def _delete(self, name: str, missing_ok: bool) -> None:
         try:
             await self._transport.request(_to_path(name), method="DELETE")
         except RrmqError as error:
-            # An earlier attempt may have deleted the schedule even though no response arrived.
-            if error.code != "unknown-schedule" or not (missing_ok or error.outcome == "unknown"):
+            if error.code != "unknown-schedule" or not missing_ok:
                 raise
 
 

@@ -203,8 +203,7 @@ async def create_if_missing(transport: Transport, name: str, settings: bytes) ->
     except RrmqError as error:
         if error.code != "topic-exists":
             raise
-        # An earlier attempt may have created the topic even though no response arrived.
-        return _parse_topic(name, await transport.get(path), created=error.outcome == "unknown")
+        return await fetch_topic(transport, name)
 
 
 def _is_off(value: object) -> bool:
@@ -247,7 +246,7 @@ class BaseTopics:
         query = f"?timeoutMs={to_ms(PURGE_SECONDS)}" + ("&dryRun=true" if dry_run else "")
         path = topic_path(to_codec(topic).name, "purge") + query
         body = encode({"state": state, **age})
-        fields = (await self._transport.request(path, body, wait=PURGE_SECONDS, once=True)).json()
+        fields = (await self._transport.request(path, body, wait=PURGE_SECONDS)).json()
         return PurgeResult(fields["purged"], fields["goesOn"], fields.get("cascade", []))
 
     async def _ensure_one(self, name: str, settings: bytes) -> TopicInfo:

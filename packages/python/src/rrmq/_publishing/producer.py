@@ -53,7 +53,7 @@ class BaseTopic(Generic[Body, Result]):
             count = count_fitting(batch, count_max)
             body = b'{"messages":%b}' % to_array(batch[:count])
             try:
-                response = await self._sender.request(topic_path(self.name, "messages"), body, once=True)
+                response = await self._sender.request(topic_path(self.name, "messages"), body)
             except RrmqError as error:
                 if (
                     error.code in ("too-many-copies", "body-too-large")
@@ -153,7 +153,7 @@ class BaseTopic(Generic[Body, Result]):
     async def _signal(self, id: str, signal: bytes) -> bool:
         refuse_local_job(self.name, id, "signal()", "Pass the option signals to eager()")
         path = topic_path(self.name, "messages", id, "signals")
-        return not (await self._sender.request(path, signal, once=True)).json()["duplicate"]
+        return not (await self._sender.request(path, signal)).json()["duplicate"]
 
 
 TopicRef = str | BaseTopic[Any, Any]

@@ -16,6 +16,7 @@ from .._consuming.async_worker import AsyncJob
 from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
 from .._messages.delivery import Delivery
+from .._transport.transport import is_temporary
 from .loops import post
 from .mismatches import find_mismatch
 
@@ -80,7 +81,7 @@ def outlast_outage(prepare: Callable[[], T]) -> T:
         try:
             return prepare()
         except RrmqError as error:
-            if not error.retryable:
+            if not is_temporary(error):
                 raise
             log.warning("Cannot check the topics of the tasks, and will keep trying: %s", error)
             time.sleep(1)

@@ -13,7 +13,7 @@ from .._consuming.consumer import Consumer
 from .._errors import RrmqError
 from .._messages.codec import Message
 from .._platform.network import run_blocking
-from .._transport.transport import Transport, api_path
+from .._transport.transport import Transport, api_path, is_temporary
 from .calls import Declaration, check_arguments
 from .options import shorten_id
 from .periodic import list_periods
@@ -67,7 +67,7 @@ class TopicSchedules:
                 for old in surplus:
                     self._remove_duplicate(old, kept, stored)
             except RrmqError as error:
-                if error.retryable:
+                if is_temporary(error):
                     raise
                 if error.code not in ("forbidden", "disk-full"):
                     raise ValueError(

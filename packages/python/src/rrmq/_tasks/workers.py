@@ -21,7 +21,7 @@ from .._messages.codec import TopicCodec
 from .._platform.network import run_blocking
 from .._publishing.producer import BaseTopic
 from .._transport.setups import Setup, pending_setups
-from .._transport.transport import topic_path
+from .._transport.transport import is_temporary, topic_path
 from .calls import TOPIC_DEFAULTS
 from .loops import TaskLoop, find_running_loop
 from .runner import Runner, find_task
@@ -59,7 +59,7 @@ def _prepare_now(topics: list[BaseTopic[Any, Any]]) -> list[BaseTopic[Any, Any]]
             else:
                 _prepare(topic, BLOCKING_SECONDS_MAX)
         except RrmqError as error:
-            if not error.retryable:
+            if not is_temporary(error):
                 raise
             log.warning("Cannot start the tasks yet, and will keep trying in the background: %s", error)
             return topics[at:]

@@ -22,6 +22,7 @@ from .._platform.connector import ConnectFailed, Connector
 from .._platform.http import Feed, OnInterim, Request, Response
 from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeout
 from .nodes import Nodes
+from .repeats import Repeats
 from .setups import is_behind_setup
 
 T = TypeVar("T")
@@ -43,8 +44,6 @@ SEARCH_SECONDS = 1.0
 SEARCH_SHARE_MAX = 0.05
 # A request that waits for the setup of a topic checks this often.
 SETUP_CHECK_SECONDS = 0.1
-# The cluster remembers an idempotency key for five minutes, so retries must end before then.
-TIMEOUT_SECONDS_MAX = 240
 _LOOPBACK = re.compile(r"localhost|127(\.\d+){3}|::1")
 
 
@@ -58,7 +57,11 @@ class ClientOptions(TypedDict, total=False):
     token: str | None
     """A client token, if the cluster requires one."""
     timeout: Duration
-    """How long a request is retried. The default is 30 seconds, and the maximum is 240."""
+    """How long a request is retried. The default is 30 seconds.
+
+    A write never takes effect twice. If its response is lost, and the cluster may have forgotten it since,
+    the call raises an `RrmqError` whose `outcome` is "unknown". That happens after four minutes at the latest.
+    """
     ssl_context: ssl.SSLContext | None
     """A context with a private CA or a client certificate. Under gevent, create it after the monkey patch.
 
@@ -78,9 +81,14 @@ def topic_path(*segments: str) -> str:
     return api_path("topics", *segments)
 
 
+def is_temporary(error: RrmqError) -> bool:
+    """Returns whether a worker may start its setup over. A setup reads the state before it changes it."""
+    return error.retryable or error.code == "request-forgotten"
+
+
 def is_outage(error: RrmqError) -> bool:
     """A leader with no disk space at all refuses even receives and acks, which a worker must outlast."""
-    return error.retryable or error.code == "disk-full"
+    return is_temporary(error) or error.code == "disk-full"
 
 
 @lru_cache(maxsize=64)
@@ -133,8 +141,8 @@ class Transport:
     def __init__(self, urls: str | Sequence[str], options: ClientOptions) -> None:
         check_options(options, ClientOptions.__annotations__)
         self.timeout = to_ms(options.get("timeout", 30)) / 1000
-        if not 0 < self.timeout <= TIMEOUT_SECONDS_MAX:
-            raise ValueError(f"timeout must be more than 0 and at most {TIMEOUT_SECONDS_MAX} seconds.")
+        if self.timeout <= 0:
+            raise ValueError("timeout must be more than 0 seconds.")
         self._nodes = Nodes(urls)
         self.urls, self.options = self._nodes.urls, options
         needs_tls = any(each.scheme == "https" for each in self._nodes.addresses)
@@ -197,20 +205,20 @@ class Transport:
         headers: Mapping[str, str] | None = None,
         wait: float = 0,
         timeout: float | None = None,
-        once: bool = False,
         urgent: bool = False,
         on_interim: OnInterim | None = None,
     ) -> Response:
         """Sends a request. The default method is GET, or POST if there is a body.
 
-        `wait` is the duration of a long poll. `once` adds an idempotency key, and also retries while the
-        topic is paused or full. An `urgent` request does not queue behind the application's requests,
-        and its timeout grows while commits are slow. `on_interim` asks the node to hold a receive request.
+        `wait` is the duration of a long poll. An `urgent` request does not queue behind the application's
+        requests, and its timeout grows while commits are slow. `on_interim` asks the node to hold a receive
+        request. A request that takes an idempotency key is also retried while its topic is paused or full.
         """
         method = method or ("GET" if body is None else "POST")
         timeout = (timeout or self.timeout) + (self._nodes.patience if urgent else 0)
         deadline = monotonic() + timeout + wait
-        headers = dict(headers or {})
+        repeats = Repeats(method, path)
+        previous: RrmqError | None = None
         outcome: Literal["none", "unknown"] = "none"
         attempt = self._receive if body and wait and path.endswith("/receive") else self._attempt
         least = SILENCE_SECONDS if len(body or b"") >= LARGE_BYTES_MIN else RESPONSE_SECONDS
@@ -225,8 +233,6 @@ class Transport:
         if self.waits_for_setups and not urgent:
             await self._wait_for_setups(path, timeout)
         while True:
-            if once and outcome == "none":
-                headers["Idempotency-Key"] = str(uuid.uuid4())
             try:
                 async with nullcontext() if urgent else self.network.take_turn(is_wait=wait > 0):
                     remaining = timeout if wait else deadline - monotonic()
@@ -234,14 +240,18 @@ class Transport:
                         text = f"The request did not succeed within {timeout:g} seconds."
                         raise RrmqError(text, "timeout", retryable=True)
                     limit = min(silence + self._nodes.patience, remaining)
-                    return await attempt(
-                        method, path, body, headers, limit, wait, on_interim and note_interim
-                    )
+                    await self._select_node(limit)
+                    # Nothing may wait between this check of the request's age and the attempt.
+                    if (repeat_headers := repeats.start_attempt()) is None:
+                        break
+                    fields = {**(headers or {}), **repeat_headers}
+                    return await attempt(method, path, body, fields, limit, wait, on_interim and note_interim)
             except RrmqError as error:
                 if method != "GET" and error.outcome == "unknown":
                     outcome = "unknown"
-                error.outcome = outcome
-                is_blocked = error.code in BLOCKED_CODES and not once
+                    repeats.note_unknown_outcome()
+                error.outcome, previous = outcome, error
+                is_blocked = error.code in BLOCKED_CODES and repeats.rule != "keyed"
                 # A last attempt without enough time would turn a clear error into an unknown outcome.
                 if not error.retryable or is_blocked or monotonic() + pause + min(1, timeout / 4) >= deadline:
                     raise
@@ -249,6 +259,17 @@ class Transport:
                     silence *= 2
             await self.network.sleep(pause * random.uniform(0.5, 1))
             pause = min(pause * 1.5, 0.5)
+        assert previous
+        text = (
+            f"{previous} The request was not sent again, because it could then take effect twice. "
+            "Check whether it has taken effect before you repeat it."
+        )
+        raise RrmqError(text, previous.code, retryable=previous.retryable, outcome="unknown") from previous
+
+    async def _select_node(self, timeout: float) -> None:
+        self._check_open()
+        if self._nodes.failed and monotonic() >= self._nodes.search_at:
+            await self._find_leader(min(timeout, RESPONSE_SECONDS))
 
     async def _wait_for_setups(self, path: str, timeout: float) -> None:
         """Leaves time to send the request anyway, because it may succeed although the setup is unfinished."""
@@ -328,10 +349,7 @@ class Transport:
         wait: float,
         on_interim: OnInterim | None,
     ) -> Response:
-        self._check_open()
         nodes = self._nodes
-        if nodes.failed and monotonic() >= nodes.search_at:
-            await self._find_leader(min(silence, RESPONSE_SECONDS))
         started, index = monotonic(), nodes.current
         request = self._make_request(method, index, path, headers, body)
 
