@@ -402,3 +402,18 @@ def test_the_response_to_an_interrupted_call_does_not_reach_the_next_call(topic:
     finally:
         signal.signal(signal.SIGALRM, previous)
     assert topic.publish(2).id != waiting.id
+
+
+@pytest.mark.parametrize(("token", "sent"), [(None, b"admin"), ("", b"admin"), ("own", b"own")])
+async def test_a_client_without_a_token_sends_its_admin_token(
+    serve: Serve, publish: Publish, token: str | None, sent: bytes
+) -> None:
+    heads: list[bytes] = []
+
+    async def accept(reader: Reader, writer: Writer) -> None:
+        heads.append(await reader.readuntil(b"\r\n\r\n"))
+        writer.write(ACCEPTED)
+        await reader.read()
+
+    await publish(await serve(accept), 1, token=token, admin_token="admin")
+    assert b"Bearer %b\r\n" % sent in heads[0]

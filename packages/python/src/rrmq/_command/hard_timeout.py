@@ -30,7 +30,7 @@ def describe_client(transport: Transport) -> Json:
     context, authorities = transport.options.get("ssl_context"), ""
     with suppress(NotImplementedError):
         authorities = "".join(map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(True))) if context else ""
-    token, header = transport.options.get("token"), transport.worker_header
+    token, header = transport.token, transport.worker_header
     return {"urls": transport.urls, "token": token, "authorities": authorities, "header": header}
 
 

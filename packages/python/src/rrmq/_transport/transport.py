@@ -55,7 +55,9 @@ class ClientOptions(TypedDict, total=False):
     """
 
     token: str | None
-    """A client token, if the cluster requires one."""
+    """A client token. A cluster that has an admin token requires a token from every client."""
+    admin_token: str | None
+    """The cluster's admin token. The client sends it with every request, unless it has a `token`."""
     timeout: Duration
     """How long a request is retried. The default is 30 seconds.
 
@@ -153,10 +155,11 @@ class Transport:
         self.waits_for_setups = True
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
-        if token := (options.get("token") or "").strip():
-            if not re.fullmatch(r"[ -~]+", token):
+        self.token = (options.get("token") or "").strip() or (options.get("admin_token") or "").strip()
+        if self.token:
+            if not re.fullmatch(r"[ -~]+", self.token):
                 raise ValueError("The token must consist of printable ASCII characters.")
-            self._headers["Authorization"] = f"Bearer {token}"
+            self._headers["Authorization"] = f"Bearer {self.token}"
         # The key has the process ID, because a forked child must not continue its parent's lanes.
         self._lanes: dict[tuple[int, str], list[_Lane]] = {}
 

@@ -111,7 +111,7 @@ def check_topic(topic: Topic[Body, Result], size: int) -> None:
 async def _fetch_size_limit(name: str, sender: Transport) -> float:
     limits = (await fetch_topic(sender, name)).settings["limits"]
     # Any scope lets a token read the topic.
-    if sender.options.get("token"):
+    if sender.token:
         scopes, needed = (await sender.get(api_path("caller")))["scopes"], f"publish:{name}"
         prefixes = tuple(each[:-1] for each in scopes if each.endswith("*"))
         if not ("admin" in scopes or needed in scopes or needed.startswith(prefixes)):
