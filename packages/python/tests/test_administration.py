@@ -196,3 +196,27 @@ async def test_a_client_lists_the_workers(cluster: Cluster, topic: rrmq.Topic, t
         )
         async with rrmq.connect_async(cluster.urls) as other:
             assert worker.name in [each.name for each in await other.workers()]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("name", ["state", "older_than"])
+async def test_a_purge_refuses_a_filter_that_is_none(
+    cluster: Cluster, client: rrmq.Client, topic: rrmq.Topic, name: str
+) -> None:
+    topic.publish(1)
+    filters: Any = {name: None}
+    with pytest.raises(TypeError, match=f"{name} of purge"):
+        client.topics.purge(topic, **filters)
+    async with rrmq.connect_async(cluster.urls) as other:
+        with pytest.raises(TypeError, match=f"{name} of purge"):
+            await other.topics.purge(topic, **filters)
+    assert topic.count() == 1
+
+
+def test_a_schedule_of_another_topic_is_not_replaced(
+    client: rrmq.Client, topic: rrmq.Topic, target: rrmq.Topic, name: str
+) -> None:
+    client.schedules.put(name, topic, every=3600)
+    with pytest.raises(rrmq.RrmqError) as raised:
+        client.schedules.put(name, target, every=3600)
+    assert (raised.value.code, client.schedules.get(name).topic) == ("schedule-exists", topic.name)

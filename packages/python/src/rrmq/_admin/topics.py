@@ -8,7 +8,7 @@ from typing import Any, Literal, TypedDict, overload
 
 from typing_extensions import Never, Unpack
 
-from .._common.call_shapes import refuse_extra
+from .._common.call_shapes import check_options, refuse_extra
 from .._common.contract import COMPLETED_MS_MAX
 from .._common.durations import Duration, to_ms
 from .._common.json import Json
@@ -99,6 +99,12 @@ class TopicInfo:
     """The topic's current settings, with the names and units of the HTTP API."""
     stats: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """The topic's job counts and other statistics, with the names of the HTTP API."""
+
+
+class PurgeFilter(TypedDict, total=False):
+    """A filter cannot be `None`, so that a missing value never makes a purge delete more jobs."""
+
+    older_than: Duration
 
 
 @dataclass(frozen=True)
@@ -239,9 +245,12 @@ class BaseTopics:
         names = [to_codec(topic).name for topic in topics]
         return [await self._ensure_one(name, body) for name in names]
 
-    async def _purge(
-        self, topic: TopicRef, state: str, older_than: Duration | None, dry_run: bool
-    ) -> PurgeResult:
+    async def _purge(self, topic: TopicRef, state: str, filters: PurgeFilter, dry_run: bool) -> PurgeResult:
+        check_options(filters, PurgeFilter.__annotations__)
+        for name, value in {"state": state, **filters}.items():
+            if value is None:
+                raise TypeError(f"The filter {name} of purge() is None. Give it a value, or omit it.")
+        older_than = filters.get("older_than")
         age = {} if older_than is None else {"olderThanMs": to_ms(older_than, ms_max=COMPLETED_MS_MAX)}
         query = f"?timeoutMs={to_ms(PURGE_SECONDS)}" + ("&dryRun=true" if dry_run else "")
         path = topic_path(to_codec(topic).name, "purge") + query
@@ -286,11 +295,11 @@ class Topics(BaseTopics):
         topic: TopicRef,
         state: State | Literal["all"] = "all",
         *,
-        older_than: Duration | None = None,
         dry_run: bool = False,
+        **filters: Unpack[PurgeFilter],
     ) -> PurgeResult:
         """Deletes the jobs in one state. "all" includes running and dead jobs, but not completed ones."""
-        return run_blocking(self._purge(topic, state, older_than, dry_run))
+        return run_blocking(self._purge(topic, state, filters, dry_run))
 
 
 class AsyncTopics(BaseTopics):
@@ -316,8 +325,8 @@ class AsyncTopics(BaseTopics):
         topic: TopicRef,
         state: State | Literal["all"] = "all",
         *,
-        older_than: Duration | None = None,
         dry_run: bool = False,
+        **filters: Unpack[PurgeFilter],
     ) -> PurgeResult:
         """Deletes the jobs in one state. "all" includes running and dead jobs, but not completed ones."""
-        return await await_on(self._purge(topic, state, older_than, dry_run))
+        return await await_on(self._purge(topic, state, filters, dry_run))
