@@ -201,3 +201,34 @@ def test_an_eager_hook_lacks_the_context_of_its_caller_as_on_a_worker(jobs: rrmq
     fail.enqueue()
     until(lambda: len(seen) == 4)
     assert seen == [True, False] * 2
+
+
+@pytest.mark.parametrize("block", [eager, capture])
+def test_no_call_changes_a_real_cluster_inside_a_block(
+    client: rrmq.Client, topic: rrmq.Topic, cluster: Cluster, block: Any
+) -> None:
+    id = topic.publish(1).id
+    client.schedules.put(topic.name, topic, every=3600)
+
+    async def purge() -> None:
+        async with rrmq.connect_async(cluster.urls) as other:
+            await other.topics.purge(topic.name)
+
+    writes: list[Any] = [
+        lambda: client.topics.purge(topic),
+        lambda: asyncio.run(purge()),
+        lambda: client.topics.ensure(f"{topic.name}-new"),
+        lambda: topic.cancel(id),
+        lambda: topic.publish(2),
+        lambda: topic.signal(id, "go"),
+        lambda: topic.start(lambda job: None).wait(),
+        lambda: client.schedules.put(topic.name, topic, every=60),
+        lambda: client.schedules.pause(topic.name),
+        lambda: client.schedules.run(topic.name),
+        lambda: client.schedules.delete(topic.name),
+    ]
+    with block(), ThreadPoolExecutor() as pool:
+        errors = [pool.submit(each).exception(TIMEOUT) for each in writes]
+        assert [getattr(each, "code", each) for each in errors] == ["not-simulated"] * len(writes)
+        assert topic.count() == client.topics.purge(topic, dry_run=True).purged == 1
+    assert client.topics.purge(topic).purged == 1

@@ -24,6 +24,7 @@ from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeou
 from .nodes import Nodes
 from .repeats import Repeats
 from .setups import is_behind_setup
+from .write_guard import check_write
 
 T = TypeVar("T")
 
@@ -218,6 +219,7 @@ class Transport:
         request. A request that takes an idempotency key is also retried while its topic is paused or full.
         """
         method = method or ("GET" if body is None else "POST")
+        check_write(self.urls, method, path)
         timeout = (timeout or self.timeout) + (self._nodes.patience if urgent else 0)
         deadline = monotonic() + timeout + wait
         repeats = Repeats(method, path)

@@ -16,6 +16,7 @@ from .._publishing.producer import BaseTopic
 from .._tasks.arguments import TYPES_ATTRIBUTE, load_arguments, parse_shape
 from .._tasks.origins import FUNCTION_ATTRIBUTE
 from .._tasks.task import AnyTask, declared, interceptors
+from .._transport.write_guard import refusing_writes
 from ._calls import RecordedJob, TaskCall
 from ._cluster import to_published
 from ._execution import IdleConsumer
@@ -46,7 +47,8 @@ class Recorder:
     def intercepting(self) -> Iterator[list[TaskCall]]:
         interceptors.append(self)
         try:
-            yield self._calls
+            with refusing_writes():
+                yield self._calls
         finally:
             interceptors.remove(self)
             for worker in self._workers:
@@ -96,7 +98,8 @@ finders.append(_find_job)
 def capture() -> Iterator[list[TaskCall]]:
     """Yields a list of the calls that any thread enqueues inside the block. They are not published or run.
 
-    Inside the block, `start_tasks` returns idle workers.
+    Inside the block, `start_tasks` returns idle workers, and a request that would change a real cluster
+    raises an `RrmqError`.
     """
     with Recorder().intercepting() as calls:
         yield calls

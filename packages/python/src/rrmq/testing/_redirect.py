@@ -9,6 +9,7 @@ from .._platform.loop import block_on
 from .._platform.network import run_blocking
 from .._tasks.task import AnyTask, declaration_listeners, interceptors, live_tasks
 from .._transport.transport import Transport
+from .._transport.write_guard import allowing_writes
 
 # A task that never ends must not hang the test run.
 STOP_SECONDS = 5
@@ -56,7 +57,7 @@ def redirect_tasks(url: str) -> Iterator[None]:
     workers inside the block, which stops them at its end. A client stays usable if the application closes it.
     """
     redirected: set[Transport] = set()
-    with ExitStack() as stack:
+    with allowing_writes(url), ExitStack() as stack:
 
         def redirect(task: AnyTask) -> None:
             if task._topic._transport not in redirected:

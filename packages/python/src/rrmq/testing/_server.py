@@ -5,6 +5,8 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from .._transport.write_guard import allowing_writes
+
 # A server starts in less than a second, but an overloaded machine can take far longer.
 START_SECONDS_MAX = 60
 
@@ -14,6 +16,7 @@ def temporary_server() -> Iterator[str]:
     """Runs an empty server on a free port of 127.0.0.1, and yields its URL. Its data is kept in memory.
 
     The server stops at the end of the block, so close your clients first. It needs the `server` extra.
+    It ignores the `RRMQ_` environment variables.
     """
     try:
         from rrmq_server import build_temporary_server_command
@@ -25,7 +28,9 @@ def temporary_server() -> Iterator[str]:
     command = build_temporary_server_command()
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
         try:
-            yield _read_url(server)
+            url = _read_url(server)
+            with allowing_writes(url):
+                yield url
         finally:
             # Closing the input is not enough, because a forked worker can hold a copy of the pipe.
             server.kill()
