@@ -31,6 +31,7 @@ from rrmq._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
 from rrmq.django import get_client, publish_on_commit
 from rrmq.django._commit import _warn_once
 from rrmq.django.tasks import Backend, durable, enqueue_on_commit, enqueue_on_commit_of, options, periodic
+from rrmq.django.tasks._ids import read_result_id
 from rrmq.django.tasks._registry import import_tasks
 
 HOSTS = Path(__file__).parent / "hosts"
@@ -200,7 +201,7 @@ def test_a_result_follows_its_task_through_a_redrive(app: App, cluster: Cluster)
     enqueued_at, path = result.enqueued_at, f"topics/{app.prefix}default"
     cluster.api("POST", f"{path}/bulk", action="reject", state="ready", reason="Not now.")
     assert (reach(result).status, result.attempts, result.errors[0].traceback) == ("FAILED", 0, "Not now.")
-    cluster.api("POST", f"{path}/dead/redrive", ids=[result.id])
+    cluster.api("POST", f"{path}/dead/redrive", ids=[app.backend.get_topic().message(result.id).id])
     assert reach(result, "READY").errors == []
     app.start()
     assert reach(result).return_value == [result.id, 1, 0]
@@ -353,7 +354,7 @@ def test_a_message_runs_only_a_declared_task(app: App) -> None:
         with pytest.raises(rrmq.JobFailed):
             topic.wait_for(receipt.id, timeout=TIMEOUT)
         with pytest.raises(TaskResultDoesNotExist):
-            app.backend.get_result(receipt.id)
+            app.backend.get_result(read_result_id(receipt.id, None, {}))
     assert app.tasks.calls == [] and "colorsys" not in sys.modules
     assert topic.publish_and_wait(name="billing.tasks.echo", timeout=TIMEOUT) == [[], {}]
     assert reach(app.tasks.declared_elsewhere.using(backend="default").enqueue()).return_value == "found"
@@ -381,7 +382,7 @@ def test_an_unknown_task_waits_for_a_worker_that_has_it(app: App, caplog: pytest
     id = app.backend.get_topic().publish(name=f"billing.tasks.{name}").id
     until(lambda: "waits for a worker with newer code" in caplog.text)
     exec(f"@task\ndef {name}(): return 'deployed'", vars(app.tasks))
-    result = reach(app.backend.get_result(id))
+    result = reach(app.backend.get_result(read_result_id(id, None, {})))
     assert (result.return_value, result.attempts, result.errors) == ("deployed", 1, [])
 
 
@@ -394,7 +395,14 @@ def test_each_queue_has_a_topic_and_a_worker(app: App, queues: tuple[str, ...]) 
     assert app.backend.get_result(mail.id).task.queue_name == "mail"
     assert app.backend.get_result(waiting.id) == waiting
     foreign = get_client().topic(get_client().topics.ensure(uuid.uuid4().hex).name)
-    missing = [foreign.publish(name="billing.tasks.echo").id, f"{mail.id}9", "9" * 30, "dedup:a", "", None]
+    missing = [
+        read_result_id(foreign.publish(name="billing.tasks.echo").id, None, {}),
+        f"{mail.id}9",
+        "9" * 30,
+        "dedup:a",
+        "",
+        None,
+    ]
     for id in [*missing, uuid.uuid4()]:
         with pytest.raises(TaskResultDoesNotExist):
             app.backend.get_result(id)
@@ -470,7 +478,39 @@ def test_a_unique_call_from_before_the_commit_finds_the_job_that_holds_its_id(ap
     with transaction.atomic("orders"):
         second = app.tasks.archive.enqueue(7)
         stored = second.id
-    assert second.id == first.id == app.tasks.archive.get_result(stored).id
+    assert second.id == stored == app.tasks.archive.get_result(stored).id
+    assert app.backend.get_topic().message(stored).id == app.backend.get_topic().message(first.id).id
+
+
+@pytest.mark.parametrize("waits", [False, True])
+@pytest.mark.parametrize("dedup_id", [None, "unique"])
+def test_a_result_has_one_id_that_cannot_be_guessed(
+    app: App, cluster: Cluster, monkeypatch: pytest.MonkeyPatch, waits: bool, dedup_id: str | None
+) -> None:
+    app.configure(ENQUEUE_ON_COMMIT=waits)
+    monkeypatch.setattr(app.tasks.fail_once.func, "_rrmq_options", {"dedup_id": dedup_id}, raising=False)
+    with transaction.atomic("orders"):
+        result, own = app.tasks.fail_once.enqueue(), app.tasks.echo.enqueue().id
+    job = app.backend.get_topic().message(result.id)
+    references = [job.id, f"dedup:{job.dedup_id}"]
+    for guess in [*references, *(f"{each}-{own[-32:]}" for each in references)]:
+        with pytest.raises(TaskResultDoesNotExist):
+            app.backend.get_result(guess)
+    app.start()
+    assert reach(result).status == "FAILED"
+    cluster.api("POST", f"topics/{app.prefix}default/dead/redrive", ids=[job.id])
+    assert reach(result, "SUCCESSFUL").return_value == result.id
+
+
+def test_a_job_without_a_secret_has_an_id_that_outlasts_a_new_key(app: App) -> None:
+    topic = app.backend.get_topic()
+    with override_settings(SECRET_KEY="old"):
+        app.start()
+        id = topic.publish_and_wait({"args": [0]}, name="billing.tasks.flaky", timeout=TIMEOUT)[0]
+    with override_settings(SECRET_KEY="new", SECRET_KEY_FALLBACKS=["old"]):
+        assert app.backend.get_result(id).status == "SUCCESSFUL"
+    with override_settings(SECRET_KEY="new"), pytest.raises(TaskResultDoesNotExist):
+        app.backend.get_result(id)
 
 
 @pytest.mark.parametrize("how", ["setting", "function"])
@@ -548,7 +588,7 @@ def test_a_call_of_a_moved_task_runs(app: App, monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(app.tasks, "old_name", app.tasks.echo, raising=False)
     app.start()
     id = app.backend.get_topic().publish({"args": [1]}, name="billing.tasks.old_name").id
-    assert reach(app.tasks.echo.get_result(id)).return_value == [[1], {}]
+    assert reach(app.tasks.echo.get_result(read_result_id(id, None, {}))).return_value == [[1], {}]
 
 
 def test_an_earlier_attempt_keeps_the_frame_of_its_task(app: App) -> None:

@@ -46,6 +46,9 @@ class Topic(BaseTopic[Body, Result]):
     def _send(self, messages: list[bytes]) -> list[Receipt]:
         return run_blocking(self._publish(messages))
 
+    def _to_reference(self, id: str, usage: str) -> str:
+        return check_id(id, usage)
+
     def publish(self, body: Body = NO_BODY, *extra: Never, **options: Unpack[MessageOptions]) -> Receipt:
         """Publishes a message. The client's retries never add it twice.
 
@@ -88,17 +91,17 @@ class Topic(BaseTopic[Body, Result]):
         code is "result-dropped". A client waits for up to 128 results at once, and further waits take turns.
         """
         refuse_extra(extra, "wait_for(receipt.id, timeout=60)")
-        id = check_id(id, "wait_for(receipt.id)")
+        id = self._to_reference(id, "wait_for(receipt.id)")
         return self._load_result(run_blocking(self._wait_for(id, timeout)))
 
     def message(self, id: str) -> StoredMessage[Body, Result]:
         """Returns a job in any state, or raises `RrmqError` with the code "unknown-message"."""
-        id = check_id(id, "message(receipt.id)")
+        id = self._to_reference(id, "message(receipt.id)")
         return run_blocking(self._jobs.get(id))
 
     def steps(self, id: str) -> list[dict[str, Any]]:
         """Returns the durable steps of a job, with the fields of the HTTP API."""
-        id = check_id(id, "steps(receipt.id)")
+        id = self._to_reference(id, "steps(receipt.id)")
         return run_blocking(self._jobs.list_steps(id))
 
     def peek(
@@ -116,7 +119,7 @@ class Topic(BaseTopic[Body, Result]):
 
     def cancel(self, id: str, *, free_dedup_id: bool = False) -> None:
         """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message"."""
-        id = check_id(id, "cancel(receipt.id)")
+        id = self._to_reference(id, "cancel(receipt.id)")
         run_blocking(self._jobs.cancel(id, free_dedup_id))
 
     def signal(
@@ -126,7 +129,7 @@ class Topic(BaseTopic[Body, Result]):
 
         With `append`, the signal is queued for `job.signals`, and only a repeated `dedup_id` is a duplicate.
         """
-        id = check_id(id, "signal(receipt.id, name, payload)")
+        id = self._to_reference(id, "signal(receipt.id, name, payload)")
         return run_blocking(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
     def output(self, id: str, **options: Unpack[OutputOptions]) -> Generator[OutputEvent, None, None]:
@@ -135,7 +138,7 @@ class Topic(BaseTopic[Body, Result]):
         The reader reads ahead, so a slow loop loses nothing. It uses one connection and one thread, which
         leaving the loop releases within two seconds. If you keep the iterator, call its `close` method.
         """
-        id = check_id(id, "output(receipt.id)")
+        id = self._to_reference(id, "output(receipt.id)")
         return OutputReader(self._sender, self.name, id, options).read()
 
     @overload

@@ -1,7 +1,5 @@
 """The backend, which stores each task as a named job in the topic of its queue."""
 
-import re
-import uuid
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields
 from datetime import datetime, timedelta, timezone
@@ -17,19 +15,19 @@ from django.tasks import DEFAULT_TASK_QUEUE_NAME, Task, TaskResult
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
+from django.utils.crypto import constant_time_compare
 from django.utils.module_loading import import_string
 from typing_extensions import Unpack
 
 from ..._admin.topics import TopicSettings, encode_settings
 from ..._common.call_shapes import check_options
-from ..._common.contract import KEY_BYTES_MAX
 from ..._common.durations import parse_timestamp, to_ms
 from ..._common.json import Json
 from ..._consuming.middleware import check_handler, check_middleware
 from ..._consuming.options import WorkerOptions
 from ..._consuming.sync_worker import Worker
 from ..._errors import RrmqError
-from ..._messages.codec import Message
+from ..._messages.codec import Message, TopicCodec
 from ..._messages.validation import check_message
 from ..._platform.network import run_blocking
 from ..._sync import Topic
@@ -47,7 +45,8 @@ from .._commit import (
     warn_of_manual_transactions,
     will_commit,
 )
-from ._calls import EARLY_ID_PREFIX, Call, is_early_id, parse_call, round_trip
+from ._calls import Call, parse_call, round_trip
+from ._ids import QueueTopic, add_secret, assign_early_id, parse_result_id, read_result_id
 from ._options import to_declaration
 from ._registry import AnyTask, find_task, import_tasks, list_tasks, register
 from ._results import AnyResult, create_result, to_result, update
@@ -74,10 +73,9 @@ class Backend(BaseTaskBackend):
       for any other.
     - `TOPIC` has the settings of a new topic. A worker logs a warning if an existing topic differs.
     - `WORKER` has the options of each queue's worker. A hook or a middleware can be a dotted path.
-    - `ENQUEUE_ON_COMMIT` makes `enqueue` wait for the open transactions, as `enqueue_on_commit` does. Its
-      result has an ID such as "commit-1f0c...", which stays valid. For a task with a `dedup_id`, that ID
-      is "dedup:" and the unique ID, and finds the newest call. The commit replaces it with the job's ID.
-      In a topic with `dedup_strict`, both kinds of ID work only during the deduplication window.
+    - `ENQUEUE_ON_COMMIT` makes `enqueue` wait for the open transactions, as `enqueue_on_commit` does. The
+      result's ID is valid at once, and never changes. For a task with a `dedup_id`, it finds the newest call.
+      In a topic with `dedup_strict`, it works only during the deduplication window.
     - `DATABASE` is the alias of the only database whose commit `ENQUEUE_ON_COMMIT` and `enqueue_on_commit`
       wait for. By default, they wait for every open transaction.
     - `UNKNOWN_TASK_TIMEOUT` is how long after its enqueue a task waits for a worker that knows it, without
@@ -121,10 +119,15 @@ class Backend(BaseTaskBackend):
             if any(database in (None, each) for each in list_transactions()):
                 return cast("TaskResult[P, T]", self._enqueue_on_commit(call, database))
             warn_of_manual_transactions(task.module_path, database)
-        return cast("TaskResult[P, T]", self._publish(call, self._encode(call, call.to_message())))
+        message = call.to_message()
+        add_secret(message)
+        return cast("TaskResult[P, T]", self._publish(call, message, self._encode(call, message)))
 
     def get_result(self, result_id: str) -> AnyResult:
         """Returns a result, or raises `TaskResultDoesNotExist` if it has expired or its task was canceled.
+
+        A result's ID cannot be guessed, and a job's ID does not work in its place. If the task has a
+        `dedup_id`, or `enqueue` has not created the job, the ID is signed with `SECRET_KEY`.
 
         A redrive keeps the result's ID, and resets its errors and attempts. A task that waits in a durable
         call is `RUNNING`. The fields have these limits:
@@ -136,9 +139,9 @@ class Backend(BaseTaskBackend):
         - `worker_ids` has "unknown" for an attempt that crashed or timed out, and for a running one right
           after a failover.
         """
-        reference = f"dedup:{result_id}" if is_early_id(result_id) else result_id
-        if not (isinstance(reference, str) and _is_reference(reference)):
+        if not (parsed := parse_result_id(result_id)):
             raise TaskResultDoesNotExist(result_id)
+        reference = parsed.reference
         if call := _uncommitted.get(result_id):
             return create_result(call, result_id, None)
         refusal = None
@@ -150,15 +153,15 @@ class Backend(BaseTaskBackend):
                     raise
                 refusal = error if error.code == "forbidden" else refusal
                 continue
+            own_id = read_result_id(message.original_id, message.dedup_id, message.attributes)
+            if not (constant_time_compare(result_id, own_id) or parsed.is_signed):
+                continue
             if not (task := find_task(message.name or "")):
                 raise TaskResultDoesNotExist(f"Job {result_id} is for the unknown task {message.name!r}.")
             try:
-                result = to_result(parse_call(task, message.body, self.alias, queue), message)
+                return to_result(parse_call(task, message.body, self.alias, queue), result_id, message)
             except (ValueError, InvalidTask) as error:
                 raise TaskResultDoesNotExist(f"Job {result_id} is not a valid call of a task.") from error
-            if is_early_id(result_id):
-                update(result, id=result_id)
-            return result
         raise refusal or TaskResultDoesNotExist(result_id)
 
     def check(self, **kwargs: Any) -> list[checks.CheckMessage]:
@@ -173,11 +176,11 @@ class Backend(BaseTaskBackend):
         return []
 
     def get_topic(self, queue_name: str = DEFAULT_TASK_QUEUE_NAME) -> Topic:
-        """Returns the topic of a queue. The ID of a result is the ID of its job in that topic.
+        """Returns the topic of a queue. Its methods, such as `cancel`, also take the ID of a result.
 
-        If `ENQUEUE_ON_COMMIT` has given a result an ID that starts with "commit-", put "dedup:" before it.
+        They do not check the secret part of that ID, so call `get_result` first if a user has sent it.
         """
-        return get_client().topic(self._prefix + queue_name)
+        return QueueTopic(get_client(), TopicCodec(self._prefix + queue_name))
 
     def start_workers(self, queues: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
         """Starts one worker for each of `queues`, or for every queue.
@@ -270,24 +273,28 @@ class Backend(BaseTaskBackend):
         get_client().topics.ensure(topic, **self._topic_settings)
         return use(topic)
 
-    def _publish(self, call: Call, message: bytes, result: "AnyResult | None" = None) -> AnyResult:
+    def _publish(
+        self, call: Call, message: Message[Json], encoded: bytes, result: "AnyResult | None" = None
+    ) -> AnyResult:
         """Publishes a call. If it has waited for a commit, this updates the result that its caller has."""
         replies: list[Json] = []
-        [receipt] = self._with_topic(call, lambda topic: run_blocking(topic._publish([message], replies)))
+        [receipt] = self._with_topic(call, lambda topic: run_blocking(topic._publish([encoded], replies)))
         published_at = replies[0].get("publishedAt")
         enqueued_at = parse_timestamp(published_at) if published_at else datetime.now(timezone.utc)
-        result = result or create_result(call, receipt.id, None)
-        update(result, id=result.id if is_early_id(result.id) else receipt.id, enqueued_at=enqueued_at)
+        if result is None:
+            id = read_result_id(
+                receipt.id, message.options.get("dedup_id"), message.options.get("attributes") or {}
+            )
+            result = create_result(call, id, None)
+        update(result, enqueued_at=enqueued_at)
         if receipt.replaced or not receipt.duplicate:
             task_enqueued.send(type(self), task_result=result)
         return result
 
     def _enqueue_on_commit(self, call: Call, database: str | None) -> AnyResult:
         check_arguments(to_declaration(call.task), call.args, call.kwargs)
-        message, id = call.to_message(), EARLY_ID_PREFIX + uuid.uuid4().hex
-        if (unique_id := message.options.get("dedup_id")) is None:
-            message.options["dedup_id"] = id
-        result = create_result(call, id if unique_id is None else f"dedup:{unique_id}", None)
+        message = call.to_message()
+        result = create_result(call, assign_early_id(message), None)
         self._publish_on_commit(call, message, database, result)
         _uncommitted[result.id] = call
         return result
@@ -303,14 +310,9 @@ class Backend(BaseTaskBackend):
 
         def publish() -> None:
             _uncommitted.pop(result.id if result else "", None)
-            self._publish(call, encoded, result)
+            self._publish(call, message, encoded, result)
 
         on_commits(databases, publish)
-
-
-def _is_reference(text: str) -> bool:
-    is_short = len(text.encode(errors="replace")) <= len("dedup:") + KEY_BYTES_MAX
-    return is_short and bool(re.fullmatch("[0-9]{1,20}-[0-9]{1,20}|dedup:[^\ud800-\udfff]+", text))
 
 
 def _find_function(name: str) -> object:
@@ -348,7 +350,9 @@ def _defer(database: str | None, task: AnyTask, args: Sequence[Any], kwargs: Map
     call = Call(task, round_trip(args), round_trip(kwargs))
     check_arguments(to_declaration(task), call.args, call.kwargs)
     if isinstance(backend, Backend):
-        backend._publish_on_commit(call, call.to_message(), database or backend.options.get("DATABASE"))
+        message = call.to_message()
+        add_secret(message)
+        backend._publish_on_commit(call, message, database or backend.options.get("DATABASE"))
     else:
         databases = select_databases(task.module_path, database)
         on_commits(databases, lambda: backend.enqueue(task, call.args, call.kwargs))

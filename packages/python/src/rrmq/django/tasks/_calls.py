@@ -1,7 +1,6 @@
 """Converts a call of a task to a named job and back."""
 
 import json
-import re
 from bisect import bisect_right
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
@@ -19,8 +18,6 @@ from ._registry import AnyTask
 
 # The lowest Django priority of each of the priorities 1 to 9. Most applications use small numbers.
 _PRIORITY_BOUNDS = (-50, -10, -1, 0, 1, 2, 6, 11, 51)
-# An early ID is also the deduplication ID of its job, by which the cluster finds the job.
-EARLY_ID_PREFIX = "commit-"
 
 
 def round_trip(value: object) -> Any:
@@ -29,11 +26,6 @@ def round_trip(value: object) -> Any:
         return json.loads(json.dumps(normalize_json(value), allow_nan=False))
     except TypeError as error:
         raise TypeError(f"A task's argument or return value is not JSON serializable. {error}") from None
-
-
-def is_early_id(id: object) -> bool:
-    """Returns whether `enqueue` may have returned this ID before a commit, when the job had no ID yet."""
-    return isinstance(id, str) and bool(re.fullmatch(f"{EARLY_ID_PREFIX}[0-9a-f]{{32}}", id))
 
 
 @dataclass(frozen=True)

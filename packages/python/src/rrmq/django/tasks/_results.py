@@ -110,7 +110,7 @@ def _get_status(message: StoredMessage[Any, Any]) -> TaskResultStatus:
     return RUNNING if is_running else READY
 
 
-def to_result(call: Call, message: StoredMessage[Any, Any]) -> AnyResult:
+def to_result(call: Call, id: str, message: StoredMessage[Any, Any]) -> AnyResult:
     enqueued_at, status = read_enqueued_at(message._fields), _get_status(message)
     failures = [parse_failure(each.reason or _DEFAULT_REASONS[each.kind]) for each in message.history]
     errors = [error for _, error in failures]
@@ -131,7 +131,7 @@ def to_result(call: Call, message: StoredMessage[Any, Any]) -> AnyResult:
     end = message.finished_at
     known = [each.started_at for each in attempts if each.started_at]
     starts = sorted(max(min(each, end or each), enqueued_at) for each in known)
-    result = create_result(call, message.original_id, enqueued_at)
+    result = create_result(call, id, enqueued_at)
     update(
         result,
         status=status,

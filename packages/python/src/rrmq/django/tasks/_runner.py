@@ -22,8 +22,9 @@ from ..._messages.codec import encode_value
 from ..._steps.caller import Suspended
 from ..._sync import Topic
 from ..._tasks.running import call_async, call_task, require_task
-from ._calls import Call, is_early_id, parse_call, round_trip
+from ._calls import Call, parse_call, round_trip
 from ._context import JobContext
+from ._ids import read_result_id
 from ._registry import find_task
 from ._results import (
     FAILED,
@@ -61,8 +62,6 @@ class Runner:
             raise Reject(f"The job is not a valid call of {job.name}.") from error
         result = self._load_result(job, call)
         result.worker_ids[-1] = worker
-        if is_early_id(job.dedup_id):
-            update(result, id=job.dedup_id)
         update(result, status=RUNNING, last_attempted_at=now)
         update(result, started_at=result.started_at or now)
         return self._run(job, call, result)
@@ -70,12 +69,13 @@ class Runner:
     def _load_result(self, job: Job[Any], call: Call) -> AnyResult:
         """Returns a result whose last worker ID stands for this attempt."""
         fields = job._delivery.fields
+        id = read_result_id(job.original_id, job.dedup_id, job.attributes)
         if fields.get("deliveries", 1) > 1:
             # The earlier errors are not worth an attempt, which may be the task's only one.
             with suppress(RrmqError):
                 if (message := self._topic.message(job.id)).state == "leased":
-                    return to_result(call, message)
-        result = create_result(call, job.original_id, read_enqueued_at(fields))
+                    return to_result(call, id, message)
+        result = create_result(call, id, read_enqueued_at(fields))
         update(result, worker_ids=[UNKNOWN_WORKER] * (job.attempt + job.crashes))
         return result
 

@@ -1,0 +1,106 @@
+"""The IDs of results. Applications show them to their users, so one ID must not reveal another.
+
+An ID has the form LOCATION-SECRET. The location finds the job: it is the job's ID, or, before a commit, its
+deduplication ID. The secret is random, and the job stores it. If a job stands for several calls, or comes from
+another producer, its callers cannot know a stored secret. The secret is then the location's signature.
+"""
+
+import re
+import secrets
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.utils.crypto import constant_time_compare, salted_hmac
+
+from ..._common.call_shapes import check_id
+from ..._common.contract import KEY_BYTES_MAX
+from ..._common.json import Json
+from ..._messages.codec import Message
+from ..._sync import Topic
+
+SECRET_ATTRIBUTE = "rrmq-result-secret"
+
+# With this location, the whole ID is the job's deduplication ID.
+_COMMIT = "commit"
+_FORM = re.compile(f"([0-9]{{1,20}}-[0-9]{{1,20}}|{_COMMIT}|dedup:[^\ud800-\udfff]+)-([0-9a-f]{{32}})")
+# A project without a `SECRET_KEY` must still run its tasks.
+_PROCESS_KEY = secrets.token_hex()
+
+
+class ResultId(NamedTuple):
+    location: str
+    secret: str
+
+    def __str__(self) -> str:
+        return f"{self.location}-{self.secret}"
+
+    @property
+    def reference(self) -> str:
+        """The job's ID or "dedup:" reference."""
+        return f"dedup:{self}" if self.location == _COMMIT else self.location
+
+    @property
+    def is_signed(self) -> bool:
+        return any(constant_time_compare(self.secret, _sign(self.location, key)) for key in _list_keys())
+
+
+class QueueTopic(Topic):
+    """The topic of a queue, which also finds a job by the ID of its result."""
+
+    def _to_reference(self, id: str, usage: str) -> str:
+        id = check_id(id, usage)
+        parsed = parse_result_id(id)
+        # An ordinary deduplication ID can end in 32 hexadecimal digits too.
+        if parsed is None or (id.startswith("dedup:") and not parsed.is_signed):
+            return id
+        return parsed.reference
+
+
+def _list_keys() -> list[str]:
+    try:
+        return [settings.SECRET_KEY, *settings.SECRET_KEY_FALLBACKS]
+    except ImproperlyConfigured:
+        return [_PROCESS_KEY]
+
+
+def _sign(location: str, key: str) -> str:
+    return salted_hmac("rrmq.django.tasks.result", location, key, algorithm="sha256").hexdigest()[:32]
+
+
+def _store_secret(message: Message[Json], secret: str) -> None:
+    message.options["attributes"] = {**(message.options.get("attributes") or {}), SECRET_ATTRIBUTE: secret}
+
+
+def parse_result_id(id: object) -> ResultId | None:
+    match = _FORM.fullmatch(id) if isinstance(id, str) else None
+    if not match or len(match[1].encode()) > len("dedup:") + KEY_BYTES_MAX:
+        return None
+    return ResultId(match[1], match[2])
+
+
+def add_secret(message: Message[Json]) -> None:
+    """Prepares a message whose result gets its ID after the publish."""
+    if message.options.get("dedup_id") is None:
+        _store_secret(message, secrets.token_hex(16))
+
+
+def assign_early_id(message: Message[Json]) -> str:
+    """Prepares a message that waits for a commit, and returns the ID of its result."""
+    if (unique_id := message.options.get("dedup_id")) is None:
+        id = message.options["dedup_id"] = str(ResultId(_COMMIT, secrets.token_hex(16)))
+        return id
+    location = f"dedup:{unique_id}"
+    secret = _sign(location, _list_keys()[0])
+    _store_secret(message, secret)
+    return str(ResultId(location, secret))
+
+
+def read_result_id(job_id: str, dedup_id: str | None, attributes: Mapping[str, str]) -> str:
+    """Returns the ID that `enqueue` has returned for a job."""
+    if (early := parse_result_id(dedup_id)) and early.location == _COMMIT:
+        return str(early)
+    if (secret := attributes.get(SECRET_ATTRIBUTE)) is None:
+        return str(ResultId(job_id, _sign(job_id, _list_keys()[0])))
+    return str(ResultId(job_id if dedup_id is None else f"dedup:{dedup_id}", secret))
