@@ -392,3 +392,26 @@ def test_a_schedule_takes_a_task_with_its_options(jobs: rrmq.Topic, client: rrmq
     assert (schedule.topic, schedule.overlap) == (jobs.name, "skip")
     rrmq.start_tasks()
     assert jobs.wait_for(client.schedules.run(schedule.name), timeout=TIMEOUT) == [1, "a", "t"]
+
+
+@pytest.mark.parametrize("owner", ["task", "another task", "another service"])
+def test_a_periodic_task_replaces_only_its_own_schedule(
+    jobs: rrmq.Topic, client: rrmq.Client, target: rrmq.Topic, owner: str
+) -> None:
+    @jobs.task(name="nightly")
+    @rrmq.periodic(cron="@daily")
+    def nightly() -> None: ...
+
+    name = f"task:{jobs.name}:nightly"
+    topic = jobs if owner == "another task" else target
+    attributes = {} if owner == "another service" else {"rrmq-periodic": "true"}
+    message: Any = rrmq.Message(name="other" if owner == "another task" else "nightly", attributes=attributes)
+    client.topics.ensure(jobs)
+    before = client.schedules.put(name, topic, message, every=3600)
+    if owner == "task":
+        rrmq.start_tasks([jobs.name])
+        assert jobs.message(client.schedules.run(name)).attributes["rrmq-periodic"] == "true"
+    else:
+        with pytest.raises(ValueError, match="does not belong to this task"):
+            rrmq.start_tasks([jobs.name])
+        assert client.schedules.get(name) == before
