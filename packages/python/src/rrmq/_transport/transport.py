@@ -63,7 +63,7 @@ class ClientOptions(TypedDict, total=False):
     """How long a request is retried. The default is 30 seconds.
 
     A write never takes effect twice. If its response is lost, and the cluster may have forgotten it since,
-    the call raises an `RrmqError` whose `outcome` is "unknown". That happens after four minutes at the latest.
+    the call raises an `RrmqError` whose `outcome` is "unknown". Such retries end after four minutes.
     """
     ssl_context: ssl.SSLContext | None
     """A context with a private CA or a client certificate. Under gevent, create it after the monkey patch.

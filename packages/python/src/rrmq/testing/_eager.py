@@ -197,8 +197,8 @@ def eager(*, propagate: bool = True, **options: Unpack[EagerOptions]) -> Iterato
 
     It applies to all threads. If a call becomes a dead letter, the outermost `enqueue` raises the task's
     exception, unless `propagate` is false. A topic's `wait_for`, `message` and `cancel` work with the calls
-    of the block, by their IDs or by "dedup:" references. A request that would change a real cluster, such as a
-    publish or a purge, raises an `RrmqError` with the code "not-simulated".
+    of the block, by their IDs or by "dedup:" references. A request that would change a real cluster, such as
+    a publish or a purge, raises an `RrmqError` with the code "not-simulated".
 
     `start_tasks` returns idle workers, whose options and event loop apply to the calls. Without that loop, an
     async task runs on the loop that awaits the call, or else on a background loop. A regular task runs in the

@@ -1,8 +1,8 @@
 """The IDs of results. Applications show them to their users, so one ID must not reveal another.
 
 An ID has the form LOCATION-SECRET. The location finds the job: it is the job's ID, or, before a commit, its
-deduplication ID. The secret is random, and the job stores it. If a job stands for several calls, or comes from
-another producer, its callers cannot know a stored secret. The secret is then the location's signature.
+deduplication ID. The secret is random, and the job stores it. If a job stands for several calls, or comes
+from another producer, its callers cannot know a stored secret. The secret is then the location's signature.
 """
 
 import re
