@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -502,15 +503,20 @@ def test_a_result_has_one_id_that_cannot_be_guessed(
     assert reach(result, "SUCCESSFUL").return_value == result.id
 
 
-def test_a_job_without_a_secret_has_an_id_that_outlasts_a_new_key(app: App) -> None:
+def test_a_job_without_a_secret_has_an_id_that_outlasts_a_new_key(
+    app: App, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Django cannot restore the empty SECRET_KEY of this project after override_settings.
+    keys = SimpleNamespace(SECRET_KEY="old", SECRET_KEY_FALLBACKS=[])
+    monkeypatch.setattr("rrmq.django.tasks._ids.settings", keys)
+    app.start()
     topic = app.backend.get_topic()
-    with override_settings(SECRET_KEY="old"):
-        app.start()
-        id = topic.publish_and_wait({"args": [0]}, name="billing.tasks.flaky", timeout=TIMEOUT)[0]
-    with override_settings(SECRET_KEY="new", SECRET_KEY_FALLBACKS=["old"]):
-        assert app.backend.get_result(id).status == "SUCCESSFUL"
-    with override_settings(SECRET_KEY="new"), pytest.raises(TaskResultDoesNotExist):
+    id = topic.publish_and_wait({"args": [0]}, name="billing.tasks.flaky", timeout=TIMEOUT)[0]
+    keys.SECRET_KEY = "new"
+    with pytest.raises(TaskResultDoesNotExist):
         app.backend.get_result(id)
+    keys.SECRET_KEY_FALLBACKS = ["old"]
+    assert app.backend.get_result(id).status == "SUCCESSFUL"
 
 
 @pytest.mark.parametrize("how", ["setting", "function"])
