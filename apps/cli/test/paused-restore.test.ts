@@ -29,7 +29,7 @@ describe('rrmq backup restore', () => {
     await Promise.all([topics.create('t'), topics.create('off')]);
     await Promise.all(names.map((name) => schedules.put(name, daily)));
     await Promise.all([
-      topics.pause('off'),
+      topics.pause('off', { both: true }),
       schedules.pause('s0'),
       real.client.topic('t').publish('a'),
     ]);
