@@ -241,8 +241,7 @@ const hints: Hints = {
   'unknown-schedule': 'Run `rrmq schedule ls` to list the schedules.',
   'too-many-schedules':
     'Find unused schedules with `rrmq schedule ls`, and remove them with `rrmq schedule delete`.',
-  unauthorized:
-    'Pass a valid token with --token-file, or set RRMQ_TOKEN or RRMQ_ADMIN_TOKEN. For `rrmq dev`, unset both variables.',
+  unauthorized: 'Pass a valid token with --token-file, or set RRMQ_TOKEN or RRMQ_ADMIN_TOKEN.',
   forbidden: 'Use a token with the required scope. `rrmq token ls` lists the scopes of each token.',
   'unknown-token': 'Run `rrmq token ls` to list the token IDs.',
   'too-many-tokens':

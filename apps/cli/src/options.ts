@@ -83,7 +83,6 @@ const SELECTORS: ReadonlySet<string> = new Set([
   'flow',
   'schedule',
   'key',
-  'fromStep',
 ]);
 
 /** Fails if a selector is empty, as an unset shell variable makes it. An empty value must not select everything. */

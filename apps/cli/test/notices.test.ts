@@ -33,7 +33,7 @@ beforeAll(async () => {
   await once(webhook.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/${SECRET}`;
   writeFileSync(tokenFile, 'the-admin-token-of-this-test', { mode: 0o600 });
-  const flags = ['--alert-url', url, '--admin-token-file', tokenFile];
+  const flags = ['--alert-url', url, '--admin-token-file', tokenFile, '--no-require-tokens'];
   real = await RealNodes.start(3, [...STEADY_LEADER, ...flags]);
 });
 
