@@ -1,7 +1,6 @@
 import type { ServerResponse } from 'node:http';
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { connect, type ConnectOptions, type RrmqClient } from '@rrmq/client';
-import { performance } from '../src/platform/timers.ts';
 import { errorOf } from './support/fixture.ts';
 import { topicBody } from './support/topic-body.ts';
 import { json, problem, type Seen, V1Node } from './support/v1-node.ts';
@@ -56,11 +55,11 @@ describe('A slow node', () => {
   });
 });
 
-describe('A change whose response was lost', () => {
+describe('A change whose response was lost, on a leader that ignores its idempotency key', () => {
   const lossy: ConnectOptions = { retryDelayMs: 1 };
 
   /** Drops the first response and rejects the retry. A dry run returns `dryVersion`. */
-  const losing = (code: 'unknown-topic' | 'version-mismatch' | 'topic-exists', dryVersion = 2) =>
+  const losing = (code: 'version-mismatch' | 'topic-exists', dryVersion = 2) =>
     V1Node.start(function answer({ call }, response) {
       const version = call.includes('dryRun') ? dryVersion : 2;
       if (call.includes('dryRun') || call.startsWith('GET')) {
@@ -87,10 +86,7 @@ describe('A change whose response was lost', () => {
     expect(error).toMatchObject({ code: 'version-mismatch', outcome: 'unknown' });
   });
 
-  it('succeeds when the created topic exists or the deleted topic is gone', async () => {
-    await using gone = await losing('unknown-topic');
-    await using client = connect(gone.url, lossy);
-    expect(await client.topics.delete('t')).toEqual({ messages: Number.NaN });
+  it('succeeds when the created topic exists', async () => {
     await using there = await losing('topic-exists');
     await using creating = connect(there.url, lossy);
     expect(await creating.topics.create('t')).toMatchObject({ name: 't', created: true });
@@ -100,93 +96,6 @@ describe('A change whose response was lost', () => {
     await using node = await V1Node.start((_, response) => problem(response, 'unknown-topic'));
     await using client = connect(node.url, lossy);
     expect(await errorOf(client.topics.delete('t'))).toMatchObject({ code: 'unknown-topic' });
-  });
-});
-
-describe('A call that selects its jobs, in an outage that outlasts its idempotency key', () => {
-  const patient: ConnectOptions = { retryDelayMs: 1, timeoutMs: 3_600_000 };
-  const purged = { purged: 1, goesOn: false };
-
-  /** Starts a node whose every request takes a minute on the SDK's clock. The node recovers after ten requests. */
-  async function startOutage(
-    fail: (response: ServerResponse, minute: number) => void,
-  ): Promise<AsyncDisposable & { readonly node: V1Node; skip(minutes: number): void }> {
-    const now = performance.now.bind(performance);
-    let minutes = 0;
-    const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + minutes * 60_000);
-    const node = await V1Node.start((_, response) => {
-      if (++minutes > 10) json(response, 200, { ...purged, id: '1-1' });
-      else fail(response, minutes);
-    });
-    return {
-      node,
-      skip: (skipped) => void (minutes += skipped),
-      async [Symbol.asyncDispose]() {
-        clock.mockRestore();
-        await node[Symbol.asyncDispose]();
-      },
-    };
-  }
-
-  const calls: [string, (client: RrmqClient) => Promise<unknown>][] = [
-    ['topics.purge', ({ topics }) => topics.purge('t')],
-    ['topics.delete', ({ topics }) => topics.delete('t')],
-    ['jobs.delete', ({ jobs }) => jobs.delete({ topic: 't', state: 'ready' })],
-    ['deadLetters.redrive', (client) => client.topic('t').deadLetters.redrive()],
-    ['cancel by dedupId', (client) => client.topic('t').cancel({ dedupId: 'd' })],
-    ['change by dedupId', (client) => client.topic('t').change({ dedupId: 'd' }, { body: 1 })],
-    ['moves.start', (client) => client.topic('t').moves.start({ to: 'u' })],
-  ];
-
-  it.each(calls)('stops four minutes after a lost response: %s', async (_name, call) => {
-    await using outage = await startOutage((response, minute) =>
-      minute === 1 ? response.socket?.destroy() : problem(response, 'no-leader'),
-    );
-    await using client = connect(outage.node.url, patient);
-    expect(await errorOf(call(client))).toMatchObject({ code: 'no-leader', outcome: 'unknown' });
-    const keys = outage.node.seen.map(({ headers }) => headers['idempotency-key']);
-    expect(keys).toEqual(Array.from({ length: 4 }, () => keys[0] ?? 'a key'));
-  });
-
-  it('does not send a retry that was delayed for too long', async () => {
-    await using outage = await startOutage((response) => response.socket?.destroy());
-    await using client = connect(outage.node.url, { ...patient, onRetry: () => outage.skip(10) });
-    const error = await errorOf(client.topics.purge('t'));
-    expect(error).toMatchObject({ code: 'connection-lost', outcome: 'unknown' });
-    expect(outage.node.seen).toHaveLength(1);
-  });
-
-  it('keeps retrying if it names a job by its ID', async () => {
-    await using outage = await startOutage((response) => response.socket?.destroy());
-    await using client = connect(outage.node.url, patient);
-    expect(await client.topic('t').cancel('1-1')).toMatchObject({ id: '1-1' });
-    expect(outage.node.seen).toHaveLength(11);
-  });
-
-  it('keeps retrying a dry run', async () => {
-    await using outage = await startOutage((response) => response.socket?.destroy());
-    await using client = connect(outage.node.url, patient);
-    expect(await client.topics.purge('t', { dryRun: true })).toMatchObject(purged);
-  });
-
-  it('keeps retrying if no attempt can have taken effect', async () => {
-    await using outage = await startOutage((response) => problem(response, 'no-leader'));
-    await using client = connect(outage.node.url, patient);
-    expect(await client.topics.purge('t')).toMatchObject(purged);
-  });
-
-  it.each([
-    ['is still running', 10],
-    ['cannot be followed', 1],
-  ])('stops waiting for a purge that %s', async (_name, responses) => {
-    await using outage = await startOutage((response, minute) =>
-      minute <= responses
-        ? json(response, 200, { ...purged, goesOn: true })
-        : problem(response, 'no-leader'),
-    );
-    await using client = connect(outage.node.url, patient);
-    expect(await client.topics.purge('t')).toMatchObject({ goesOn: true });
-    expect(outage.node.seen).toHaveLength(4);
   });
 });
 

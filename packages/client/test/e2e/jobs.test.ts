@@ -441,7 +441,7 @@ describe('an ack whose follow-up message is blocked', () => {
   async function block(code: string, isExplicit: boolean, bodies = [1]) {
     const topic = await topicWith({}, ...bodies);
     const next = await topicWith(code === 'paused' ? {} : { limits: { maxMessages: 1 } }, 'old');
-    if (code === 'paused') await client.topics.pause(next.name);
+    if (code === 'paused') await client.topics.pause(next.name, { both: true });
     const runs: string[] = [];
     const errors: unknown[] = [];
     const handler: Handler<unknown> = (job) => {

@@ -233,7 +233,7 @@ async function publishWithoutDeleting(): Promise<void> {
 
   it('keeps the rows of a paused or missing topic while it publishes to other topics', async () => {
     await client.topics.create('paused');
-    await client.topics.pause('paused');
+    await client.topics.pause('paused', { both: true });
     await enqueue(pool, 'paused', 1, { key: 'k' });
     await enqueue(pool, 'missing', 1, { key: 'k' });
     await using _ = await relay();
@@ -325,7 +325,7 @@ async function publishWithoutDeleting(): Promise<void> {
     const subscriber = `${topic}-subscriber`;
     await client.topics.create(subscriber);
     await client.topics.subscribe(subscriber, topic, { filter: { type: ['paid'] } });
-    await client.topics.pause(subscriber);
+    await client.topics.pause(subscriber, { both: true });
     for (let n = 0; n < 20; n++)
       await enqueue(pool, topic, n, { key: `${n}`, attributes: { type: 'paid' } });
     await enqueue(pool, topic, 'follower', { key: '0' });

@@ -1,0 +1,52 @@
+import { describe, expect, it } from '@jest/globals';
+import { type RrmqClient, connect } from '@rrmq/client';
+import { errorOf } from './support/fixture.ts';
+import { V1Node, problem } from './support/v1-node.ts';
+
+const startRefusing = (): Promise<V1Node> =>
+  V1Node.startAlone((_, response) => problem(response, 'forbidden'));
+
+describe('A client', () => {
+  it.each([
+    [{ adminToken: 'admin' }, 'admin'],
+    [{ adminToken: 'admin', token: 'client' }, 'client'],
+  ])('with %j authenticates ordinary requests as %s', async (tokens, expected) => {
+    await using node = await startRefusing();
+    await using client = connect(node.url, tokens);
+    const topic = client.topic('t');
+    for (const call of [
+      topic.publish(1),
+      topic.receive(),
+      client.pop('t'),
+      topic.consume(() => 1).done,
+    ])
+      await errorOf(call);
+    const sent = new Set(node.seen.map(({ headers }) => headers.authorization));
+    expect([...sent]).toEqual([`Bearer ${expected}`]);
+  });
+
+  const BOTH = { publishing: true, receiving: true };
+
+  it.each<[object, (client: RrmqClient) => Promise<unknown>]>([
+    [{ receiving: true }, ({ topics }) => topics.pause('t')],
+    [{ publishing: true }, ({ topics }) => topics.pause('t', { only: 'publishing' })],
+    [BOTH, ({ topics }) => topics.pause('t', { both: true })],
+    [BOTH, ({ topics }) => topics.resume('t')],
+    [{ receiving: true }, ({ topics }) => topics.resume('t', { only: 'receiving' })],
+  ])('names the sides of a pause or a resume, as in %j', async (body, call) => {
+    await using node = await startRefusing();
+    await using client = connect(node.url);
+    await errorOf(call(client));
+    expect(node.seen.map((each): unknown => JSON.parse(each.body))).toEqual([body]);
+  });
+
+  it.each([
+    [{}, 'true'],
+    [{ paused: false }, 'false'],
+  ])('restores with %j as paused=%s', async (options, paused) => {
+    await using node = await startRefusing();
+    await using client = connect(node.url);
+    await errorOf(client.backup.restore([Buffer.from('backup')], options));
+    expect(node.seen.map(({ call }) => call)).toEqual([`POST /v1/backup?paused=${paused}`]);
+  });
+});
