@@ -165,7 +165,7 @@ describe('restoring a backup', () => {
     const pieces = [backup.subarray(0, 1000), backup.subarray(1000)];
     expect(await client.backup.restore(pieces)).toEqual(restored);
     expect(node.seen[1]).toMatchObject({
-      call: 'POST /v1/backup',
+      call: 'POST /v1/backup?paused=true',
       body: backup.toString('latin1'),
       headers: { authorization: 'Bearer secret', 'content-type': BACKUP_MEDIA_TYPE },
     });

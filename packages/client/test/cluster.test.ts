@@ -41,11 +41,11 @@ describe('the cluster status', () => {
     expect(await client.cluster.status()).toMatchObject({ node: 2, leader: null });
   });
 
-  it('is requested without the admin token', async () => {
+  it('is requested with the client token instead of the admin token', async () => {
     await using node = await V1Node.start((_, response) => json(response, 200, viewOf([], 1, 1)));
-    await using client = connect(node.url, { ...quick, adminToken: 'secret' });
+    await using client = connect(node.url, { ...quick, token: 'client', adminToken: 'secret' });
     await client.cluster.status();
-    expect(node.seen[0]?.headers.authorization).toBeUndefined();
+    expect(node.seen[0]?.headers.authorization).toBe('Bearer client');
   });
 
   it('fails for an invalid URL', async () => {

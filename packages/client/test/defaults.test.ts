@@ -14,13 +14,8 @@ describe('A client', () => {
     await using node = await startRefusing();
     await using client = connect(node.url, tokens);
     const topic = client.topic('t');
-    for (const call of [
-      topic.publish(1),
-      topic.receive(),
-      client.pop('t'),
-      topic.consume(() => 1).done,
-    ])
-      await errorOf(call);
+    const calls = [topic.publish(1), topic.receive(), client.pop('t'), topic.consume(() => 1).done];
+    await Promise.all(calls.map((call) => errorOf(call)));
     const sent = new Set(node.seen.map(({ headers }) => headers.authorization));
     expect([...sent]).toEqual([`Bearer ${expected}`]);
   });

@@ -234,7 +234,8 @@ export class ScenarioRun {
     if ('cancelKey' in action) return this.#topic('main').cancelKey(action.cancelKey);
     if ('purge' in action) return topics.purge(this.#topic(action.purge), { state: 'all' });
     if ('delete' in action) return topics.delete(this.#topic(action.delete));
-    if ('pause' in action) return topics.pause(this.#topic(action.pause), { only: action.only });
+    if ('pause' in action)
+      return topics.pause(this.#topic(action.pause), { only: action.only, both: !action.only });
     if ('resume' in action) return topics.resume(this.#topic(action.resume));
     if ('update' in action) return topics.update(this.#topic(action.update), action.settings);
     if ('abandon' in action) return this.#topic(action.abandon).receive({ leaseMs: 1000 });
