@@ -175,13 +175,13 @@ describe('A write whose response was lost in a long outage', () => {
 
   it('has a row above for every endpoint, and the same rule in the web build', () => {
     const tested = new Set<string>([...KEYED, ...NEVER, ...SAFE].map(([, name]) => name));
-    for (const name of Object.keys(routes) as V1EndpointName[]) {
-      const { method, repeatRule } = routes[name];
-      expect([name, webRoutes[name].repeatRule]).toEqual([name, repeatRule]);
-      if (method === 'GET' || OTHER_SAFE.includes(name))
-        expect([name, repeatRule]).toEqual([name, undefined]);
-      else expect(tested).toContain(name);
-    }
+    const names = Object.keys(routes) as V1EndpointName[];
+    const others = names.filter((name) => !tested.has(name));
+    const writes = others.filter((name) => routes[name].method !== 'GET');
+    expect(writes.toSorted()).toEqual(OTHER_SAFE.toSorted());
+    expect(others.filter((name) => routes[name].repeatRule !== undefined)).toEqual([]);
+    const webRules = names.map((name) => webRoutes[name].repeatRule);
+    expect(webRules).toEqual(names.map((name) => routes[name].repeatRule));
   });
 });
 

@@ -194,8 +194,7 @@ export class ApiCaller {
     const guard = createGuard(request);
     let last = await this.#call(request, scope, guard);
     try {
-      while (!isFinal(last.body) && guard?.isOver !== true)
-        last = await this.#call(request, scope, guard);
+      while (!isFinal(last.body)) last = await this.#call(request, scope, guard);
     } catch (error) {
       const isLate = guard?.isOver === true || hasCode(error, 'request-forgotten');
       if (scope.end === 'aborted' || (scope.end === undefined && !isLate)) throw error;
