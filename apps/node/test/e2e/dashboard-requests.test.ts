@@ -27,14 +27,14 @@ withBrowser("The dashboard's requests to a node without an admin token", () => {
 
   it('need a client token through a proxy, and one with more than the metrics scope', async () => {
     await using tab = await DashboardTab.open(browser, url);
-    await tab.sees('1 of 1 nodes online');
+    await tab.sees('Create a topic');
     await tab.page.setExtraHTTPHeaders({ 'X-Forwarded-For': '192.0.2.1' });
     await tab.page.reload();
     await tab.sees('This node has no admin token.');
     await tab.logIn(await createToken('metrics'));
     await tab.sees('This token has only the metrics scope');
     await tab.logIn(await createToken('admin'));
-    await tab.sees('1 of 1 nodes online');
+    await tab.sees('Create a topic');
   });
 
   it.each([
