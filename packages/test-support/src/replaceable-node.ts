@@ -94,6 +94,7 @@ export class ReplaceableNode {
     const notices: (typeof this.notices)[number] = [];
     this.notices.push(notices);
     const server = createHttpServer({
+      requireTokens: false,
       postNotice: async (body) => void notices.push({ atMs: this.#now(), body }),
       group,
       admin: createAdmin(group),

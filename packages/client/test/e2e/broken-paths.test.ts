@@ -24,7 +24,7 @@ beforeAll(async () => {
   writeFileSync(tokenFile, ADMIN_TOKEN, { mode: 0o600 });
   for (const index of cluster.indexes) cluster.spawn(index, ['--admin-token-file', tokenFile]);
   await cluster.leader();
-  admin = connect(cluster.urls, { timeoutMs: 60_000 });
+  admin = connect(cluster.urls, { timeoutMs: 60_000, adminToken: ADMIN_TOKEN });
 });
 
 afterAll(async () => {

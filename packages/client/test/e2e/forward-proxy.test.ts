@@ -106,10 +106,11 @@ describe.each<[string, Route]>([
   it('keeps a lease while its handler blocks the event loop', async () => {
     const sdk = new URL('../../dist/index.js', import.meta.url);
     const file = join(folder, 'blocked.mjs');
+    const [url, options] = route();
     writeFileSync(
       file,
       `import { connect } from '${sdk.href}';
-      const client = connect(...${JSON.stringify(route())});
+      const client = connect(...${JSON.stringify([url, { ...options, adminToken }])});
       await client.topics.put('blocked', { leaseMs: 2000, retention: { completedMs: 60000 } });
       const topic = client.topic('blocked');
       const handler = ({ attempt }) => {
@@ -129,6 +130,7 @@ describe.each<[string, Route]>([
 it('a burst of calls opens a bounded number of connections to the proxy', async () => {
   await using client = connect(`http://127.0.0.1:${blocked}`, {
     proxy,
+    adminToken,
     timeoutMs: 60_000,
     answerTimeoutMs: 60_000,
   });
