@@ -129,7 +129,7 @@ class DevRun {
       '',
       'Try it in another terminal:',
       '',
-      ...exampleLines(first, topics),
+      ...exampleLines(first, topics, this.#plan),
       '',
       'Press Ctrl-C to stop the cluster.',
     );

@@ -51,9 +51,13 @@ export function tableOf(nodes: readonly DevNode[]): string[] {
  * Returns example commands that can be pasted as is. The commands work against any node and use a topic that does not
  * exist yet.
  */
-export function exampleLines({ url }: DevNode, topics: readonly string[]): string[] {
+export function exampleLines(
+  { url }: DevNode,
+  topics: readonly string[],
+  { variables }: DevPlan,
+): string[] {
   const topic = unusedName('orders', topics);
-  return IS_WINDOWS ? windowsLines(url, topic) : posixLines(url, topic);
+  return (IS_WINDOWS ? windowsLines : posixLines)(url, topic, variables.ofClients);
 }
 
 /** The default URL of the `rrmq` CLI. */
@@ -68,13 +72,20 @@ function findCli(): string {
 }
 
 /** Uses only the syntax that `cmd.exe` and PowerShell have in common. */
-function windowsLines(url: string, topic: string): string[] {
-  const [cli, flag] = [findCli(), url === DEFAULT_URL ? '' : ` --url ${url}`];
+function windowsLines(url: string, topic: string, unwanted: readonly string[]): string[] {
+  const [cli, flag] = [
+    findCli(),
+    url === DEFAULT_URL && unwanted.length === 0 ? '' : ` --url ${url}`,
+  ];
   const commands = [`topic create ${topic}`, `publish ${topic} hello`, `peek ${topic}`];
-  return commands.map((command) => `  ${cli} ${command}${flag}`);
+  const advice = `Remove these variables first, if they are set there: ${unwanted.join(', ')}.`;
+  return [
+    ...(unwanted.length === 0 ? [] : [advice]),
+    ...commands.map((command) => `  ${cli} ${command}${flag}`),
+  ];
 }
 
-function posixLines(url: string, topic: string): string[] {
+function posixLines(url: string, topic: string, unwanted: readonly string[]): string[] {
   const cli = findCli();
   return [
     `  topic=${url}/v1/topics/${topic}`,
@@ -86,6 +97,7 @@ function posixLines(url: string, topic: string): string[] {
     `  curl -w '\\n' $topic/ack -H "$json" -d '{"tokens":["'$token'"]}'`,
     '',
     ...(cli === 'rrmq' ? [] : [`  alias rrmq='${cli}'`]),
+    ...(unwanted.length === 0 ? [] : [`  unset ${unwanted.join(' ')}`]),
     ...(url === DEFAULT_URL ? [] : [`  export RRMQ_URL=${url}`]),
     `  rrmq publish ${topic} 'hello again'`,
     `  rrmq work ${topic} --until-empty -- cat`,

@@ -1,14 +1,21 @@
 // The nodes inherit this process's environment, which may have been set up for a real server.
 import { isIP } from 'node:net';
 import type { NodeAddress } from '@rrmq/raft';
+import * as z from 'zod';
 import { type Endpoint, isAnyAddress } from '../network/endpoints.ts';
-import { type SettingName, environmentName, listGivenVariables } from '../settings/settings.ts';
+import {
+  type SecretName,
+  type SettingName,
+  environmentName,
+  listGivenVariables,
+} from '../settings/settings.ts';
 
 /**
  * The settings that a local cluster decides for itself. It has fixed members on the loopback address,
- * serves plain HTTP without tokens, and reads the JSON logs of its nodes.
+ * serves plain HTTP without secrets, and reads the JSON logs of its nodes. It saves no backups and
+ * sends no notices, which would mix with those of a real server and displace its backups.
  */
-const OWN_SETTINGS: readonly SettingName[] = [
+const OWN_SETTINGS: readonly (SettingName | SecretName)[] = [
   'dataDir',
   'advertise',
   'peers',
@@ -19,17 +26,30 @@ const OWN_SETTINGS: readonly SettingName[] = [
   'tlsKey',
   'tlsCert',
   'tlsCa',
-  'requireTokens',
+  'clusterSecret',
+  'clusterSecretFile',
+  'adminToken',
+  'adminTokenFile',
+  'backupTo',
+  'backupIntervalMs',
+  'backupKeep',
+  'backupKeepDays',
+  'alertUrl',
+  'alertFormat',
   'logFormat',
 ];
 
 /** These levels would hide the log events from which the cluster learns the state of its nodes. */
 const QUIET_LEVELS: ReadonlySet<unknown> = new Set(['warn', 'error', 'fatal', 'silent']);
 
+const CLIENT_VARIABLES = ['RRMQ_URL', 'RRMQ_TOKEN', 'RRMQ_ADMIN_TOKEN'];
+
 /** The names of the server variables that are set. Their values may be secret. */
 export interface DevVariables {
   readonly applied: readonly string[];
   readonly ignored: readonly string[];
+  /** The variables that would lead the CLI to another server, or make it send that server's tokens. */
+  readonly ofClients: readonly string[];
 }
 
 interface DevChoices {
@@ -46,6 +66,11 @@ export function classifyVariables(
 ): DevVariables {
   const unusable = [...OWN_SETTINGS];
   if (QUIET_LEVELS.has(environment[environmentName('logLevel')])) unusable.push('logLevel');
+  // Clients outside a container can reach the cluster only if it is open.
+  const { data: requireTokens } = z
+    .stringbool()
+    .safeParse(environment[environmentName('requireTokens')]);
+  if (requireTokens !== false) unusable.push('requireTokens');
   if (hasMemoryFlag) unusable.push('memoryBytes');
   if (addresses.length > 1) unusable.push('restoreFrom');
   if (listen !== undefined && !addresses.every((address) => isServed(address, listen)))
@@ -55,6 +80,7 @@ export function classifyVariables(
   return {
     applied: given.filter((name) => !unusableNames.has(name)),
     ignored: given.filter((name) => unusableNames.has(name)),
+    ofClients: CLIENT_VARIABLES.filter((name) => (environment[name] ?? '') !== ''),
   };
 }
 
