@@ -45,7 +45,7 @@ reached the same log entry. The exit code is 5 for corrupt data.
 To check a running node, take a file system snapshot, delete the lock-* files
 from the snapshot, and verify the snapshot.`;
 
-/** The argument is empty for a flag that takes no value. */
+/** The argument is empty for a flag that takes no value, and in brackets if it is optional. */
 type SettingHelp = readonly [name: string, argument: string, text: string, defaultText: string];
 
 /**
@@ -89,7 +89,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'electionTimeoutMs',
       'ms',
       'Minimum time without a heartbeat before an election, in milliseconds. It must be at least twice the heartbeat interval. The actual timeout is random, up to twice this value',
-      '300',
+      '1000 with --peers or --join, 300 with a config file',
     ],
     [
       'holdVersion',
@@ -172,7 +172,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     ],
     ['backupIntervalMs', 'ms', 'Milliseconds between automatic backups', 'one hour'],
     ['backupKeep', 'count', 'Number of automatic backups to keep', '48'],
-    ['backupKeepDays', 'days', 'Also keep one backup for each of this many recent days', '0'],
+    ['backupKeepDays', 'days', 'Also keep one backup for each of this many recent days', '14'],
     [
       'restoreFrom',
       'backup',
@@ -185,19 +185,19 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'clusterSecretFile',
       'file',
       'File containing the cluster secret, which authenticates nodes to each other',
-      'no peer authentication',
+      'accept only peers on this machine',
     ],
     [
       'adminTokenFile',
       'file',
-      'File containing the token required for cluster changes and backups',
-      'accept these requests only from this machine',
+      'File containing the token that grants all access. With it, every client needs a token',
+      'serve clients without a token only on this machine',
     ],
     [
       'requireTokens',
-      '',
-      'Require a token from every client, even if the data is lost or "rrmq token require" is off. Requires an admin token',
-      'false',
+      '[boolean]',
+      'Require a token from every client, and refuse to start without an admin token. The value false opens the node',
+      'true with an admin token',
     ],
     [
       'allowOrigin',
@@ -242,14 +242,21 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
 /** Returns the options of the main command, grouped under their help headings. */
 export function nodeOptions(): Option[] {
   const settings = Object.entries(SETTINGS).flatMap(([heading, group]) =>
-    group.map(([name, argument, text, defaultText]) =>
-      new Option(
-        argument === '' ? flagName(name) : `${flagName(name)} <${argument}>`,
-        `${text} (default: ${defaultText}, env: ${environmentName(name)})`,
-      ).helpGroup(heading),
-    ),
+    group.flatMap(toOptions).map((option) => option.helpGroup(heading)),
   );
   return [...settings, ...joinOptions().map((option) => option.helpGroup('Join options:'))];
+}
+
+function toOptions([name, argument, text, defaultText]: SettingHelp): Option[] {
+  const value = argument === '' || argument.startsWith('[') ? argument : `<${argument}>`;
+  const option = new Option(
+    `${flagName(name)} ${value}`.trim(),
+    `${text} (default: ${defaultText}, env: ${environmentName(name)})`,
+  );
+  if (name !== 'requireTokens') return [option];
+  const opening =
+    'Let anyone who can reach the node read and delete jobs without a token. Admin requests stay protected. The same as --require-tokens=false';
+  return [option, new Option('--no-require-tokens', opening)];
 }
 
 function joinOptions(): Option[] {

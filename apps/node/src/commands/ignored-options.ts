@@ -12,7 +12,7 @@ const REPEATABLE: ReadonlySet<string | undefined> = new Set(['--allow-origin', '
  */
 export function refuseIgnoredOptions(program: Command): void {
   for (const command of [program, ...program.commands]) {
-    for (const option of command.options.filter(({ required }) => required)) {
+    for (const option of command.options.filter(({ required, optional }) => required || optional)) {
       if (REPEATABLE.has(option.long)) option.argParser(appendToList);
       else refuseRepeats(command, option);
     }

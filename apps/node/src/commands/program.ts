@@ -147,6 +147,21 @@ function addDev(program: Command): void {
 }
 
 /**
+ * Rewrites every form of `--require-tokens` to have an attached value. Commander would take any
+ * next word as the value, and the node index 0 would then open the node.
+ */
+export function withExplicitSwitch(args: readonly string[]): string[] {
+  const flag = '--require-tokens';
+  const isValue = (index: number): boolean =>
+    args[index - 1] === flag && /^(?:true|false|on|off|yes|no)$/i.test(args[index] ?? '');
+  return args.flatMap((arg, index) => {
+    if (arg === '--no-require-tokens') return `${flag}=false`;
+    if (arg === flag) return `${flag}=${isValue(index + 1) ? args[index + 1] : 'true'}`;
+    return isValue(index) ? [] : arg;
+  });
+}
+
+/**
  * Parses the command line and runs the command. `saveCodeCache` is called once a node has started and loaded all of its
  * modules.
  */
@@ -159,7 +174,7 @@ export async function runProgram(saveCodeCache: () => Promise<void>): Promise<vo
     const program = buildProgram({ version: readManifest().version, saveCodeCache });
     program.exitOverride();
     for (const command of program.commands) command.exitOverride();
-    await program.parseAsync();
+    await program.parseAsync(withExplicitSwitch(process.argv));
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     process.exitCode = error.exitCode === 0 ? ExitCode.done : ExitCode.usage;

@@ -115,6 +115,6 @@ function askForConfirmation(
 function pointToBackups(directory: string, problem: string): NodeFailure {
   const message = `Cannot rebuild a consistent state from ${directory}: ${problem}. The log and the store were not changed.`;
   const hint =
-    'Keep the directory. Start a node with an empty one, and restore your latest backup with "rrmq backup restore <file> --paused".';
+    'Keep the directory. Start a node with an empty one, and restore your latest backup with "rrmq backup restore <file>".';
   return new NodeFailure(message, ExitCode.corruptLog, hint);
 }

@@ -122,7 +122,7 @@ function localAddressTowards(url: URL): Promise<string> {
   });
 }
 
-const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]$/, '$1');
+export const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]$/, '$1');
 
 /** The unparsed command-line arguments. */
 interface CommandLine {

@@ -1,7 +1,9 @@
 import { type JoiningNode, NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { warnOfAnyAddress } from '../network/ports.ts';
+import { requireSecrets } from '../peers/required-secrets.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import type { Secrets } from '../settings/secrets.ts';
 import { holdsLog } from '../storage/data-directory.ts';
 import {
   type Joined,
@@ -15,6 +17,7 @@ import {
   type WantedAddress,
   chooseAddress,
   holdAddress,
+  hostOf,
   releaseAddress,
 } from './join-flags.ts';
 import { AddressTaken, requestMembership } from './join-request.ts';
@@ -29,9 +32,7 @@ export interface JoinPlan {
   /** The join flags that were passed on the command line. */
   readonly typed: readonly string[];
   readonly directory: string;
-  readonly adminToken: string | undefined;
-  /** PEM certificate of the CA that signed the cluster's certificates. */
-  readonly ca: string | undefined;
+  readonly secrets: Secrets;
   readonly logger: Logger;
   /** Called with a status line while the cluster cannot add the node yet. */
   readonly onWaiting: (status: string) => void;
@@ -62,6 +63,9 @@ export async function joinNode(plan: JoinPlan): Promise<JoinedNode> {
   if (url === undefined) throw nothingJoined(directory);
   const target = parseUrl(url);
   if (holdsLog(directory)) throw anotherNode(directory);
+  const { secrets, wanted } = plan;
+  const hosts = [hostOf(target)];
+  await requireSecrets({ hosts, ownHost: wanted.ip, secrets, needsAdminToken: true });
   if (before === undefined) return joinAsNewMember(plan, target);
   const { ip, port } = before.address;
   const text = `Retrying the previous run's join request for ${ip}:${port}`;
@@ -104,7 +108,8 @@ async function sendJoinRequest(
   try {
     await writeJoined(directory, joined);
     await plan.remember();
-    const membership = await requestMembership({ ...plan, url, joined });
+    const { adminToken, tls } = plan.secrets;
+    const membership = await requestMembership({ ...plan, adminToken, ca: tls?.ca, url, joined });
     await writeJoined(directory, { ...joined, membership });
     const { id } = membership;
     logger.info({ event: 'joined', id }, `Joined the cluster as node ${id}`);

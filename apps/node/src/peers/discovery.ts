@@ -25,6 +25,7 @@ import { readJoined } from '../storage/joined-file.ts';
 import { WAITING_PATH, DiscoveryServer, waitingSchema } from './discovery-server.ts';
 import { type PeerTarget, queryPeer, urlOf } from './peer-query.ts';
 import { isMarkedRejected, markRejected, setAside } from './rejected-member.ts';
+import { requireSecrets } from './required-secrets.ts';
 import { readRejoin, readSuperseded, writeRejoin } from './superseded.ts';
 
 const POLL_MS = 250;
@@ -185,7 +186,7 @@ async function waitForStep(
   options: DiscoveryOptions,
   node: Omit<Newcomer, 'proposal' | 'hasMetCluster'>,
 ): Promise<Extract<StartupStep, { kind: 'found' | 'join' }>> {
-  const { directory, secrets } = options;
+  const { directory, secrets, settings } = options;
   const rejoin = readRejoin(directory);
   const server = await openServer(options, node.address);
   // A node that has seen an existing cluster must never bootstrap a new cluster, even if the existing cluster
@@ -194,6 +195,13 @@ async function waitForStep(
   try {
     for (;;) {
       const targets: PeerTarget[] = [...(await probeTargets(options)), ...(rejoin?.members ?? [])];
+      await requireSecrets({
+        hosts: targets.map(({ ip, at }) => at ?? ip),
+        ownHost: node.address.ip,
+        secrets,
+        // Only an open node shows its cluster to a newcomer on another machine without a token.
+        needsAdminToken: settings.requireTokens !== false,
+      });
       server.ownIps = targets.flatMap(({ at }) => at ?? []).filter(isOfThisMachine);
       const responses = await Promise.all(targets.map((one) => probe(one, secrets, rejoin)));
       const probes = withoutSilentAliases(targets, responses);

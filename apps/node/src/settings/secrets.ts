@@ -50,9 +50,9 @@ interface TlsFiles {
 
 /** Secret values. Never log or print them. */
 export interface Secrets {
-  /** Shared by all nodes of the cluster. If `undefined`, peers are not authenticated. */
+  /** Shared by all nodes of the cluster. If `undefined`, peers must be on this machine. */
   readonly clusterSecret: string | undefined;
-  /** If `undefined`, admin requests are accepted only from this machine. */
+  /** If `undefined`, clients without a token must be on this machine. */
   readonly adminToken: string | undefined;
   readonly tls: TlsFiles | undefined;
 }

@@ -2,10 +2,10 @@
 import { type SettingSources, listKnownVariables } from './settings.ts';
 
 /**
- * The prefixes of the settings whose absence is noticed only after data is lost. Other names that start with `RRMQ_` may
+ * The prefixes of the settings whose absence is noticed only after data is lost or exposed. Other names that start with `RRMQ_` may
  * belong to the CLI, to an SDK or to the user's own programs.
  */
-const WATCHED_PREFIXES = ['RRMQ_BACKUP', 'RRMQ_RESTORE', 'RRMQ_REQUIRE'];
+const WATCHED_PREFIXES = ['RRMQ_BACKUP', 'RRMQ_RESTORE', 'RRMQ_REQUIRE', 'RRMQ_ADMIN'];
 
 /** What Kubernetes appends to the name of a service, such as `rrmq-backup`, in the variables of every pod. */
 const SERVICE_SUFFIX =
