@@ -3,11 +3,16 @@ import { join } from 'node:path';
 import { StoreCorrupt, VersionUnsupported } from '@rrmq/queue';
 import { salvageStore } from '@rrmq/queue/internal';
 import { type Configuration, DirectoryLocked, NodeDisk } from '@rrmq/raft';
-import { guardDataDirectory, requireSameDirectory } from '@rrmq/raft/internal';
+import {
+  PRIVATE_DIRECTORY_MODE,
+  guardDataDirectory,
+  requireSameDirectory,
+} from '@rrmq/raft/internal';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
 import { findOwner } from '../salvage/directory-owner.ts';
 import { describeSalvage } from '../salvage/salvage-report.ts';
 import { installStore, keepOriginals } from '../salvage/salvaged-files.ts';
+import { makeDataPrivate } from '../storage/data-directory.ts';
 import {
   checkDirectory,
   findGeneration,
@@ -65,11 +70,12 @@ async function salvage(directory: string, areOthersLost: boolean): Promise<strin
   const isAlone = configuration?.members.length === 1;
   if (!isAlone && !areOthersLost) throw askForConfirmation(directory, configuration);
 
+  makeDataPrivate(directory);
   const workDirectory = join(directory, WORK_DIRECTORY);
   requireSameDirectory(directory);
   await rm(workDirectory, { recursive: true, force: true });
   requireSameDirectory(directory);
-  await mkdir(workDirectory);
+  await mkdir(workDirectory, PRIVATE_DIRECTORY_MODE);
   const file = toStoreFile(directory, findGeneration(directory, log));
   const salvaged = await salvageStore({
     file,

@@ -11,7 +11,12 @@ import {
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { hideFromGit } from '@rrmq/raft/internal';
+import {
+  PRIVATE_DIRECTORY_MODE,
+  PRIVATE_FILE_MODE,
+  hideFromGit,
+  makePrivate,
+} from '@rrmq/raft/internal';
 import { listPnpFlags } from '../embedded/plug-and-play.ts';
 import { chooseHeapSettings } from '../process/heap-settings.ts';
 import { SHUTDOWN_MESSAGE } from '../process/lifetime.ts';
@@ -72,7 +77,7 @@ export class DevNode {
     this.url = url;
     this.logFile = logFile;
     this.#onLine = onLine;
-    this.#log = createWriteStream(logFile);
+    this.#log = createWriteStream(logFile, { mode: PRIVATE_FILE_MODE });
     this.#log.on('error', () => undefined); // Ignore write errors. If the disk is full, the node itself reports a clearer error.
     const program = process.argv[1] ?? '';
     const { v8Flags, env } = chooseHeapSettings(memoryBytes);
@@ -182,9 +187,10 @@ export class DevCluster {
   constructor(plan: DevPlan, handlers: ClusterHandlers) {
     this.#handlers = handlers;
     const config = join(plan.folder, 'config.json');
-    mkdirSync(plan.folder, { recursive: true });
+    mkdirSync(plan.folder, { recursive: true, mode: PRIVATE_DIRECTORY_MODE });
     hideFromGit(plan.folder, ['*']);
-    writeFileSync(config, configText(plan));
+    makePrivate(plan.folder, ['config.json', 'node-[0-9]*']);
+    writeFileSync(config, configText(plan), { mode: PRIVATE_FILE_MODE });
     this.nodes = plan.addresses.map(({ ip, port }, index) => {
       const id = index + 1;
       const directory = dataDirectory(plan, index);

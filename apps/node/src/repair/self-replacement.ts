@@ -6,7 +6,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { VERSION_MAX } from '@rrmq/queue';
 import { checkStoreFile, isUnfinishedStore } from '@rrmq/queue/internal';
 import { type NodeAddress, NodeDisk } from '@rrmq/raft';
-import { requireSameDirectory } from '@rrmq/raft/internal';
+import { PRIVATE_FILE_MODE, requireSameDirectory } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { type DiscoveryOptions, probeTargets, serveProbes } from '../peers/discovery.ts';
 import type { PeerTarget } from '../peers/peer-query.ts';
@@ -247,7 +247,10 @@ export class SelfReplacement implements Replacement {
     this.#record = { ...this.#record, ...change };
     try {
       requireSameDirectory(this.#file);
-      writeFileSync(`${this.#file}.tmp`, `${JSON.stringify(this.#record)}\n`, { flush: true });
+      writeFileSync(`${this.#file}.tmp`, `${JSON.stringify(this.#record)}\n`, {
+        flush: true,
+        mode: PRIVATE_FILE_MODE,
+      });
       requireSameDirectory(this.#file);
       renameSync(`${this.#file}.tmp`, this.#file);
       return true;

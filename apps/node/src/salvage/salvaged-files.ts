@@ -6,6 +6,8 @@ import { NodeDisk, NodeRandom, logIndex, logTime } from '@rrmq/raft';
 import {
   type DamagedLog,
   type DirectoryOwner,
+  PRIVATE_DIRECTORY_MODE,
+  PRIVATE_FILE_MODE,
   replaceLog,
   requireSameDirectory,
 } from '@rrmq/raft/internal';
@@ -19,9 +21,9 @@ export async function keepOriginals(directory: string, report: string): Promise<
   const numbers = names.map((name) => Number(/^damaged-(\d+)$/.exec(name)?.[1] ?? 0));
   const aside = join(directory, `damaged-${Math.max(0, ...numbers) + 1}`);
   requireSameDirectory(aside);
-  await fs.mkdir(aside);
+  await fs.mkdir(aside, PRIVATE_DIRECTORY_MODE);
   requireSameDirectory(aside);
-  await fs.writeFile(join(aside, '.gitignore'), '*\n');
+  await fs.writeFile(join(aside, '.gitignore'), '*\n', { mode: PRIVATE_FILE_MODE });
   for (const name of names.filter((each) => DATA_FILE.test(each))) {
     const from = join(directory, name);
     const to = join(aside, name);
@@ -30,7 +32,7 @@ export async function keepOriginals(directory: string, report: string): Promise<
     await fs.link(from, to).catch(async () => copyDurably(from, to));
   }
   requireSameDirectory(aside);
-  await fs.writeFile(join(aside, 'report.txt'), report, { flush: true });
+  await fs.writeFile(join(aside, 'report.txt'), report, { flush: true, mode: PRIVATE_FILE_MODE });
   await disk.syncDirectory(aside);
   await disk.syncDirectory(directory);
   return aside;

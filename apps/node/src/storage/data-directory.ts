@@ -2,7 +2,14 @@ import { mkdirSync, readFileSync, readdirSync, renameSync, writeFileSync } from 
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { NodeDisk } from '@rrmq/raft';
-import { hideFromGit, requireSameDirectory } from '@rrmq/raft/internal';
+import {
+  LOG_FILES,
+  PRIVATE_DIRECTORY_MODE,
+  PRIVATE_FILE_MODE,
+  hideFromGit,
+  makePrivate,
+  requireSameDirectory,
+} from '@rrmq/raft/internal';
 import type { Logger } from 'pino';
 import type * as z from 'zod';
 import { warnOperator } from '../process/logger.ts';
@@ -36,16 +43,28 @@ const NODE_FILES: readonly string[] = [
   ...RECORDS.flatMap((name) => [`${name}.json`, `${name}.json.tmp`]),
 ];
 
-/** Creates a node's data directory if it is missing, and hides the node's files from Git. */
-export const createDataDirectory = (directory: string): void => hideFromGit(directory, NODE_FILES);
+/** Restricts a node's existing files to their owner. Returns `false` if all users can still read some. */
+export const makeDataPrivate = (directory: string): boolean =>
+  makePrivate(directory, [...LOG_FILES, ...NODE_FILES]);
+
+/** Creates a node's data directory if it is missing, and hides the node's files from Git and from other users. */
+export function createDataDirectory(directory: string, logger: Logger): void {
+  hideFromGit(directory, NODE_FILES);
+  if (makeDataPrivate(directory)) return;
+  const text = `All users of this machine can read the data in ${directory}, and the node cannot change its permissions. Make the node's user the owner of the files, or restrict the volume with its mount options.`;
+  warnOperator(logger, { event: 'open-data', directory }, text);
+}
 
 /** Atomically writes a JSON file, then syncs it and its parent directories to disk. */
 export async function writeJsonAtomically(file: string, value: object): Promise<void> {
   requireSameDirectory(file);
-  mkdirSync(dirname(file), { recursive: true });
+  mkdirSync(dirname(file), { recursive: true, mode: PRIVATE_DIRECTORY_MODE });
   const temp = `${file}.tmp`;
   requireSameDirectory(temp);
-  writeFileSync(temp, `${JSON.stringify(value, undefined, 2)}\n`, { flush: true });
+  writeFileSync(temp, `${JSON.stringify(value, undefined, 2)}\n`, {
+    flush: true,
+    mode: PRIVATE_FILE_MODE,
+  });
   requireSameDirectory(file);
   renameSync(temp, file);
   await new NodeDisk().syncParents(file);

@@ -3,7 +3,7 @@ import { statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { nodeAddressSchema } from '@rrmq/contract/internal';
 import type { NodeAddress } from '@rrmq/raft';
-import { hideFromGit } from '@rrmq/raft/internal';
+import { PRIVATE_FILE_MODE, hideFromGit } from '@rrmq/raft/internal';
 import * as z from 'zod';
 import { holdsLog, ifReadable, logFilesIn, namesIn, readJsonFile } from './data-directory.ts';
 import { isEmbedded } from './directory-marker.ts';
@@ -37,7 +37,7 @@ export function recordAddresses(directory: string, addresses: readonly NodeAddre
   hideFromGit(folder, [ADDRESSES_FILE]);
   try {
     const text = `${JSON.stringify({ addresses }, undefined, 2)}\n`;
-    writeFileSync(join(folder, ADDRESSES_FILE), text, { flag: 'wx' });
+    writeFileSync(join(folder, ADDRESSES_FILE), text, { flag: 'wx', mode: PRIVATE_FILE_MODE });
   } catch {
     // Either the file exists or the directory is not writable. In the latter case, opening the Raft log reports the
     // error.

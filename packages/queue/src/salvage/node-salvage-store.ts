@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { logIndex, logTime } from '@rrmq/raft';
-import { type DamagedLog, requireSameDirectory } from '@rrmq/raft/internal';
+import { type DamagedLog, PRIVATE_DIRECTORY_MODE, requireSameDirectory } from '@rrmq/raft/internal';
 import { encodeCommand } from '../commands/command.ts';
 import { QueueMachine } from '../queue-machine.ts';
 import { StoreFileReader } from '../store/node-file-reader.ts';
@@ -50,7 +50,7 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
   for (const base of ['current', 'previous', 'empty'] as const) {
     const directory = join(options.workDirectory, base);
     requireSameDirectory(directory);
-    await mkdir(directory);
+    await mkdir(directory, PRIVATE_DIRECTORY_MODE);
     const next = await rebuild(options, base, directory).catch((error: unknown) => {
       // Damaged bytes can cause any error, except for a system error such as a full disk.
       const isSystemError = /^E[A-Z]+$/.test(String(codeOf(error)));

@@ -5,7 +5,7 @@ import * as path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isDiskFull } from '@rrmq/raft';
-import { requireSameDirectory } from '@rrmq/raft/internal';
+import { PRIVATE_FILE_MODE, requireSameDirectory } from '@rrmq/raft/internal';
 import { type RootDatabase, type Transaction, open } from 'lmdb';
 import { StoreFileReader } from './node-file-reader.ts';
 import type { StoreFile } from './store-compactor.ts';
@@ -172,7 +172,7 @@ export class LmdbStore implements StoreFile {
     try {
       const pieces = Array.from({ length: Math.ceil(neededBytes / PIECE.length) }, () => PIECE);
       // Under Yarn's Plug'n'Play, `writeFile` accepts no list.
-      await pipeline(pieces, createWriteStream(trial, { flush: true }));
+      await pipeline(pieces, createWriteStream(trial, { flush: true, mode: PRIVATE_FILE_MODE }));
       return false;
     } catch (error) {
       return isDiskFull(error);
@@ -241,7 +241,10 @@ type Lmdb = RootDatabase<Buffer, Buffer>;
 export async function openLmdb(file: string, beforeLargeRead?: () => void): Promise<Lmdb> {
   await checkFile(file);
   requireSameDirectory(file);
+  // The types of `lmdb` omit this option.
+  const permissions = { permissionsMode: PRIVATE_FILE_MODE };
   return open<Buffer, Buffer>({
+    ...permissions,
     path: file,
     noSubdir: true,
     encoding: 'binary',

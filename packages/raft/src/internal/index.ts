@@ -22,7 +22,12 @@ export {
 } from '../founding/next-step.ts';
 export { DirectoryReplaced } from '../log/errors.ts';
 export { guardDataDirectory, requireSameDirectory } from '../log/node-directory-guard.ts';
-export { hideFromGit } from '../log/node-git-ignore.ts';
+export { LOG_FILES, hideFromGit } from '../log/node-git-ignore.ts';
+export {
+  PRIVATE_DIRECTORY_MODE,
+  PRIVATE_FILE_MODE,
+  makePrivate,
+} from '../log/node-private-files.ts';
 export { isDirectoryLocked } from '../log/node-lock.ts';
 export { verifyLog } from '../log/verify.ts';
 export { DamagedLog } from '../salvage/damaged-log.ts';

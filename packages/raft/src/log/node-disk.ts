@@ -6,6 +6,7 @@ import type { BlockingFile, DirectoryLock, Disk, DiskFile, OpenMode } from '../p
 import { codeOf, isOutOfDescriptors } from './errors.ts';
 import { DirectoryGuard, requireSameDirectory } from './node-directory-guard.ts';
 import { lockDirectory } from './node-lock.ts';
+import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from './node-private-files.ts';
 
 /**
  * On Linux, `O_DSYNC` makes each write durable before it returns. That takes one thread pool round trip, whereas a
@@ -48,7 +49,7 @@ export class NodeDisk implements Disk {
 
   async makeDirectory(directory: string): Promise<void> {
     this.#check(directory);
-    await fs.promises.mkdir(directory, { recursive: true });
+    await fs.promises.mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE });
   }
 
   /**
@@ -250,7 +251,9 @@ async function openWithRetry(
   for (const giveUpAtMs = performance.now() + OPENING_MS_MAX; ;) {
     check?.();
     try {
-      return await promisified<number>((callback) => fs.open(file, flags, 0o644, callback));
+      return await promisified<number>((callback) =>
+        fs.open(file, flags, PRIVATE_FILE_MODE, callback),
+      );
     } catch (error) {
       if (!isOutOfDescriptors(error) || performance.now() >= giveUpAtMs) throw error;
       await setTimeout(REOPEN_MS);

@@ -4,9 +4,14 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { BALLAST, BALLAST_TEMP, SEGMENT_TEMP, SPARE } from './directory.ts';
 import { requireSameDirectory } from './node-directory-guard.ts';
+import {
+  GIT_IGNORE_HEADER,
+  PRIVATE_DIRECTORY_MODE,
+  PRIVATE_FILE_MODE,
+} from './node-private-files.ts';
 
 /** Patterns for the files of a log and its lock. */
-const LOG_FILES: readonly string[] = [
+export const LOG_FILES: readonly string[] = [
   `${'[0-9]'.repeat(12)}.log`,
   'lock-[0-9]',
   'lock-[0-9]*[0-9]',
@@ -28,9 +33,9 @@ export function hideFromGit(directory: string, otherFiles: readonly string[]): v
   const patterns = [...itself, ...LOG_FILES, ...otherFiles].map((pattern) => `/${pattern}\n`);
   try {
     requireSameDirectory(directory);
-    mkdirSync(directory, { recursive: true });
-    const text = `# RRMQ created this file to hide its data.\n${patterns.join('')}`;
-    writeFileSync(join(directory, '.gitignore'), text, { flag: 'wx' });
+    mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE });
+    const text = GIT_IGNORE_HEADER + patterns.join('');
+    writeFileSync(join(directory, '.gitignore'), text, { flag: 'wx', mode: PRIVATE_FILE_MODE });
   } catch {
     // Either the file exists or the directory is not writable. In the latter case, opening the log reports the error.
   }

@@ -4,6 +4,7 @@ import * as path from 'node:path';
 import type { DirectoryLock } from '../ports.ts';
 import { codeOf } from './errors.ts';
 import { SOCKET_NAME, isListening, openLockSocket } from './node-lock-socket.ts';
+import { PRIVATE_FILE_MODE } from './node-private-files.ts';
 
 /**
  * Lock files are named `lock-1`, `lock-2` and so on, and the highest-numbered file identifies the current holder. If
@@ -74,7 +75,7 @@ async function take(
   const temp = path.join(directory, `lock-temp-${randomUUID()}`);
   try {
     check();
-    await fs.promises.writeFile(temp, JSON.stringify(holder));
+    await fs.promises.writeFile(temp, JSON.stringify(holder), { mode: PRIVATE_FILE_MODE });
     check();
     if (!(await linked(temp, lockFile(directory, mine)))) return false;
   } finally {
@@ -137,6 +138,7 @@ async function isHeld(directory: string, number: number): Promise<boolean> {
   const holder = await readHolder(lockFile(directory, number));
   if (holder === undefined) return false;
   if (holder === 'gone') return true;
+  if (holder === 'other-user') return isHeldByOtherUser(directory, number);
   if (holder.socket !== undefined) {
     if (await isListening(directory, holder.socket)) return true;
     // Without a start time, a running process with the holder's PID may be an unrelated one.
@@ -148,12 +150,23 @@ async function isHeld(directory: string, number: number): Promise<boolean> {
   return holder.startedAt === startedAt && !isZombie;
 }
 
-async function readHolder(file: string): Promise<Holder | 'gone' | undefined> {
+/** Checks a lock whose file is unreadable, such as the one that a command under `sudo` has left. */
+async function isHeldByOtherUser(directory: string, number: number): Promise<boolean> {
+  const stats = fs.statSync(lockFile(directory, number), { throwIfNoEntry: false });
+  if (stats?.size === 0) return false;
+  const sockets = (await fs.promises.readdir(directory)).filter((name) => SOCKET_NAME.test(name));
+  const listening = await Promise.all(sockets.map(async (name) => isListening(directory, name)));
+  // Only a closed socket proves that the holder has exited.
+  return sockets.length === 0 || listening.includes(true);
+}
+
+async function readHolder(file: string): Promise<Holder | 'gone' | 'other-user' | undefined> {
   try {
     const text = await fs.promises.readFile(file, 'utf8');
     return parseHolder(text);
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return 'gone';
+    if (codeOf(error) === 'EACCES') return 'other-user';
     throw error;
   }
 }

@@ -16,7 +16,8 @@ import { SUPERSEDED_FILE } from '../founding/guard.ts';
 import { clusterIdOf } from '../founding/next-step.ts';
 import { DirectoryLocked, LogCorrupt, NoLog } from '../log/errors.ts';
 import { NodeDisk } from '../log/node-disk.ts';
-import { hideFromGit } from '../log/node-git-ignore.ts';
+import { LOG_FILES, hideFromGit } from '../log/node-git-ignore.ts';
+import { makePrivate } from '../log/node-private-files.ts';
 import { NodeClock, NodeRandom, NodeTimers } from '../node-ports.ts';
 import type { Replica, ReplicaEvent, StartRaftOptions } from './api.ts';
 import { RETRY_MS, formatAddress } from './calls.ts';
@@ -101,6 +102,12 @@ async function startReplica<Command, Result>(
     if (onEvent !== undefined) timers.afterIo(() => onEvent(event));
   };
   hideFromGit(directory, [...SNAPSHOT_FILES, SUPERSEDED_FILE]);
+  makePrivate(directory, [
+    ...LOG_FILES,
+    ...SNAPSHOT_FILES,
+    SUPERSEDED_FILE,
+    `${SUPERSEDED_FILE}.tmp`,
+  ]);
   const files = new SnapshotFiles(disk, directory);
   const adapter = new MachineAdapter({
     machine,
