@@ -624,7 +624,7 @@ def test_a_periodic_task_gets_its_options_and_the_time_zone(app: App, cluster: C
     [schedule] = get_client().schedules.list(app.backend.get_topic("reports"))
     assert (schedule.cron, schedule.time_zone, schedule.overlap) == ("0 7 * * *", "Asia/Tokyo", "skip")
     id = get_client().schedules.run(schedule.name)
-    assert reach(report.get_result(id)).return_value == 7
+    assert reach(report.get_result(read_result_id(id, None, {}))).return_value == 7
     job = cluster.message(schedule.topic, id)
     assert (job["key"], job["priority"]) == ("shop-7", 9)
     get_client().schedules.delete(schedule.name)
