@@ -138,6 +138,7 @@ with rrmq.connect(url) as client:
     if kind == "django":
         from django.tasks import default_task_backend, task
         id = task(queue_name=name)(charge).enqueue().id
+        topic = default_task_backend.get_topic(name)
         [worker] = default_task_backend.start_workers()
     else:
         id, worker = topic.publish().id, topic.start(charge)
