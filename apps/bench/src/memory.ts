@@ -143,7 +143,7 @@ async function saveBackup({ run, cluster, worker }: Subject): Promise<void> {
 async function restoreBackup({ urls }: Cluster, file: string): Promise<void> {
   await using client = connect(urls);
   const attempt = () =>
-    client.backup.restore(createReadStream(file)).catch((error: unknown) => {
+    client.backup.restore(createReadStream(file), { paused: false }).catch((error: unknown) => {
       if (error instanceof RrmqError && error.code === 'not-empty') return true;
       if (error instanceof RrmqError && (error.retryable || error.outcome === 'unknown'))
         return false;

@@ -35,7 +35,7 @@ describe('settings', () => {
       checkIntervalMs: 86_400_000,
       backupIntervalMs: 3_600_000,
       backupKeep: 48,
-      backupKeepDays: 0,
+      backupKeepDays: 14,
       alertFormat: 'slack',
       electionTimeoutMs: 300,
       allowOrigin: [],
@@ -53,6 +53,11 @@ describe('settings', () => {
     });
     const environment = { ...given.environment, RRMQ_ADMIN_TOKEN_FILE: 'admin.token' };
     expect(resolve({ ...given, environment }).requireTokens).toBe(true);
+  });
+
+  it('keeps 14 daily backups, and waits longer for a leader with --peers or --join', () => {
+    expect(resolve({})).toMatchObject({ backupKeepDays: 14, electionTimeoutMs: 300 });
+    expect(resolve({ usesDiscovery: true }).electionTimeoutMs).toBe(1000);
   });
 
   it('RRMQ_REQUIRE_TOKENS=false needs no admin token', () => {

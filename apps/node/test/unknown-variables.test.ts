@@ -8,6 +8,7 @@ describe('an unknown variable', () => {
     ['RRMQ_BACKUPS_TO', 'RRMQ_BACKUP_TO'],
     ['RRMQ_BACKUP_EXPORT', 'RRMQ_BACKUP_TO'],
     ['RRMQ_BACKUP_KEEP_DAY', 'RRMQ_BACKUP_KEEP_DAYS'],
+    ['RRMQ_ADMIN_TOKN', 'RRMQ_ADMIN_TOKEN'],
     ['RRMQ_RESTORE', 'RRMQ_RESTORE_FROM'],
     ['RRMQ_REQUIRE_TOKEN', 'RRMQ_REQUIRE_TOKENS'],
   ])('%s is reported with the alternative %s', (name, alternative) => {

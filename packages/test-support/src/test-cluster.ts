@@ -6,7 +6,7 @@ import { TempFolder } from './temp-folder.ts';
 import { PATIENCE_MS, until } from './until.ts';
 
 /**
- * Flags for tests that assume that the leader does not change. With the default election timeout, a stall of 300 ms can
+ * Flags for tests that assume that the leader does not change. With a config file's election timeout, a stall of 300 ms can
  * cause an election or make a leadership transfer fail. The first election and the failover after a kill do not wait for
  * this timeout, unless the kill closely follows a restart. The failover from a paused leader does wait for it.
  */

@@ -245,7 +245,12 @@ export class Cluster {
       const dataArgs = ['--data-dir', this.dataDirectory({ name })];
       return [...runtime, program, ...args, ...dataArgs, ...(flags?.() ?? [])];
     };
-    const env = { ...NODE_ENV, ...this.#options.env, RRMQ_ADMIN_TOKEN: adminToken };
+    // The nodes listen on loopback, and the load generators send no token. Every release knows the variable.
+    const access =
+      adminToken === undefined
+        ? {}
+        : { RRMQ_ADMIN_TOKEN: adminToken, RRMQ_REQUIRE_TOKENS: 'false' };
+    const env = { ...NODE_ENV, ...this.#options.env, ...access };
     const settings = { name, command, directory: this.#directory, env, port };
     const node = new ServerProcess(this.#run, settings);
     await this.setMembers([...this.#nodes, node]);

@@ -62,12 +62,9 @@ export class AgingServer {
       NODE_PROGRAM,
       `--peers=127.0.0.1:${ports.client}:${ports.peer}`,
       `--data-dir=${this.dataDirectory}`,
-      '--election-timeout-ms=1000',
       `--memory-bytes=${BUDGET_MIB * MIB}`,
       `--alert-url=${urlOf(ports.webhook)}`,
-      '--require-tokens',
       `--backup-to=${backups.target}`,
-      '--backup-keep-days=14',
       ...this.#restoreFlags,
     ];
     const secrets = { RRMQ_ADMIN_TOKEN: adminToken, RRMQ_CLUSTER_SECRET: randomUUID() };

@@ -45,7 +45,7 @@ async function work(client: RrmqClient, ledger: Ledger, seed: number): Promise<v
 }
 
 async function expectRestores(backup: Buffer, target: RrmqClient, ledger: Ledger): Promise<void> {
-  await target.backup.restore(() => Readable.from([backup]));
+  await target.backup.restore(() => Readable.from([backup]), { paused: false });
   const found: string[] = [];
   for (const state of ['ready', 'dead'] as const)
     for await (const { body } of target.topic<string>(TOPIC).peek({ state }))

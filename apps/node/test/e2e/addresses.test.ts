@@ -40,9 +40,9 @@ const statusOf = async (url: string) => (await fetch(url).catch(() => undefined)
 const answers = (url: string, status = 200) =>
   until(`${status} from ${url}`, async () => (await statusOf(url)) === status);
 
-const hasVoters = (url: string, ids: number[]) =>
+const hasVoters = (url: string, ids: number[], headers = {}) =>
   until(`the voters ${ids.join()} at ${url}`, async () => {
-    const view = await fetch(`${url}/v1/cluster`).then(
+    const view = await fetch(`${url}/v1/cluster`, { headers }).then(
       (answer) => answer.json() as Promise<{ members?: { id: number; role: string }[] }>,
       () => undefined,
     );
@@ -133,7 +133,9 @@ describe('nodes with a list of peers', () => {
     start(2);
     await answers(`http://${ips[2]}:${port}/readyz`);
     start(3);
-    await hasVoters(`http://${ips[3]}:${port}`, [1, 2, 3, 4]);
+    await hasVoters(`http://${ips[3]}:${port}`, [1, 2, 3, 4], {
+      authorization: `Bearer ${'a'.repeat(32)}`,
+    });
   });
 });
 

@@ -48,7 +48,7 @@ describe('a damaged single server', () => {
     const url = site.cluster.url(0);
     const file = site.cluster.folder.file('nightly.backup');
     writeFileSync(file, 'earlier');
-    await using client = connect(url);
+    await using client = connect(url, { token: site.token });
     // The backup must be the first to find the damage, and the rules for failures read dead letters.
     const setShares = (share: number | null) =>
       client.topics.update('refunds', { alerts: { maxDeadShare: share, maxFailedShare: share } });

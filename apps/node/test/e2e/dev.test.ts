@@ -94,14 +94,13 @@ describe('rrmq-node dev', () => {
     using folder = new TempFolder();
     using backups = new TempFolder();
     const secret = 'secret-'.repeat(4);
-    const applied = {
+    const applied = { RRMQ_HEARTBEAT_MS: '40' };
+    const ignored = {
       RRMQ_ADMIN_TOKEN: `admin-${secret}`,
+      RRMQ_ADVERTISE: '127.0.0.2',
       RRMQ_ALERT_URL: `http://127.0.0.1:${await freePortRow(1, 100)}/${secret}`,
       RRMQ_BACKUP_TO: backups.path,
       RRMQ_CLUSTER_SECRET: `cluster-${secret}`,
-    };
-    const ignored = {
-      RRMQ_ADVERTISE: '127.0.0.2',
       RRMQ_DATA_DIR: folder.file('production'),
       RRMQ_DROP_AFTER_MS: '60000',
       RRMQ_EXPECT: '3',
@@ -117,7 +116,8 @@ describe('rrmq-node dev', () => {
       RRMQ_TLS_KEY: 'key.pem',
     };
     const env = { ...applied, ...ignored, RRMQ_HOST_NAMES: '', RRMQ_TOKEN: secret };
-    await using dev = await startDev(folder, await freePortRow(2, 100), ['--nodes', '2'], env);
+    const port = await freePortRow(2, 100);
+    await using dev = await startDev(folder, port, ['--nodes', '2'], env);
     const [first = '', second = ''] = dev.stdout.split('\n');
     expect([first.split(' ')[0], first.match(/RRMQ_\w+/g)]).toEqual([
       'Applying',
@@ -127,9 +127,12 @@ describe('rrmq-node dev', () => {
       'Ignoring',
       Object.keys(ignored),
     ]);
-    await until('a backup', () =>
-      readdirSync(backups.path).find((name) => name.endsWith('.backup')),
-    );
+    const recorded = readFileSync(folder.file(`rrmq-data/dev/2-nodes-from-${port}/node-1/told.json`), 'utf8');
+    expect(recorded).not.toMatch(/backup-to|alert URL|admin token|cluster secret/);
+    expect(recorded).toContain('"--election-timeout-ms": "300"');
+    expect(readdirSync(backups.path)).toEqual([]);
+    expect(dev.stdout).toContain('  unset RRMQ_TOKEN RRMQ_ADMIN_TOKEN
+');
     expect(dev.stdout + dev.stderr).not.toContain(secret);
   });
 
@@ -157,20 +160,14 @@ describe('rrmq-node dev', () => {
     expect(dev.stdout).toMatch(new RegExp(`^${verb} .*RRMQ_LOG_LEVEL`));
   });
 
-  it('forgets the secrets of an earlier environment', async () => {
+  it('ignores secret files, and can be opened explicitly', async () => {
     using folder = new TempFolder();
     const port = await freePortRow(1, 100);
     writeFileSync(folder.file('token'), 'a'.repeat(32), { mode: 0o600 });
-    const secrets = { RRMQ_ADMIN_TOKEN_FILE: 'token', RRMQ_CLUSTER_SECRET: 'b'.repeat(32) };
-    for (const [env, status] of [
-      [secrets, 401],
-      [{}, 200],
-    ] as const) {
-      await using dev = await startDev(folder, port, ['--nodes', '1'], env);
-      expect((await fetch(`http://127.0.0.1:${port}/v1/tokens`)).status).toBe(status);
-      dev.signal('SIGINT');
-      await dev.exited;
-    }
+    const env = { RRMQ_ADMIN_TOKEN_FILE: 'token', RRMQ_CLUSTER_SECRET_FILE: 'missing', RRMQ_REQUIRE_TOKENS: 'false' };
+    await using dev = await startDev(folder, port, ['--nodes', '1'], env);
+    expect((await fetch(`http://127.0.0.1:${port}/v1/tokens`)).status).toBe(200);
+    expect(dev.stdout).toMatch(/^Applying .*RRMQ_REQUIRE_TOKENS/);
   });
 
   it('rejects an invalid node count', async () => {

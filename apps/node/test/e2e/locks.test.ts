@@ -68,11 +68,15 @@ describe('the cluster secret', () => {
 });
 
 describe('the admin token', () => {
-  it('is required only for cluster changes and backups', async () => {
+  it('is required for cluster changes and backups, even on an open node', async () => {
     using keys = new TempFolder();
     const file = secretFile(keys, 'token', TOKEN);
     const wrongFile = secretFile(keys, 'wrong', `${TOKEN}x`);
-    await using cluster = await TestCluster.start(1, ['--admin-token-file', file]);
+    await using cluster = await TestCluster.start(1, [
+      '--admin-token-file',
+      file,
+      '--no-require-tokens',
+    ]);
     const { urls } = cluster;
     await using client = connect(urls);
     await client.topics.create('t');

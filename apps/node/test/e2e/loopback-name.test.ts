@@ -49,6 +49,7 @@ class Machines {
     const env = {
       PATH: process.env['PATH'],
       RRMQ_ADMIN_TOKEN: 'the-admin-token-of-this-test',
+      RRMQ_CLUSTER_SECRET: 'the-cluster-secret-of-this-test',
       ...this.names.get(id)?.env,
     };
     const child = spawn('nsenter', [this.#enter, ...command], {
@@ -141,7 +142,7 @@ const advertise = (id: number): string[] => ['--advertise', `mq${id}.test:700${i
       await machines.serve(1, 2);
       machines.start(3, '--join', 'http://mq1.test:7001', ...advertise(3));
       await machines.serve(3);
-      expect(await machines.status('10.0.0.3:7103/metrics')).toBe(200);
+      expect(await machines.status('10.0.0.3:7103/metrics')).toBe(401);
     });
 
     it.each([

@@ -19,7 +19,7 @@ async function runToEnd(args: readonly string[]): Promise<Program> {
 }
 
 describe('a founder with an empty disk', () => {
-  it('needs no token if it is late, and joins under a new ID if it has run, even after a failed attempt', async () => {
+  it('keeps its ID if it is late, and joins under a new ID if it has run, even after a failed attempt', async () => {
     await using site = await planSite(3);
     const all = [0, 1, 2];
     const secret = site.secret('--cluster-secret-file', 'c');
@@ -27,7 +27,7 @@ describe('a founder with an empty disk', () => {
     for (const index of [0, 1]) site.start(index, all, ...secret, ...token, '--force-bootstrap');
     const { members } = await site.hasMembers(0, [1, 2, 3]);
     expect(members.map(({ hasRun }) => hasRun)).toEqual([true, true, false]);
-    site.start(2, all, ...secret);
+    site.start(2, all, ...secret, ...token);
     await site.hasMembers(2, [1, 2, 3]);
 
     await site.wipe(2);

@@ -1,10 +1,8 @@
-import { rmSync } from 'node:fs';
 import { ListQueuesCommand, SQSClient } from '@aws-sdk/client-sqs';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
-import { rrmq } from '../support/rrmq.ts';
 
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 
@@ -16,37 +14,34 @@ const anonymousStatus = async (url: string): Promise<number> =>
   (await fetch(`${url}/v1/topics`)).status;
 
 describe('--require-tokens', () => {
-  it('keeps a server closed after it loses its data, and its backups keep the stored rule', async () => {
-    await using cluster = await TestCluster.plan(1);
-    const backup = cluster.folder.file('saved.backup');
-    const run = (...args: string[]) => rrmq(cluster.urls, args, ADMIN);
-    const loseData = async (): Promise<void> => {
-      await cluster.node(0).kill();
-      rmSync(cluster.dataDirectory(0), { recursive: true });
-      await cluster.startAll();
-    };
-    cluster.env = { ...ADMIN, RRMQ_REQUIRE_TOKENS: 'true' };
-    await cluster.startAll();
-    const off = await run('token', 'require', 'off');
-    expect(off).toMatchObject({ code: 0, stdout: '' });
-    expect(off.stderr).toContain('Tokens are still required, because --require-tokens overrides');
-    expect(await run('token', 'require', 'on')).toMatchObject({ code: 0, stderr: '' });
-    expect(await run('backup', 'save', backup)).toMatchObject({ code: 0 });
+  it.each([
+    [[], 401],
+    [[FLAG], 401],
+    [[`${FLAG}=false`], 200],
+    [[FLAG, 'false'], 200],
+    [['--no-require-tokens'], 200],
+  ])(
+    'answers an anonymous client of a node with an admin token and %j with %d',
+    async (flags, status) => {
+      await using cluster = await TestCluster.plan(1);
+      cluster.env = { ...ADMIN, RRMQ_REQUIRE_TOKEN: 'false' };
+      // The node index 0 follows the flag, and must not become its value.
+      const node = cluster.spawnWith(0, [cluster.configFile, ...flags, '0']);
+      await node.logged('listening');
+      expect(await anonymousStatus(cluster.url(0))).toBe(status);
+      expect((await fetch(`${cluster.url(0)}/v1/tokens`)).status).toBe(401);
+      expect(node.log.some(({ event }) => event === 'open-access')).toBe(status === 200);
+    },
+  );
 
-    await loseData();
-    expect(await anonymousStatus(cluster.url(0))).toBe(401);
-    const restored = await run('backup', 'restore', backup, '--paused');
-    expect(restored).toMatchObject({ code: 0 });
-    expect(restored.stderr).not.toContain('token require off');
-    expect(await run('backup', 'resume')).toMatchObject({ code: 0 });
-
-    await cluster.node(0).kill();
-    cluster.env = ADMIN;
-    await cluster.startAll();
-    expect(await anonymousStatus(cluster.url(0))).toBe(401);
-    expect(await run('token', 'require', 'off')).toMatchObject({ code: 0, stderr: '' });
-    expect(await anonymousStatus(cluster.url(0))).toBe(200);
-  });
+  it.each([[[FLAG, '--no-require-tokens']], [[`${FLAG}=flase`]], [[`${FLAG}=`]]])(
+    'rejects %j',
+    async (flags) => {
+      await using cluster = await TestCluster.plan(1);
+      cluster.env = ADMIN;
+      expect((await cluster.spawn(0, flags).exited).code).toBe(2);
+    },
+  );
 
   it('lets new nodes find each other and form a cluster', async () => {
     await using cluster = await TestCluster.plan(3);
@@ -63,9 +58,9 @@ describe('--require-tokens', () => {
     expect(await Promise.all(cluster.urls.map(anonymousStatus))).toEqual([401, 401, 401]);
   });
 
-  it('also covers the requests that a follower forwards to a leader without the flag', async () => {
+  it('also covers the requests that a follower forwards to an open leader', async () => {
     await using cluster = await TestCluster.plan(3, STEADY_LEADER);
-    cluster.env = SECRETS;
+    cluster.env = { ...SECRETS, RRMQ_REQUIRE_TOKENS: 'false' };
     await cluster.startAll();
     const { index: leader } = await cluster.leader();
     const follower = (leader + 1) % 3;

@@ -40,7 +40,7 @@ class Production {
 
   async start(): Promise<void> {
     await this.#startWith({});
-    await this.run('rrmq token require on; rrmq topic create orders --retention 1d');
+    await this.run('rrmq topic create orders --retention 1d');
   }
 
   /** Runs commands of the manual, which must bring their own credentials. */

@@ -88,7 +88,10 @@ describe('a restore', () => {
     const retries: string[] = [];
     await using client = connect(cluster.url(index), { onRetry: ({ call }) => retries.push(call) });
     const source = interrupted(cluster.url(index), () => fault(cluster, index));
-    const restored = await client.backup.restore(source, { onTokensRestored: () => undefined });
+    const restored = await client.backup.restore(source, {
+      onTokensRestored: () => undefined,
+      paused: false,
+    });
     expect(restored).toMatchObject({ messages: MESSAGES, tokens: { restored: [{ id: tokenId }] } });
     expect(retries).toContain('restoreBackup');
     await expectRestored(client);
@@ -152,7 +155,7 @@ describe('a restore', () => {
     await expectRestored(client);
   });
 
-  it('reports only the tokens that it made valid, and that tokens are now required', async () => {
+  it('reports only the tokens that it made valid', async () => {
     await using cluster = await TestCluster.start(1);
     await using anyone = connect(cluster.urls);
     const { token } = await anyone.tokens.create({ name: 'kept', scopes: ['admin'] });

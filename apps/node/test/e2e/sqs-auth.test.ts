@@ -43,7 +43,6 @@ describe('access keys', () => {
     const printed = await rrmq(cluster, 'token', 'create', 'app', ...scopes, '--access-key');
     const [, accessKeyId = '', secretAccessKey = ''] =
       /^AWS_ACCESS_KEY_ID=(\w+)\nAWS_SECRET_ACCESS_KEY=(\w+)\n$/.exec(printed) ?? [];
-    await rrmq(cluster, 'token', 'require', 'on');
     const clientOf = (endpoint: string, secret = secretAccessKey): SQSClient =>
       new SQSClient({
         endpoint,

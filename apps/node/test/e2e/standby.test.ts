@@ -70,7 +70,10 @@ async function openDistantAddress(latencyMs: number) {
     await voter.spawn(founding, env).logged('listening');
     standby.spawn(['--join', url, '--as', 'learner', ...there.flags, ...authority.flags], env);
 
-    await using client = connect(url, { ca: readFileSync(authority.caFile) });
+    await using client = connect(url, {
+      ca: readFileSync(authority.caFile),
+      token: env.RRMQ_ADMIN_TOKEN,
+    });
     await client.topics.create('t');
     await caughtUp(client);
     await client.topic('t').publish('a');

@@ -10,8 +10,11 @@ export async function planSite(size: number) {
     `127.0.0.1:${cluster.ports[2 * index]}:${cluster.ports[2 * index + 1]}`;
   const directory = (index: number) => cluster.folder.file(`data-${index}`);
   const place = (index: number) => ['--advertise', address(index), '--data-dir', directory(index)];
+  /** Carries the admin token once `secret` has created it. */
+  const headers: Record<string, string> = {};
   return {
     cluster,
+    headers,
     address,
     directory,
     place,
@@ -24,7 +27,9 @@ export async function planSite(size: number) {
     /** Waits until the node has a leader and exactly these members. A number stands for a voter. */
     hasMembers: (index: number, expected: (number | 'learner')[]) =>
       until(`the members ${expected.join()} at machine ${index}`, async () => {
-        const response = await fetch(`${cluster.url(index)}/v1/cluster`).catch(() => undefined);
+        const response = await fetch(`${cluster.url(index)}/v1/cluster`, { headers }).catch(
+          () => undefined,
+        );
         if (response?.status !== 200) return undefined;
         const view = (await response.json()) as ClusterView;
         const seen = view.members.map(({ id, role }) => (role === 'voter' ? id : role));
@@ -38,6 +43,7 @@ export async function planSite(size: number) {
     secret(flag: string, letter: string) {
       const file = cluster.folder.file(`${letter}.secret`);
       writeFileSync(file, letter.repeat(32), { mode: 0o600 });
+      if (flag === '--admin-token-file') headers['authorization'] = `Bearer ${letter.repeat(32)}`;
       return [flag, file];
     },
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),

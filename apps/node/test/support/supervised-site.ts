@@ -42,7 +42,7 @@ export async function startSupervised(size: number, ...flags: string[]) {
     if (!FINAL_CODES.includes(code)) void supervise(index);
   };
   const get = async <Body>(index: number, path: string): Promise<Partial<Body>> =>
-    fetch(cluster.url(index) + path, { signal: AbortSignal.timeout(5000) })
+    fetch(cluster.url(index) + path, { headers: site.headers, signal: AbortSignal.timeout(5000) })
       .then(async (response) => (await response.json()) as Partial<Body>)
       .catch(() => ({}));
   const report = async (index: number) =>

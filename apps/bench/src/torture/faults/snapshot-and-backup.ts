@@ -133,7 +133,7 @@ export async function backUpAndRestore(trial: Trial): Promise<void> {
 async function restore(cluster: Cluster, file: string) {
   await using client = connect(cluster.urls, ADMIN);
   const attempt = () =>
-    client.backup.restore(createReadStream(file)).catch((error: unknown) => {
+    client.backup.restore(createReadStream(file), { paused: false }).catch((error: unknown) => {
       if (error instanceof RrmqError && error.code === 'no-leader') return undefined;
       throw error;
     });
