@@ -26,6 +26,7 @@ describe('a backup of a cluster', () => {
     expect(verified).toMatchObject({ code: 0, stdout: saved.stdout });
     const restored = await rrmq(fresh.urls, ['backup', 'restore', file]);
     expect(restored).toMatchObject({ code: 0 });
+    expect(await rrmq(fresh.urls, ['backup', 'resume'])).toMatchObject({ code: 0 });
 
     await using client = connect(fresh.urls);
     const names: string[] = [];

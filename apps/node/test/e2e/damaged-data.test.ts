@@ -36,8 +36,6 @@ function damage(directory: string, target: 'log' | 'store', change: typeof zeroB
   return apply;
 }
 
-const read = async (url: string, headers = {}) => (await fetch(url, { headers })).text();
-
 const findReplaced = (site: SupervisedSite): number[] =>
   site.cluster.indexes.filter((index) => existsSync(join(site.directory(index), 'former')));
 
@@ -46,6 +44,8 @@ describe('a damaged single server', () => {
     await using site = await startSupervised(1);
     await fill(site);
     const url = site.cluster.url(0);
+    const read = async (from: string, headers = {}) =>
+      (await fetch(from, { headers: { ...site.headers, ...headers } })).text();
     const file = site.cluster.folder.file('nightly.backup');
     writeFileSync(file, 'earlier');
     await using client = connect(url, { token: site.token });

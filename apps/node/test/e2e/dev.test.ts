@@ -127,12 +127,14 @@ describe('rrmq-node dev', () => {
       'Ignoring',
       Object.keys(ignored),
     ]);
-    const recorded = readFileSync(folder.file(`rrmq-data/dev/2-nodes-from-${port}/node-1/told.json`), 'utf8');
+    const recorded = readFileSync(
+      folder.file(`rrmq-data/dev/2-nodes-from-${port}/node-1/told.json`),
+      'utf8',
+    );
     expect(recorded).not.toMatch(/backup-to|alert URL|admin token|cluster secret/);
     expect(recorded).toContain('"--election-timeout-ms": "300"');
     expect(readdirSync(backups.path)).toEqual([]);
-    expect(dev.stdout).toContain('  unset RRMQ_TOKEN RRMQ_ADMIN_TOKEN
-');
+    expect(dev.stdout).toContain('  unset RRMQ_TOKEN RRMQ_ADMIN_TOKEN\n');
     expect(dev.stdout + dev.stderr).not.toContain(secret);
   });
 
@@ -164,7 +166,11 @@ describe('rrmq-node dev', () => {
     using folder = new TempFolder();
     const port = await freePortRow(1, 100);
     writeFileSync(folder.file('token'), 'a'.repeat(32), { mode: 0o600 });
-    const env = { RRMQ_ADMIN_TOKEN_FILE: 'token', RRMQ_CLUSTER_SECRET_FILE: 'missing', RRMQ_REQUIRE_TOKENS: 'false' };
+    const env = {
+      RRMQ_ADMIN_TOKEN_FILE: 'token',
+      RRMQ_CLUSTER_SECRET_FILE: 'missing',
+      RRMQ_REQUIRE_TOKENS: 'false',
+    };
     await using dev = await startDev(folder, port, ['--nodes', '1'], env);
     expect((await fetch(`http://127.0.0.1:${port}/v1/tokens`)).status).toBe(200);
     expect(dev.stdout).toMatch(/^Applying .*RRMQ_REQUIRE_TOKENS/);

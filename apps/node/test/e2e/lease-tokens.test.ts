@@ -83,9 +83,11 @@ describe('the ID and the lease token of a lost job', () => {
     const lost = await deliver(source.url(0), 'lost');
 
     expect(await rrmq(target.urls, ['backup', 'restore', file])).toMatchObject({ code: 0 });
+    expect(await rrmq(target.urls, ['backup', 'resume'])).toMatchObject({ code: 0 });
     const second = await expectOnlyNewToken(target.url(0), lost);
     await fetch(`${target.url(0)}/v1/topics/t`, { method: 'DELETE' });
     expect(await rrmq(target.urls, ['backup', 'restore', file])).toMatchObject({ code: 0 });
+    expect(await rrmq(target.urls, ['backup', 'resume'])).toMatchObject({ code: 0 });
     await expectOnlyNewToken(target.url(0), second);
   });
 });
