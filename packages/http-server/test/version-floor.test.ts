@@ -37,7 +37,7 @@ function replay({ group }: NodeUnderTest): { raise(meanwhile?: () => unknown): P
 }
 
 async function startWithOrders(): Promise<NodeUnderTest> {
-  const node = await startNode(LIMITS, { adminToken: 'secret', requireTokens: false });
+  const node = await startNode(LIMITS);
   await node.group.run({ kind: 'create-topic', topic: 'orders' });
   await node.call('PUT', '/message', { topic: 'orders', message: 'first' });
   return node;

@@ -4,19 +4,13 @@ import { readFileSync, statSync, unwatchFile, watchFile } from 'node:fs';
 import { resolve } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { readPemBlocks, utf16Decoder } from '@rrmq/contract/internal';
+import { SECRET_LENGTH_MIN, readPemBlocks, utf16Decoder } from '@rrmq/contract/internal';
 import type { Logger } from 'pino';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
 import { IS_WINDOWS } from '../process/platform.ts';
 import { readValidity } from './certificate-chain.ts';
 import type { NamedFile, SecretSource, Settings, TlsPaths } from './settings.ts';
-
-/**
- * Minimum length of a secret. Sixteen random characters are infeasible to guess, whereas a shorter secret is likely to
- * be a word.
- */
-const SECRET_LENGTH_MIN = 16;
 
 /** Size limit that prevents reading a large file that was specified by mistake. Keys and certificates are much smaller. */
 const FILE_BYTES_MAX = 1024 * 1024;

@@ -100,6 +100,7 @@ export {
   type Scope,
   type ScopeKind,
   type TokenCreated,
+  SECRET_LENGTH_MIN,
   parseScope,
   scopeKinds,
   tokenCreatedSchema,

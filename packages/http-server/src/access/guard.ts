@@ -1,7 +1,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { ProblemCode } from '@rrmq/contract';
-import type { Access } from '@rrmq/contract/internal';
+import { type Access, SECRET_LENGTH_MIN } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
 import { quote } from '../replies/error-text.ts';
@@ -269,11 +269,12 @@ export class AccessGuard {
   }
 
   /**
-   * Returns whether a client has sent something other than a client token to a node without an admin
-   * token. The CLI sends the admin token from its shell to every node, including a development node.
+   * Returns whether a client has sent an admin token to a node that has none. The CLI sends the admin
+   * token from its shell to every node, including a development node.
    */
   #isUnusedAdminToken(authorization = ''): boolean {
-    return !this.hasAdminToken && BEARER.exec(authorization)?.[1]?.startsWith('rrmq_') === false;
+    const text = BEARER.exec(authorization)?.[1] ?? '';
+    return !this.hasAdminToken && text.length >= SECRET_LENGTH_MIN && !text.startsWith('rrmq_');
   }
 
   #authorizeAnonymous(request: IncomingMessage, access: Access, fullAccess: Access): Verdict {
