@@ -162,6 +162,10 @@ describeStores('backups in S3', S3_STORES, (store) => {
     // A read-only container has no temporary directory.
     await verifyAll(backups, { ...env, TMPDIR: cluster.folder.file('missing') });
     const restored = await rrmq(empty.urls, ['backup', 'restore', file, '-o', 'json'], s3.env());
-    expect(JSON.parse(restored.stdout)).toEqual({ topics: 1, messages: 20 });
+    expect(JSON.parse(restored.stdout)).toEqual({
+      topics: 1,
+      messages: 20,
+      paused: { topics: 1, schedules: 0 },
+    });
   });
 });

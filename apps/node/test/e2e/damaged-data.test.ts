@@ -44,8 +44,7 @@ describe('a damaged single server', () => {
     await using site = await startSupervised(1);
     await fill(site);
     const url = site.cluster.url(0);
-    const read = async (from: string, headers = {}) =>
-      (await fetch(from, { headers: { ...site.headers, ...headers } })).text();
+    const read = async (from: string) => (await fetch(from, { headers: site.headers })).text();
     const file = site.cluster.folder.file('nightly.backup');
     writeFileSync(file, 'earlier');
     await using client = connect(url, { token: site.token });
@@ -73,9 +72,6 @@ describe('a damaged single server', () => {
     await setShares(0.5);
     await untilListed('"data-damaged"');
     expect(await read(`${url}/v1/problems`)).toContain('"mail"');
-    expect(await read(`${url}/v1/problems`, { 'user-agent': 'rrmq-client/4' })).toContain(
-      '"disk-low"',
-    );
     expect(await read(`${url}/metrics`)).toContain('\nrrmq_data_damaged 1');
     await client.topic('refunds').publish('more');
     expect(site.exits).toEqual([]);

@@ -73,6 +73,7 @@ describe('a server that has lost its disk', () => {
     expect(await rrmq(cluster.urls, ['backup', 'restore', cluster.file])).toMatchObject({
       code: 0,
     });
+    expect(await rrmq(cluster.urls, ['backup', 'resume'])).toMatchObject({ code: 0 });
     await expectKinds(cluster);
     await restart(cluster, 'saved');
     await expectKinds(cluster);

@@ -170,6 +170,7 @@ describe('a restore', () => {
     const { tokens } = await client.backup.restore([saved], { onTokensRestored });
     expect(tokens).toEqual({
       restored: [{ id: revoked.id, name: 'revoked', scopes: ['publish:*'] }],
+      nowRequired: false,
       warning: expect.stringContaining('DELETE /v1/tokens/{id}'),
     });
     expect(reported).toEqual([tokens]);

@@ -52,7 +52,11 @@ describeStores('a server with an S3 store', S3_STORES, (store) => {
 
     await (await startEmpty()).logged('listening');
     const restored = await rrmq(cluster.urls, ['backup', 'restore', file, '-o', 'json'], env);
-    expect(JSON.parse(restored.stdout)).toEqual({ topics: 1, messages: 20 });
+    expect(JSON.parse(restored.stdout)).toEqual({
+      topics: 1,
+      messages: 20,
+      paused: { topics: 1, schedules: 0 },
+    });
 
     const node = await startEmpty('--restore-from', file);
     await node.logged('restored');

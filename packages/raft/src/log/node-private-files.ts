@@ -27,7 +27,9 @@ const NEUTRAL_NAMES: ReadonlySet<string> = new Set(['lost+found', '.gitignore'])
 export function makePrivate(directory: string, patterns: readonly string[]): boolean {
   if (process.platform === 'win32') return true;
   const own = new RegExp(`^(?:${patterns.map(toRegExpSource).join('|')})$`);
-  const names = tryTo(() => readdirSync(directory)) ?? [];
+  const names = tryTo(() => readdirSync(directory));
+  // Opening the log reports why a directory is unreadable.
+  if (names === undefined) return true;
   const results = names
     .filter((name) => own.test(name))
     .map((name) => restrictTree(join(directory, name)));
