@@ -52,7 +52,8 @@ export function createDataDirectory(directory: string, logger: Logger): void {
   hideFromGit(directory, NODE_FILES);
   if (makeDataPrivate(directory)) return;
   const text = `All users of this machine can read the data in ${directory}, and the node cannot change its permissions. Make the node's user the owner of the files, or restrict the volume with its mount options.`;
-  warnOperator(logger, { event: 'open-data', directory }, text);
+  const fields = { event: 'open-data', directory };
+  warnOperator(logger, fields, text);
 }
 
 /** Atomically writes a JSON file, then syncs it and its parent directories to disk. */
