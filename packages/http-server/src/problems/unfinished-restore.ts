@@ -7,7 +7,7 @@ const KIND = { kind: 'restore-unfinished', severity: 'warning' } as const;
 
 /** A notice shows only 300 characters of this. */
 const RESUME_ADVICE =
-  'Review the jobs and tokens, and send lost signals again. Then run "rrmq backup resume". An explicit pause keeps something paused and ends this problem for it. After the review, use "rrmq schedule pause NAME", or "rrmq topic pause TOPIC --only receiving", which ends overdue sleeps and timeouts.';
+  'Review the jobs and tokens, and send lost signals again. Then run "rrmq backup resume". An explicit pause keeps something paused and ends this problem for it. After the review, use "rrmq schedule pause NAME", or "rrmq topic pause TOPIC", which ends overdue sleeps and timeouts.';
 
 /** Returns whether a restore is still loading its backup, or anything that it paused is still paused. */
 export const isRestoreUnfinished = (node: ServingNode): boolean =>
@@ -24,7 +24,7 @@ const isLoading = ({ queue, info }: ServingNode): boolean =>
 function describeLoading({ info }: ServingNode): Finding {
   const advice = info.isRestoring?.()
     ? 'Wait for the restore to finish. If it is interrupted, the server logs the reason and tries again.'
-    : 'Wait for the restore to finish. If it was interrupted, run "rrmq backup restore FILE --paused" again with the same backup.';
+    : 'Wait for the restore to finish. If it was interrupted, run "rrmq backup restore FILE" again with the same backup.';
   const summary = 'A restore has not finished loading its backup, so all other writes are refused.';
   return { fields: { ...KIND, summary, advice }, graceMs: DEPLOY_MS };
 }
