@@ -64,7 +64,7 @@ describe('a queue', () => {
       VisibilityTimeout: '0',
       DelaySeconds: '900',
       MessageRetentionPeriod: '60',
-      KmsMasterKeyId: 'alias/key',
+      SqsManagedSseEnabled: 'false',
       RedriveAllowPolicy: '{"redrivePermission":"denyAll"}',
     };
     await Promise.all(
@@ -72,7 +72,7 @@ describe('a queue', () => {
         queue.call('SetQueueAttributes', { Attributes: { [name]: value } }),
       ),
     );
-    expect(await queue.attributes()).toMatchObject({ ...wanted, SqsManagedSseEnabled: 'false' });
+    expect(await queue.attributes()).toMatchObject(wanted);
   });
 
   it.each([
@@ -85,7 +85,7 @@ describe('a queue', () => {
     [{ FifoQueue: 'false' }, 'InvalidAttributeName: Unknown Attribute FifoQueue.'],
     [{ DeduplicationScope: 'queue' }, 'only when FifoQueue is set to true'],
     [{ constructor: '1' }, 'Unknown Attribute constructor.'],
-    [{ KmsMasterKeyId: 'key', SqsManagedSseEnabled: 'true' }, 'one type of server-side encryption'],
+    [{ KmsMasterKeyId: 'key', SqsManagedSseEnabled: 'true' }, 'does not encrypt messages'],
     [{ RedrivePolicy: '{"maxReceiveCount":1}' }, 'mandatory attribute: deadLetterTargetArn'],
     [{ RedriveAllowPolicy: '{"redrivePermission":"byQueue"}' }, 'sourceQueueArns must list'],
   ])('rejects invalid attributes and changes nothing (%#)', async (given, error) => {

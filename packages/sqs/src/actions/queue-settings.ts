@@ -14,6 +14,7 @@ import {
   redrivePolicyOf,
   withRedrivePolicy,
 } from './policies.ts';
+import { findFalseProtection } from './protections.ts';
 import { type Queue, isFifo } from './queue-lookup.ts';
 import { storedValue, withStored } from './topic-tags.ts';
 
@@ -181,6 +182,8 @@ export function withAttributes(queue: Queue, given: ReadonlyMap<string, string>)
     }
     const value = attribute.parse(text);
     if (value === undefined) throw invalidAttribute(name);
+    const reason = findFalseProtection(name, value, storedValue(queue.settings, name));
+    if (reason !== undefined) throw invalidAttribute(name, ` Reason: ${reason}`);
     settings = attribute.write(value, { ...queue, settings });
   }
   const isPerGroup = storedValue(settings, 'FifoThroughputLimit') !== undefined;

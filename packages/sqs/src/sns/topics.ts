@@ -1,6 +1,7 @@
 // The actions that manage SNS topics, their attributes and their tags.
 import { type TopicSettings, type TopicView, defaultTopicSettings } from '@rrmq/queue';
 import { type Action, action, actionWithoutResult } from '../action.ts';
+import { findFalseProtection } from '../actions/protections.ts';
 import { currentQueue, isFifo } from '../actions/queue-lookup.ts';
 import { USER_TAGS_MAX, userTagsOf, withUserTags } from '../actions/tags.ts';
 import { pageOfTopics, topicArn, topicInArn, topicNamed } from '../actions/topic-lookup.ts';
@@ -49,6 +50,18 @@ function withAttributes(
   return withSnsErrors(() => withTags(settings, changes));
 }
 
+/** Throws if an attribute promises a protection that the existing topic does not have yet. */
+function checkProtections(
+  topic: TopicView | undefined,
+  attributes: readonly (readonly [string, string])[],
+): void {
+  for (const [name, value] of attributes) {
+    const stored = topic && tagOf(topic.settings, ATTRIBUTE_PREFIX + name);
+    const reason = findFalseProtection(name, value, stored);
+    if (reason !== undefined) throw invalidParameter(`${name} Reason: ${reason}`);
+  }
+}
+
 function addTags(
   { name, settings }: Pick<TopicView, 'name' | 'settings'>,
   tags: readonly Values<typeof tagFields>[],
@@ -63,9 +76,17 @@ function addTags(
 
 /** Creates a topic. Frameworks call this action at startup, so any scope is enough if the topic exists. */
 export const createTopic: Action = action({
-  input: { Name: required(string), Attributes: map(string), Tags: tagList },
+  input: {
+    Name: required(string),
+    Attributes: map(string),
+    Tags: tagList,
+    DataProtectionPolicy: string,
+  },
   output: { TopicArn: string },
-  async run({ Name, Attributes = new Map<string, string>(), Tags = [] }, context) {
+  async run(
+    { Name, Attributes = new Map<string, string>(), Tags = [], DataProtectionPolicy = '' },
+    context,
+  ) {
     const name = topicNamed(Name);
     if (isFifo(name) !== (Attributes.get('FifoTopic')?.toLowerCase() === 'true')) {
       throw invalidParameter(
@@ -81,8 +102,13 @@ export const createTopic: Action = action({
     );
     const settings = addTags({ name, settings: forwarding }, Tags);
     await context.confirm();
+    checkProtections(context.queue.topic(name), given);
     if (!context.queue.has(name)) {
       context.require('manage', name);
+      if (DataProtectionPolicy !== '')
+        throw invalidParameter(
+          'DataProtectionPolicy Reason: RRMQ does not inspect, mask or block messages. Remove the policy.',
+        );
       const command = { kind: 'create-topic', topic: name, settings } as const;
       const { result } = await context.propose(command);
       if (!result.ok && result.code !== 'topic-exists') throw context.errorOf(result, command);
@@ -152,9 +178,11 @@ export const getTopicAttributes: Action = action({
 export const setTopicAttributes: Action = actionWithoutResult({
   input: { TopicArn: required(string), AttributeName: required(string), AttributeValue: string },
   run: ({ TopicArn, AttributeName, AttributeValue = '' }, context) =>
-    updateSettings(context, topicInArn(context, TopicArn, 'manage'), (topic) =>
-      withAttributes(topic, [[AttributeName, AttributeValue]]),
-    ),
+    updateSettings(context, topicInArn(context, TopicArn, 'manage'), (topic) => {
+      const attributes = [[AttributeName, AttributeValue]] as const;
+      checkProtections(topic, attributes);
+      return withAttributes(topic, attributes);
+    }),
 });
 
 /** Returns the topic of a tag action. These actions have their own error code for a missing topic. */
