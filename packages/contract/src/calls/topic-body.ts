@@ -149,7 +149,7 @@ export const topicSettingsSchema = object({
 
 export type TopicSettingsBody = z.infer<typeof topicSettingsSchema>;
 
-/** `PUT /v1/topics/{topic}`. Omitted settings get their defaults. */
+/** `PUT /v1/topics/{topic}`. An existing topic keeps the omitted settings, unless the request has `If-Match`. */
 export const putTopicBodySchema = partialObject({
   ...commonFields,
   backoff: [partialObject(backoffFields), 'Exponential backoff applied after a nack.'],

@@ -6,6 +6,7 @@ import type { FoundJob, JobId, PlainCommand } from '@rrmq/queue/internal';
 import { forbidden } from '../access/guard.ts';
 import { ErrorReply } from '../replies/reply.ts';
 import type { Call, MaybeReply } from '../request/call.ts';
+import { findFirstReply, refuseOnce } from '../request/first-responses.ts';
 import { confirm, propose, withIdempotencyKey } from '../request/proposals.ts';
 import { unknownMessage, unknownTopic } from '../request/queue-errors.ts';
 import { findResult } from '../request/repeats.ts';
@@ -95,11 +96,17 @@ export function changeJob(call: Call, change: JobChange): MaybeReply {
       ? { topic: found.topic, ...currentIdOf(found) }
       : { topic, ...(parseMessageId(id) ?? NO_JOB) };
     const repeated = findResult(call);
-    if (repeated !== undefined) return change.replyTo(repeated, location);
+    if (repeated !== undefined) return findFirstReply(call) ?? change.replyTo(repeated, location);
     // A result stored before `repeatedResponses` is recognized only by its command, even if the topic has been deleted.
     const mayRepeat = findStoredRequest(call) !== undefined;
-    if (found === undefined && !mayRepeat && queue.restoring() === undefined)
-      return queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
+    if (found === undefined && !mayRepeat && queue.restoring() === undefined) {
+      const missing = queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
+      // Unlike an ID, a dedup ID can name a newer job by the time that the request is repeated.
+      const mayHitNewer = call.route.row.method === 'DELETE' && parseDedupId(id) !== undefined;
+      return mayHitNewer
+        ? refuseOnce(call, missing, (result) => change.replyTo(result, location))
+        : missing;
+    }
     const command = call.grant.may(scope, location.topic)
       ? change.commandFor(location)
       : forbidden(scope, location.topic);
@@ -108,7 +115,8 @@ export function changeJob(call: Call, change: JobChange): MaybeReply {
       const mayHaveMoved = found !== undefined && !result.ok && result.code === 'unknown-message';
       const hasLeft =
         mayHaveMoved && queue.message(location.topic, location.sequence) === undefined;
-      return hasLeft && !call.isDone ? attempt() : change.replyTo(result, location);
+      if (hasLeft && !call.isDone) return attempt();
+      return findFirstReply(call) ?? change.replyTo(result, location);
     });
   };
   return confirm(call, attempt);

@@ -5,8 +5,14 @@ import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
 import { timeText } from '../../json/message-text.ts';
 import { type Reply, invalidField, jsonReply } from '../../replies/reply.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
+import {
+  commitDeletion,
+  refuseOnce,
+  storeReply,
+  unlessRepeated,
+} from '../../request/first-responses.ts';
 import type { Handlers } from '../../request/handler-types.ts';
-import { afterPurge, commit, confirm, withTopic } from '../../request/proposals.ts';
+import { afterPurge, commit, withTopic } from '../../request/proposals.ts';
 import { queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { serveRead } from '../../request/reads.ts';
 import { findFirstResponse, withFirstResponse } from '../../request/repeats.ts';
@@ -34,14 +40,16 @@ export const moveCalls = {
       return moves === undefined ? unknownTopic(input.topic) : jsonReply(200, { moves });
     }),
 
-  cancelMove: (call, { topic }) =>
-    confirm(call, () => {
+  cancelMove(call, { topic }) {
+    const respond = () => storeReply(call, cancelledReply(call, topic));
+    return unlessRepeated(call, respond, () => {
       const moves = call.node.queue.moves(topic);
-      if (moves === undefined) return unknownTopic(topic);
-      if (moves[0]?.state !== 'running') return queueError('no-move', { topic });
-      const command = { kind: 'cancel-move', topic, number: moves[0].number } as const;
-      return commit(call, command, 'redriven', () => latestReply(call, topic));
-    }),
+      if (moves === undefined) return refuseOnce(call, unknownTopic(topic), respond);
+      if (moves[0]?.state !== 'running')
+        return refuseOnce(call, queueError('no-move', { topic }), respond);
+      return commitDeletion(call, { kind: 'cancel-move', topic, number: moves[0].number }, respond);
+    });
+  },
 } satisfies Partial<Handlers>;
 
 /** Describes the task that the request started at log time `at`, which is in the past for a repeated request. */
@@ -55,8 +63,8 @@ function startedReply(call: Call, topic: string, at: number): MaybeReply {
   return queue.has(topic) ? queueError('no-move', { topic }) : unknownTopic(topic);
 }
 
-function latestReply({ node: { queue } }: Call, topic: string): Reply {
-  const [task] = queue.moves(topic) ?? [];
+function cancelledReply({ node: { queue } }: Call, topic: string): Reply {
+  const task = queue.moves(topic)?.find(({ state }) => state === 'cancelled');
   return task === undefined ? unknownTopic(topic) : jsonReply(200, bodyOf(task, queue));
 }
 

@@ -1,0 +1,128 @@
+// The steps of a write that depends on the current state, and whose repetition must get the whole
+// first response. The command is stored under the request's idempotency key. Its result is too
+// small to build most responses from, so the response follows in a second log entry.
+import type { ProblemCode } from '@rrmq/contract';
+import type { QueueResult, Refused } from '@rrmq/queue';
+import type { PlainCommand } from '@rrmq/queue/internal';
+import { ErrorReply, type Head, type Reply, jsonReply } from '../replies/reply.ts';
+import type { Call, MaybeReply } from './call.ts';
+import { confirm, propose, withIdempotencyKey } from './proposals.ts';
+import { commandError } from './queue-errors.ts';
+import { findFirstResponse, findResult, withFirstResponse } from './repeats.ts';
+
+/** Responds to the result of a request's command, which an earlier attempt may have proposed. */
+export type Responder = (result: Exclude<QueueResult, Refused>) => MaybeReply;
+
+/** A stored response. Any other stored value is the body of a response with the status 200. */
+type Stored =
+  | { readonly reply: { readonly status: number; readonly head: Head; readonly body: string } }
+  | { readonly problem: { readonly code: ProblemCode; readonly detail: string } };
+
+function toStored(reply: Reply): Stored {
+  if (reply instanceof ErrorReply) return { problem: { code: reply.code, detail: reply.detail } };
+  return { reply: { status: reply.status, head: reply.head, body: reply.body.toString() } };
+}
+
+/** Converts a stored value to its response. */
+export function toFirstReply(value: object): Reply {
+  const stored = value as Stored;
+  if ('reply' in stored) return stored.reply;
+  if ('problem' in stored) return new ErrorReply(stored.problem.code, stored.problem.detail);
+  return jsonReply(200, value);
+}
+
+/** Returns the response that was stored for an earlier attempt of the request, if there is one. */
+export function findFirstReply(call: Call): Reply | undefined {
+  const first = findFirstResponse(call);
+  return first && toFirstReply(first);
+}
+
+/**
+ * Calls `attempt` after a read barrier, unless the request is a repetition. If the first attempt
+ * ended before it stored its response, `respond` builds the response again.
+ */
+export function unlessRepeated(
+  call: Call,
+  respond: Responder,
+  attempt: () => MaybeReply,
+): undefined {
+  return confirm(call, () => {
+    const result = findResult(call);
+    return result?.ok === true ? (findFirstReply(call) ?? respond(result)) : attempt();
+  });
+}
+
+/** Proposes a command with the request's idempotency key. A concurrent attempt may be applied first. */
+export function commitOnce(
+  call: Call,
+  command: PlainCommand,
+  respond: Responder,
+  onRefusal: (refused: Refused) => MaybeReply = (refused) => errorOf(call, refused, command),
+): undefined {
+  return propose(call, withIdempotencyKey(call, command), (result) =>
+    result.ok ? (findFirstReply(call) ?? respond(result)) : onRefusal(result),
+  );
+}
+
+/** Returns the error for a command that the queue refused. */
+export const errorOf = (call: Call, refused: Refused, command: PlainCommand): ErrorReply =>
+  commandError(refused, { ...command, idempotencyKey: call.idempotencyKey });
+
+/**
+ * Proposes a command that depends on the current state of a schedule or a subscription. If another
+ * request changes that state first, calls `again` to start over, as long as the client is waiting.
+ */
+export function commitOrRetry(
+  call: Call,
+  command: PlainCommand,
+  respond: Responder,
+  again: () => MaybeReply,
+): undefined {
+  return commitOnce(call, command, respond, (refused) => {
+    if (refused.code === 'version-mismatch') return call.isDone ? undefined : again();
+    const error = errorOf(call, refused, command);
+    return call.route.row.method === 'DELETE' ? refuseOnce(call, error, respond) : error;
+  });
+}
+
+const RESPONSE_LOST = new ErrorReply(
+  'request-forgotten',
+  'The request was applied, but its response is unavailable, because the resource has been deleted since. Check the current state before you send a new request.',
+);
+
+/** Stores and sends the response to a request that has taken effect. `reply` is an error if its subject is gone. */
+export function storeReply(call: Call, reply: Reply): MaybeReply {
+  if (call.idempotencyKey === undefined) return reply;
+  if (reply instanceof ErrorReply) return RESPONSE_LOST;
+  return withFirstResponse(call, toStored(reply), toFirstReply);
+}
+
+/** Stores and sends the response to a request that changes nothing, so that its repetition changes nothing either. */
+export function storeOnlyReply(call: Call, reply: Reply, respond: Responder): MaybeReply {
+  if (call.idempotencyKey === undefined) return reply;
+  const response = Buffer.from(JSON.stringify(toStored(reply)));
+  return commitOnce(call, { kind: 'store-response', response }, respond);
+}
+
+/**
+ * Sends the error of a deletion. If there was nothing to delete, the error is stored, so that a
+ * repetition cannot delete something newer. After any other error, the client can try again.
+ */
+export const refuseOnce = (call: Call, error: ErrorReply, respond: Responder): MaybeReply =>
+  error.status === 404 ? storeOnlyReply(call, error, respond) : error;
+
+/** Proposes a command that deletes or cancels something. */
+export const commitDeletion = (call: Call, command: PlainCommand, respond: Responder): undefined =>
+  commitOnce(call, command, respond, (refused) =>
+    refuseOnce(call, errorOf(call, refused, command), respond),
+  );
+
+/** Narrows the result of a request's command to the kind that the command produces. */
+export function expectResult<Kind extends Exclude<QueueResult, Refused>['kind']>(
+  result: Exclude<QueueResult, Refused>,
+  kind: Kind,
+): Extract<QueueResult, { readonly ok: true; readonly kind: Kind }> {
+  if (result.kind !== kind)
+    throw new TypeError(`Unexpected result "${result.kind}" instead of "${kind}".`);
+  return result as Extract<QueueResult, { readonly ok: true; readonly kind: Kind }>;
+}
