@@ -7,6 +7,8 @@ export interface Action {
   readonly input: Shape<unknown>;
   /** The shape of the result, or `undefined` if an XML response has no result element. */
   readonly output: Shape<unknown> | undefined;
+  /** See `once`. */
+  readonly runsOnce?: true;
   run(input: unknown, context: Context): Promise<unknown>;
 }
 
@@ -37,3 +39,6 @@ export function actionWithoutResult<const Input extends Fields>(definition: {
 }): Action {
   return { input: structure(definition.input), output: undefined, run: definition.run };
 }
+
+/** Marks an action that deletes or replaces something, so that the AWS SDKs' retries of one call take effect only once. */
+export const once = (plain: Action): Action => ({ ...plain, runsOnce: true });

@@ -8,7 +8,7 @@ import {
   findMissingScope,
 } from '@rrmq/http-server/internal';
 import type { Command, QueueResult, QueueView, Refused, TopicView } from '@rrmq/queue';
-import type { ReceiveRequest } from '@rrmq/queue/internal';
+import type { PlainCommand, ReceiveRequest } from '@rrmq/queue/internal';
 import { type AwsError, type ServiceErrors, fromProblem } from './errors.ts';
 
 /** The account ID in queue URLs and ARNs. A cluster has one account. */
@@ -24,6 +24,8 @@ export interface Caller {
 }
 
 type Access = Parameters<Grant['may']>[0];
+
+type QueueCommand = PlainCommand | Extract<Command, { readonly kind: 'once' }>;
 
 type Success<Kind> = Extract<QueueResult, { readonly ok: true; readonly kind: Kind }>;
 
@@ -119,13 +121,13 @@ export class Context {
   }
 
   /** Proposes a command, and resolves even if the queue rejects the command. */
-  propose(command: Command): Promise<Applied> {
-    return this.#call.propose(command);
+  propose(command: QueueCommand): Promise<Applied> {
+    return command.kind === 'once' ? this.#call.propose(command) : this.#call.proposeOnce(command);
   }
 
   /** Proposes a command whose result must have the given kind. Throws if the queue rejects the command. */
   async commit<Kind extends Success<string>['kind']>(
-    command: Command,
+    command: QueueCommand,
     kind: Kind,
   ): Promise<Success<Kind>> {
     const { result } = await this.propose(command);

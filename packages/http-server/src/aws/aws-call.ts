@@ -1,14 +1,18 @@
+import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Command, Delivery, QueueResult, QueueView, Refused } from '@rrmq/queue';
-import type { LeasedNow, ReceiveRequest } from '@rrmq/queue/internal';
+import type { LeasedNow, PlainCommand, ReceiveRequest } from '@rrmq/queue/internal';
 import type { AccessGuard } from '../access/guard.ts';
+import type { Grant } from '../access/tokens.ts';
 import { explainTimeout, receiveError } from '../calls/consuming/receive.ts';
 import type { NodeInfo, Scheme } from '../node/serving-node.ts';
 import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
 import type { Call } from '../request/call.ts';
+import { findFirstReply, storeOnlyReply, storeReply } from '../request/first-responses.ts';
 import { leadershipMoved } from '../request/leader-errors.ts';
-import { confirm, propose, retrySoon } from '../request/proposals.ts';
+import { confirm, propose, retrySoon, withIdempotencyKey } from '../request/proposals.ts';
 import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
+import { findResult } from '../request/repeats.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;
@@ -52,6 +56,7 @@ export class AwsCall {
   /** Starts renewing the leases in a response that has just been written. */
   #onSent: ((bytes: number) => void) | undefined;
   #freeRoom: (() => void) | undefined;
+  #hasTakenEffect = false;
 
   constructor(call: Call, body: Buffer) {
     this.#call = call;
@@ -108,6 +113,48 @@ export class AwsCall {
         resolve({ result, at });
       }),
     );
+  }
+
+  /**
+   * Makes the SDK's invocation ID, which all attempts of one call share, the request's idempotency
+   * key. Resolves to whether an earlier attempt has taken effect. If that attempt has stored its
+   * response, that response is sent and the promise never settles.
+   */
+  async useInvocationId({ identity }: Grant): Promise<boolean> {
+    const call = this.#call;
+    const { 'amz-sdk-invocation-id': id, 'x-amz-target': action } = this.request.headers;
+    if (id === undefined || id === '') return false;
+    // AWS has no error for a reused ID, so a different request gets a different key.
+    call.idempotencyKey = createHash('sha256')
+      .update(JSON.stringify([identity, id, action, this.target]))
+      .update(this.body)
+      .digest('base64url');
+    await this.confirm();
+    await this.#unlessAnswered();
+    return findResult(call) !== undefined;
+  }
+
+  /** Works like `propose`, but the first command of a request that succeeds is stored under its idempotency key. */
+  async proposeOnce(command: PlainCommand): Promise<Applied> {
+    if (this.#hasTakenEffect || this.#call.idempotencyKey === undefined)
+      return this.propose(command);
+    const applied = await this.propose(withIdempotencyKey(this.#call, command));
+    this.#hasTakenEffect = applied.result.ok;
+    await this.#unlessAnswered();
+    return applied;
+  }
+
+  /** Sends the stored response of an earlier attempt instead of resolving, if there is one. */
+  #unlessAnswered(): Promise<void> {
+    const first = findFirstReply(this.#call);
+    return new Promise((resolve) => (first === undefined ? resolve() : this.#call.respond(first)));
+  }
+
+  /** Stores a response under the request's idempotency key, if it has one, and sends it. */
+  respondOnce(reply: Reply): undefined {
+    const call = this.#call;
+    const store = () => storeReply(call, reply);
+    call.respond(findResult(call) === undefined ? storeOnlyReply(call, reply, store) : store());
   }
 
   /** Returns the error that `/v1` gives for a rejected command. */

@@ -1,4 +1,4 @@
-import type { Action } from '../action.ts';
+import { type Action, once } from '../action.ts';
 import { getQueueAttributes, setQueueAttributes } from './attributes.ts';
 import { cancelMessageMoveTask, listMessageMoveTasks, startMessageMoveTask } from './move-tasks.ts';
 import { addPermission, removePermission } from './permissions.ts';
@@ -22,27 +22,27 @@ import { listQueueTags, tagQueue, untagQueue } from './tags.ts';
 
 /** The SQS actions by name. */
 export const sqsActions: Readonly<Record<string, Action>> = {
-  AddPermission: addPermission,
-  CancelMessageMoveTask: cancelMessageMoveTask,
+  AddPermission: once(addPermission),
+  CancelMessageMoveTask: once(cancelMessageMoveTask),
   ChangeMessageVisibility: changeMessageVisibility,
   ChangeMessageVisibilityBatch: changeMessageVisibilityBatch,
   CreateQueue: createQueue,
   DeleteMessage: deleteMessage,
   DeleteMessageBatch: deleteMessageBatch,
-  DeleteQueue: deleteQueue,
+  DeleteQueue: once(deleteQueue),
   GetQueueAttributes: getQueueAttributes,
   GetQueueUrl: getQueueUrl,
   ListDeadLetterSourceQueues: listDeadLetterSourceQueues,
   ListMessageMoveTasks: listMessageMoveTasks,
   ListQueueTags: listQueueTags,
   ListQueues: listQueues,
-  PurgeQueue: purgeQueue,
+  PurgeQueue: once(purgeQueue),
   ReceiveMessage: receiveMessage,
-  RemovePermission: removePermission,
+  RemovePermission: once(removePermission),
   SendMessage: sendMessage,
   SendMessageBatch: sendMessageBatch,
-  SetQueueAttributes: setQueueAttributes,
-  StartMessageMoveTask: startMessageMoveTask,
-  TagQueue: tagQueue,
-  UntagQueue: untagQueue,
+  SetQueueAttributes: once(setQueueAttributes),
+  StartMessageMoveTask: once(startMessageMoveTask),
+  TagQueue: once(tagQueue),
+  UntagQueue: once(untagQueue),
 };

@@ -1,4 +1,4 @@
-import type { Service } from '../action.ts';
+import { type Service, once } from '../action.ts';
 import { snsErrors } from '../protocol/sns-errors.ts';
 import { publish, publishBatch } from './publish.ts';
 import * as subscriptions from './subscriptions.ts';
@@ -10,19 +10,19 @@ export const sns: Service = {
   errors: snsErrors,
   actions: {
     CreateTopic: topics.createTopic,
-    DeleteTopic: topics.deleteTopic,
+    DeleteTopic: once(topics.deleteTopic),
     ListTopics: topics.listTopics,
     GetTopicAttributes: topics.getTopicAttributes,
-    SetTopicAttributes: topics.setTopicAttributes,
-    TagResource: topics.tagResource,
-    UntagResource: topics.untagResource,
+    SetTopicAttributes: once(topics.setTopicAttributes),
+    TagResource: once(topics.tagResource),
+    UntagResource: once(topics.untagResource),
     ListTagsForResource: topics.listTagsForResource,
     Subscribe: subscriptions.subscribe,
-    Unsubscribe: subscriptions.unsubscribe,
+    Unsubscribe: once(subscriptions.unsubscribe),
     ListSubscriptions: subscriptions.listSubscriptions,
     ListSubscriptionsByTopic: subscriptions.listSubscriptionsByTopic,
     GetSubscriptionAttributes: subscriptions.getSubscriptionAttributes,
-    SetSubscriptionAttributes: subscriptions.setSubscriptionAttributes,
+    SetSubscriptionAttributes: once(subscriptions.setSubscriptionAttributes),
     Publish: publish,
     PublishBatch: publishBatch,
   },

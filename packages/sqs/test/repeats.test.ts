@@ -1,0 +1,61 @@
+import { describe, expect, it } from '@jest/globals';
+import { elements, startNode } from './support/test-node.ts';
+import { TestQueue } from './support/test-queue.ts';
+
+const ID = { 'amz-sdk-invocation-id': '5b0f4c1e-7d52-4c0a-9a53-0c6f3a1d2e47' };
+const TopicArn = 'arn:aws:sns:us-east-1:000000000000:events';
+
+describe('a retry with the same invocation ID', () => {
+  it.each<[string, object]>([
+    ['PurgeQueue', {}],
+    ['DeleteQueue', {}],
+    ['SetQueueAttributes', { Attributes: { VisibilityTimeout: '5' } }],
+    ['TagQueue', { Tags: { team: 'old' } }],
+    ['UntagQueue', { TagKeys: ['team'] }],
+    ['AddPermission', { Label: 'a', AWSAccountIds: ['000000000000'], Actions: ['*'] }],
+  ])('spares a newer queue: %s', async (action, input) => {
+    await using node = await startNode();
+    const queue = await TestQueue.create(node);
+    const send = async () =>
+      (await node.json(action, { QueueUrl: queue.url, ...input }, ID)).status;
+    expect(await send()).toBe(200);
+    await node.json('DeleteQueue', { QueueUrl: queue.url });
+    expect(await send()).toBe(200);
+    await node.sqs('CreateQueue', { QueueName: queue.name, tags: { team: 'new' } });
+    await queue.send('new');
+    const before = [await queue.attributes(), await queue.call('ListQueueTags')];
+    expect(await send()).toBe(200);
+    expect([await queue.attributes(), await queue.call('ListQueueTags')]).toEqual(before);
+  });
+
+  it('gets the handle of its own move task', async () => {
+    await using node = await startNode();
+    const dead = await TestQueue.create(node);
+    await TestQueue.create(node, dead.redriveAfter(1));
+    const start = async () =>
+      (await node.json('StartMessageMoveTask', { SourceArn: dead.arn }, ID)).text;
+    const first = await start();
+    expect([await start(), node.queue.moves(dead.name)?.length]).toEqual([first, 1]);
+  });
+
+  it('spares an SNS topic that did not exist at the first attempt', async () => {
+    await using node = await startNode();
+    await node.query('DeleteTopic', { TopicArn }, '/', ID);
+    await node.query('CreateTopic', { Name: 'events' });
+    const { status } = await node.query('DeleteTopic', { TopicArn }, '/', ID);
+    expect([status, node.queue.has('sns:events')]).toEqual([200, true]);
+  });
+
+  it('spares a newer subscription', async () => {
+    await using node = await startNode();
+    const { arn: Endpoint } = await TestQueue.create(node);
+    await node.query('CreateTopic', { Name: 'events' });
+    const subscribe = () => node.query('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint });
+    const [SubscriptionArn = ''] = elements((await subscribe()).text, 'SubscriptionArn');
+    await node.query('Unsubscribe', { SubscriptionArn }, '/', ID);
+    expect(node.queue.subscriptions('sns:events')?.subscribers).toHaveLength(0);
+    await subscribe();
+    await node.query('Unsubscribe', { SubscriptionArn }, '/', ID);
+    expect(node.queue.subscriptions('sns:events')?.subscribers).toHaveLength(1);
+  });
+});
