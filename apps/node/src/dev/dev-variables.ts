@@ -12,8 +12,8 @@ import {
 
 /**
  * The settings that a local cluster decides for itself. It has fixed members on the loopback address,
- * serves plain HTTP without secrets, and reads the JSON logs of its nodes. It saves no backups and
- * sends no notices, which would mix with those of a real server and displace its backups.
+ * serves plain HTTP without secrets, and reads the JSON logs of its nodes. The backup locations and the
+ * webhook may belong to a real server, so it neither saves nor restores a backup, and sends no notices.
  */
 const OWN_SETTINGS: readonly (SettingName | SecretName)[] = [
   'dataDir',
@@ -34,6 +34,7 @@ const OWN_SETTINGS: readonly (SettingName | SecretName)[] = [
   'backupIntervalMs',
   'backupKeep',
   'backupKeepDays',
+  'restoreFrom',
   'alertUrl',
   'alertFormat',
   'logFormat',
@@ -72,7 +73,6 @@ export function classifyVariables(
     .safeParse(environment[environmentName('requireTokens')]);
   if (requireTokens !== false) unusable.push('requireTokens');
   if (hasMemoryFlag) unusable.push('memoryBytes');
-  if (addresses.length > 1) unusable.push('restoreFrom');
   if (listen !== undefined && !addresses.every((address) => isServed(address, listen)))
     unusable.push('listen');
   const unusableNames = new Set(unusable.map(environmentName));

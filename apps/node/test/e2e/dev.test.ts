@@ -138,6 +138,13 @@ describe('rrmq-node dev', () => {
     expect(dev.stdout + dev.stderr).not.toContain(secret);
   });
 
+  it("does not restore the shell's backup on a single node", async () => {
+    using folder = new TempFolder();
+    const env = { RRMQ_RESTORE_FROM: folder.file('missing.backup') };
+    await using dev = await startDev(folder, await freePortRow(1, 100), ['--nodes', '1'], env);
+    expect(dev.stdout).toMatch(/^Ignoring .*RRMQ_RESTORE_FROM/);
+  });
+
   it.each([
     ['127.0.0.2', 1, 'Ignoring'],
     ['127.0.0.1:PORT', 2, 'Ignoring'],
