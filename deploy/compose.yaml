@@ -19,8 +19,6 @@ x-node: &node
     nofile: 20000
   environment:
     RRMQ_PEERS: rrmq-1,rrmq-2,rrmq-3
-    # Tolerates the pauses of shared CPUs. See docs/operate/deploy.md.
-    RRMQ_ELECTION_TIMEOUT_MS: '1000'
     RRMQ_CLUSTER_SECRET_FILE: /run/secrets/cluster.secret
     RRMQ_ADMIN_TOKEN_FILE: /run/secrets/admin.token
 

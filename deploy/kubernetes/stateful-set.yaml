@@ -62,9 +62,6 @@ spec:
             # Members other than the first three are removed after being unreachable for this long.
             - name: RRMQ_DROP_AFTER_MS
               value: '60000'
-            # Tolerates the pauses of shared CPUs. See docs/operate/deploy.md.
-            - name: RRMQ_ELECTION_TIMEOUT_MS
-              value: '1000'
             - name: RRMQ_CLUSTER_SECRET_FILE
               value: /run/secrets/rrmq/cluster.secret
             - name: RRMQ_ADMIN_TOKEN_FILE

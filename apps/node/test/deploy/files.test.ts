@@ -42,10 +42,9 @@ describe('the Docker and Kubernetes files', () => {
   });
 });
 
-it.each(['compose.yaml', 'kubernetes/stateful-set.yaml', 'systemd/rrmq.service'])(
-  '%s sets the election timeout that the manual recommends',
+it.each(['Dockerfile', 'compose.yaml', 'kubernetes/stateful-set.yaml', 'systemd/rrmq.service'])(
+  '%s keeps the defaults for tokens, the election timeout and daily backups',
   (file) => {
-    const [advised] = all(/--election-timeout-ms (\d+)/g, read('docs/operate/deploy.md'));
-    expect(all(/RRMQ_ELECTION_TIMEOUT_MS\D+(\d+)/g, read(`deploy/${file}`))).toEqual([advised]);
+    expect(read(`deploy/${file}`)).not.toMatch(/REQUIRE_TOKENS|ELECTION_TIMEOUT|BACKUP_KEEP_DAYS/);
   },
 );
