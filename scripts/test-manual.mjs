@@ -77,6 +77,9 @@ function shell(script, machine = 1) {
   return run;
 }
 
+/** Runs a script in a shell that has the admin token, as deploy.md sets it. @param {string} script */
+const executeWithToken = (script) => execute(`export RRMQ_TOKEN="$(cat admin.token)"\n${script}`);
+
 /** Runs a script on machine 1 and returns its output. @param {string} script */
 async function execute(script, expectedCode = 0) {
   console.log(`$ ${script.replaceAll('\n', '\n  ')}`);
@@ -120,8 +123,7 @@ async function start(machine, command, exported = []) {
   );
   const isTls = command.includes('--tls-ca');
   const curl = `curl -sf ${isTls ? '--cacert ca.crt https' : 'http'}://${host}:${port}`;
-  // The TLS cluster is the only one that starts with client tokens required.
-  const token = isTls ? '-H "Authorization: Bearer $(cat admin.token)"' : '';
+  const token = '-H "Authorization: Bearer $(cat admin.token)"';
   const isSettled = `${curl}/v1/cluster ${token} | grep '"isSettled":true' | grep -v promoting`;
   const poll = `until ${curl}'/readyz?for=rollout' && ${isSettled}; do sleep 0.2; done`;
   const timeout = setTimeout(TIMEOUT_MS, 'timeout', { ref: false });
@@ -156,15 +158,15 @@ const distribute = (files) =>
 /** Grows a single server to three nodes. @param {Page} page @param {string} startCommand */
 async function testGrowth(page, startCommand) {
   await start(1, startCommand.replace(/--peers \S+/, '--peers 127.0.0.1'));
-  await execute('rrmq topic create orders && rrmq publish orders hello');
+  await executeWithToken('rrmq topic create orders && rrmq publish orders hello');
   const clusterCommand = page.next('--join-only');
   await Promise.all([2, 3].map((machine) => start(machine, clusterCommand)));
   assert.equal((await execute(page.next('cluster status'))).match(/\tvoter\b/g)?.length, 3);
 
   await stop([1]);
-  assert.match(await execute('rrmq peek orders'), /hello/);
+  assert.match(await executeWithToken('rrmq peek orders'), /hello/);
   await start(1, clusterCommand);
-  assert.match(await execute('rrmq cluster status | cut -f 1 | xargs'), /^1 2 3$/m);
+  assert.match(await executeWithToken('rrmq cluster status | cut -f 1 | xargs'), /^1 2 3$/m);
   await destroyCluster();
 }
 
@@ -186,8 +188,9 @@ async function testMonitoring() {
   const page = new Page('monitoring.md');
   assert.match(await execute(page.next('/metrics')), /"ready":true[^]*rrmq_raft_leader/);
   const problems = new Page('problems.md');
-  await execute(`rrmq topic create emails\n${problems.find('--alert-dead-share')}`);
-  await execute(problems.find('--ended'));
+  await executeWithToken(`rrmq topic create emails\n${problems.find('--alert-dead-share')}`);
+  await executeWithToken(problems.find('--ended'));
+  await executeWithToken(problems.find('check=critical'));
   const events = shell(`exec ${page.next('/v1/cluster/events')}`);
   await waitForOutput(events, /event: status/);
   events.child.kill('SIGTERM');
@@ -196,9 +199,9 @@ async function testMonitoring() {
 
 async function testTroubleshooting() {
   const page = new Page('troubleshooting.md');
-  assert.match(await execute(page.next('rrmq status')), /"ready":true/);
-  await execute(page.next('--dry-run'));
-  await execute(page.next('rrmq dead ls'));
+  assert.match(await executeWithToken(page.next('rrmq status')), /"ready":true/);
+  await executeWithToken(page.next('--dry-run'));
+  await executeWithToken(page.next('rrmq dead ls'));
   page.finish();
 }
 
@@ -237,7 +240,7 @@ async function testScaleAndUpgrade(startCommand, lostNodes) {
 
   await stop([3]);
   await startHere(7, lostNodes.next('--replaces 3'));
-  assert.match(await execute('rrmq cluster status | cut -f 1 | xargs'), /^1 2 7$/m);
+  assert.match(await executeWithToken('rrmq cluster status | cut -f 1 | xargs'), /^1 2 7$/m);
   page.finish();
 }
 
@@ -256,7 +259,7 @@ async function testBackupAndRecovery(startCommand, lostNodes) {
   await execute(lostNodes.next('rrmq-node verify'));
   await execute(lostNodes.next('--confirm'));
   await start(1, startCommand);
-  assert.match(await execute('rrmq peek orders'), /hello/);
+  assert.match(await executeWithToken('rrmq peek orders'), /hello/);
   await destroyCluster();
   page.finish();
 }
@@ -268,7 +271,6 @@ async function testSecurity(startCommand) {
   await distribute('cluster.secret admin.token');
   await startCluster(startCommand);
   await execute(page.next('token create'));
-  await execute(page.next('token require on'));
   await execute('rrmq topic ls', 1);
   await execute(page.next('-keyout ca.key'));
   await execute(page.next('subjectAltName'));
@@ -276,9 +278,6 @@ async function testSecurity(startCommand) {
   await stop();
   await startCluster(page.next('--tls-key'));
   await execute(page.next('--ca ca.crt'));
-  await execute(
-    'rrmq token require off --url https://127.0.0.1:7001 --ca ca.crt --token-file admin.token',
-  );
   await stop();
   page.finish();
 }

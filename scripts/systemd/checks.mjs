@@ -42,13 +42,17 @@ async function startThree(site) {
   await site.follow('Start three nodes');
   await site.follow('Start three nodes');
   await site.caughtUp();
-  console.log(await site.machines[0].sh('rrmq cluster status'));
+  console.log(await site.rrmq('cluster status'));
+  await assert.rejects(site.curl(site.machines[0], '/v1/topics'), /401/);
   for (const machine of site.machines)
     await machine.sh('echo RRMQ_JOIN_ONLY=true >> /etc/rrmq.env');
   await site.rrmq('topic create orders');
   await site.publish();
   for (const machine of site.machines) {
-    assert.equal(await machine.sh('stat -c %a /etc/credstore /run/rrmq'), '700\n700');
+    assert.equal(
+      await machine.sh('stat -c %a /etc/credstore /run/rrmq /etc/rrmq.env'),
+      '700\n700\n600',
+    );
     const pid = await property(machine, 'MainPID');
     assert.match(await machine.sh(`cat /proc/${pid}/cmdline`), /--heap-growing-percent=300/);
     assert.doesNotMatch(await machine.sh(`cat /proc/${pid}/status`), /^Uid:\s0\s/m);
@@ -247,7 +251,7 @@ async function hardening(site) {
 async function nothingLost(site) {
   const received = [];
   for (;;) {
-    const flags = `--fail -H 'content-type: application/json' -d '{"max":100,"waitMs":0,"leaseMs":3600000}'`;
+    const flags = `--fail -H "Authorization: Bearer $(cat credstore/rrmq.admin-token)" -H 'content-type: application/json' -d '{"max":100,"waitMs":0,"leaseMs":3600000}'`;
     const answer = await site.curl(site.machines[0], '/v1/topics/orders/receive', flags);
     const { messages } = /** @type {{ messages: { body: string }[] }} */ (JSON.parse(answer));
     if (messages.length === 0) break;

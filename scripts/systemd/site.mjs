@@ -58,13 +58,15 @@ export class Site {
   }
 
   /**
-   * Runs `rrmq` with the URLs of all nodes.
+   * Runs `rrmq` with the URLs of all nodes and the admin token.
    * @param {string} words
    */
   rrmq(words, machine = this.machines[0]) {
     const urls = this.machines.map(({ ip }) => `${this.scheme}://${ip}:7001`).join(',');
     const ca = this.scheme === 'https' ? '--ca /etc/credstore/rrmq.tls-ca' : '';
-    return machine.sh(`rrmq --url ${urls} ${ca} ${words}`);
+    return machine.sh(
+      `rrmq --url ${urls} ${ca} --token-file /etc/credstore/rrmq.admin-token ${words}`,
+    );
   }
 
   /**

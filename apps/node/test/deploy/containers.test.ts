@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { until } from '@rrmq/test-support/until';
@@ -16,8 +17,13 @@ const ONE_NODE = [
   '--name=one',
   '--volume=one:/data',
   '--env=RRMQ_PEERS=localhost',
+  `--env=RRMQ_CLUSTER_SECRET=${randomUUID()}`,
+  `--env=RRMQ_ADMIN_TOKEN=${randomUUID()}`,
   'rrmq:local',
 ];
+
+const readAdminToken = async (engine: Engine): Promise<string> =>
+  (await engine.docker('exec', 'rrmq-1', 'cat', '/run/secrets/admin.token')).stdout.trim();
 
 const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status === 0;
 
@@ -85,13 +91,13 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
   it('a client on the host can pop from any leader without resolving container names', async () => {
     await using engine = new Engine(network);
     await engine.docker('compose', 'up', '--wait');
-    const token = await engine.docker('exec', 'rrmq-1', 'cat', '/run/secrets/admin.token');
-    await using client = connect(PUBLISHED, { adminToken: token.stdout.trim() });
+    const token = await readAdminToken(engine);
+    await using client = connect(PUBLISHED, { adminToken: token });
     await client.topics.create('jokes');
     for (const to of [1, 2, 3]) {
       await client.cluster.transferLeadership({ to });
-      await using fresh = connect(PUBLISHED);
-      await using throughOne = connect('http://127.0.0.1:7001');
+      await using fresh = connect(PUBLISHED, { token });
+      await using throughOne = connect('http://127.0.0.1:7001', { token });
       await throughOne.topic('jokes').publish(to);
       expect(await fresh.pop('jokes')).toBe(to);
     }
@@ -102,18 +108,21 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
     const page = new Page('docs/operate/docker.md', async ([program, ...args]) =>
       program === 'docker' ? engine.docker(...args) : undefined,
     );
-    const token = (await page.runBlock('docker run')).at(-1)?.trim();
-    const headers = { authorization: `Bearer ${token}` };
+    const secrets = (await page.runBlock('docker run')).at(-1)?.split('\n');
+    const headers = { authorization: `Bearer ${secrets?.[1]}` };
+    expect((await fetch('http://127.0.0.1:7001/v1/topics')).status).toBe(401);
     expect((await fetch('http://127.0.0.1:7001/v1/tokens', { headers })).status).toBe(200);
     expect((await page.runBlock('docker stop')).at(-1)).toMatch(/^store +OK/m);
 
     expect((await page.runBlock('compose up')).at(-1)).toContain('"ready":1');
+    expect((await fetch('http://127.0.0.1:7003/v1/topics')).status).toBe(401);
+    const token = await readAdminToken(engine);
     {
-      await using traffic = await Traffic.start(PUBLISHED);
+      await using traffic = await Traffic.start(PUBLISHED, token);
       await page.runBlock('backup save');
       await page.runBlock('compose build');
       await page.runBlock('volume rm');
-      await using client = connect(PUBLISHED);
+      await using client = connect(PUBLISHED, { token });
       await until('the new member is a voter', async () => {
         const voters = (await client.cluster.status()).members.filter(
           ({ role }) => role === 'voter',
@@ -129,9 +138,18 @@ const hasHadolint = isEnabled && spawnSync('hadolint', ['--version']).status ===
     expect(engine.exitCodes.filter((code) => code !== 0)).toEqual([]);
 
     await engine.docker('compose', 'up', '--wait');
-    expect((await engine.docker('exec', 'rrmq-3', 'rrmq', 'pop', 'orders')).stdout).toContain(
-      'hello',
-    );
+    expect(
+      (
+        await engine.docker(
+          'exec',
+          'rrmq-3',
+          'rrmq',
+          '--token-file=/run/secrets/admin.token',
+          'pop',
+          'orders',
+        )
+      ).stdout,
+    ).toContain('hello');
     await engine.docker('compose', 'down');
     expect(page.remaining).toEqual([]);
   });

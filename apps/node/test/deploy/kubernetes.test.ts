@@ -15,6 +15,9 @@ const RESTART_MS_MAX = 60_000;
 const PODS = ['rrmq-0', 'rrmq-1', 'rrmq-2'];
 const NO_FAILURES = { failures: [], lost: [] };
 
+const readWithToken = async (url: string, token: string): Promise<string> =>
+  run(['curl', '--fail', '--header', `Authorization: Bearer ${token}`, url]);
+
 (isEnabled ? describe : describe.skip)('Kubernetes (node scripts/test-deploy.mjs)', () => {
   let cluster: SimulatedCluster;
   beforeAll(async () => {
@@ -22,6 +25,10 @@ const NO_FAILURES = { failures: [], lost: [] };
   });
   afterEach(async () => cluster.uninstall());
   afterAll(async () => cluster[Symbol.asyncDispose]());
+
+  const readAdminToken = async (): Promise<string> => cluster.readSecret('rrmq', 'admin.token');
+  const startTraffic = async (): Promise<Traffic> =>
+    Traffic.start(SERVICE_URL, await readAdminToken());
 
   function expectCleanExits(): void {
     const { terminations } = cluster.kubelet;
@@ -38,15 +45,21 @@ const NO_FAILURES = { failures: [], lost: [] };
       plane.env,
     );
     await page.runBlock('kubectl apply');
-    await using traffic = await Traffic.start(SERVICE_URL);
+    await using traffic = await startTraffic();
     await page.runBlock('RRMQ_JOIN_ONLY');
     await page.runBlock('backup save');
+    await expect(run(['curl', '--fail', `${SERVICE_URL}/v1/topics`])).rejects.toThrow('401');
     await page.runBlock('rollout restart');
     await page.runBlock('kubectl scale');
     expect(await cluster.settled(3)).toEqual([1, 2, 3]);
     await page.runBlock('delete persistentvolumeclaim');
     expect(await cluster.settled(3)).toEqual([1, 2, 6]);
     expect(kubelet.pod('rrmq-2').crashes).toEqual([]);
+    await page.runBlock('rrmq-keda');
+    await readWithToken(
+      `${SERVICE_URL}/v1/topics/orders`,
+      await cluster.readSecret('rrmq-keda', 'token'),
+    );
     expect(page.remaining).toEqual([]);
 
     await plane.kubectl('scale', 'statefulset/rrmq', '--replicas=5');
@@ -62,12 +75,12 @@ const NO_FAILURES = { failures: [], lost: [] };
       const { kubelet } = cluster;
       await cluster.install(policy);
       {
-        await using traffic = await Traffic.start(SERVICE_URL);
+        await using traffic = await startTraffic();
         await cluster.restartAll();
         expect(await traffic.finish(`${policy}, rolling update`)).toEqual(NO_FAILURES);
         expectCleanExits();
       }
-      await using traffic = await Traffic.start(SERVICE_URL);
+      await using traffic = await startTraffic();
       for (const lost of [PODS, PODS.slice(0, 2), PODS.slice(1)]) {
         const lostAtMs = performance.now();
         await Promise.all(lost.map(async (name) => kubelet.lose(name, 'unplugged')));
@@ -85,7 +98,7 @@ const NO_FAILURES = { failures: [], lost: [] };
   it('completes a rolling update without failed requests when DNS responses are cached for 30 s', async () => {
     cluster.services.cacheMs = 30_000;
     await cluster.install('Parallel');
-    await using traffic = await Traffic.start(SERVICE_URL);
+    await using traffic = await startTraffic();
     const startedAtMs = performance.now();
     await cluster.restartAll();
     report(`stale DNS: the rolling update took ${Math.round(performance.now() - startedAtMs)} ms`);
@@ -134,7 +147,7 @@ const NO_FAILURES = { failures: [], lost: [] };
       await plane.kubectl('wait', 'statefulset/rrmq', '--for=jsonpath={.status.readyReplicas}=2');
     };
     await cluster.install('Parallel');
-    await using traffic = await Traffic.start(SERVICE_URL);
+    await using traffic = await startTraffic();
     await breakFirstPod();
     const before = await Promise.all(PODS.slice(1).map(uidOf));
     await plane.kubectl('rollout', 'restart', 'statefulset/rrmq');
@@ -159,11 +172,13 @@ const NO_FAILURES = { failures: [], lost: [] };
     const example = readFileSync(join(repository, 'deploy/kubernetes/keda-example.yaml'), 'utf8');
     const valueOf = (key: string): string => new RegExp(` ${key}: (.*)`).exec(example)?.[1] ?? '';
     await cluster.install('Parallel');
-    await using client = connect(SERVICE_URL);
+    await using client = connect(SERVICE_URL, { token: await readAdminToken() });
     await client.topics.create('orders', { concurrency: 2 });
     await client.topic('orders').publishMany([1, 2, 3, 4, 5].map((body) => ({ body })));
     await client.topic('orders').receive({ max: 1 });
-    const topic: unknown = JSON.parse(await run(['curl', '--fail', valueOf('url')]));
+    const { token } = await client.tokens.create({ name: 'keda', scopes: ['read:orders'] });
+    expect(valueOf('authMode')).toBe('bearer');
+    const topic: unknown = JSON.parse(await readWithToken(valueOf('url'), token));
     expect(topic).toHaveProperty(valueOf('valueLocation'), 2);
   });
 
@@ -172,7 +187,7 @@ const NO_FAILURES = { failures: [], lost: [] };
     async () => {
       const { kubelet, plane } = cluster;
       await cluster.install('Parallel');
-      await using traffic = await Traffic.start(SERVICE_URL);
+      await using traffic = await startTraffic();
       const ways = ['deleted', 'killed', 'deleted', 'unplugged'] as const;
       for (let restart = 0; restart < RESTARTS; restart++) {
         const [name, way = 'deleted'] = [`rrmq-${randomInt(3)}`, ways[restart % ways.length]];

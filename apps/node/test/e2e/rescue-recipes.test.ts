@@ -76,7 +76,7 @@ class Production {
   async #startWith(settings: Readonly<Record<string, string>>): Promise<Program> {
     const lines = Object.entries(settings).map(([name, value]) => `${name}="${value}"\n`);
     writeFileSync(this.shell.folder.file('etc/rrmq.env'), lines.join(''));
-    this.cluster.env = { RRMQ_ADMIN_TOKEN: ADMIN_TOKEN, RRMQ_REQUIRE_TOKENS: 'true', ...settings };
+    this.cluster.env = { RRMQ_ADMIN_TOKEN: ADMIN_TOKEN, ...settings };
     await this.cluster.startAll();
     return this.cluster.node(0);
   }

@@ -10,6 +10,8 @@ export class Page {
   readonly #blocks: string[][];
   readonly #simulate: Simulator;
   readonly #env: Readonly<Record<string, string>>;
+  /** Variables that the page has exported. */
+  readonly #variables: Record<string, string> = {};
   #cwd = repository;
 
   constructor(file: string, simulate: Simulator, env: Readonly<Record<string, string>> = {}) {
@@ -37,9 +39,15 @@ export class Page {
   }
 
   async #runLine(line: string): Promise<string> {
+    const [, name, inner] = /^export (\w+)="\$\((.*)\)"$/.exec(line) ?? [];
+    if (name !== undefined && inner !== undefined) {
+      this.#variables[name] = (await this.#runLine(inner)).trimEnd();
+      return '';
+    }
     // Drop any redirection, so that the output is returned instead of written to a file.
     const [command = ''] = line.split(' > ');
-    const words = (await run(['sh', '-c', `printf '%s\\0' ${command}`])).split('\0').slice(0, -1);
+    const expand = ['sh', '-c', `printf '%s\\0' ${command}`];
+    const words = (await run(expand, { env: this.#variables })).split('\0').slice(0, -1);
     if (words[0] === 'cd') {
       this.#cwd = resolve(this.#cwd, words[1] ?? '');
       return '';

@@ -65,6 +65,12 @@ export class SimulatedCluster {
     await this.settled(3);
   }
 
+  async readSecret(name: string, key: string): Promise<string> {
+    const text = await this.plane.kubectl('get', 'secret', name, '--output=json');
+    const { data } = JSON.parse(text) as { data: Record<string, string> };
+    return Buffer.from(data[key] ?? '', 'base64').toString();
+  }
+
   async uninstall(): Promise<void> {
     const all = 'statefulsets,poddisruptionbudgets,pods,persistentvolumeclaims,secrets,events';
     await this.plane.kubectl('delete', all, '--all');
@@ -75,12 +81,13 @@ export class SimulatedCluster {
 
   /** Waits until exactly `count` pods are ready Service endpoints and `count` members are voters. Returns the member IDs. */
   async settled(count: number): Promise<number[]> {
+    const token = await this.readSecret('rrmq', 'admin.token');
     const poll = async (): Promise<number[] | undefined> => {
       const served = this.services.endpointsOf('rrmq').map(({ host }) => host);
       const { pods } = this.kubelet;
       const isServed = pods.every(({ isReady, host }) => isReady && served.includes(host.address));
       if (pods.length !== count || !isServed) return undefined;
-      await using client = connect(SERVICE_URL, { timeoutMs: 2000 });
+      await using client = connect(SERVICE_URL, { token, timeoutMs: 2000 });
       const members = (await client.cluster.status().catch(() => undefined))?.members ?? [];
       const areVoters = members.length === count && members.every(({ role }) => role === 'voter');
       return areVoters ? members.map(({ id }) => id) : undefined;

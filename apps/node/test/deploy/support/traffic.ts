@@ -28,12 +28,12 @@ export class Traffic {
   #longestMs = 0;
   #isStopping = false;
 
-  private constructor(urls: string) {
-    this.#client = connect(urls);
+  private constructor(urls: string, token: string) {
+    this.#client = connect(urls, { token });
   }
 
-  static async start(urls: string): Promise<Traffic> {
-    const traffic = new Traffic(urls);
+  static async start(urls: string, token: string): Promise<Traffic> {
+    const traffic = new Traffic(urls, token);
     await traffic.#start();
     return traffic;
   }
