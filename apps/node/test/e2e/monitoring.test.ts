@@ -1,11 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { until } from '@rrmq/test-support/until';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Prometheus, hasPrometheus, monitoringFile } from '../support/prometheus.ts';
-import { receive, v1 } from '../support/v1-calls.ts';
+import type { Delivered } from '../support/v1-calls.ts';
 
 interface Dashboard {
   readonly templating: { readonly list: readonly { type: string; query: string }[] };
@@ -24,14 +25,23 @@ function promtool(args: readonly string[], input = '') {
   return { status, output: stdout + stderr };
 }
 
+const folder = new TempFolder();
 let cluster: TestCluster;
 let standby: JoinedNode;
 let prometheus: Prometheus;
 
-async function call(method: string, path: string, body: object = {}): Promise<void> {
-  const { status, body: response } = await v1(cluster.url(0), method, path, body);
-  if (status >= 300) throw new Error(`${method} ${path} failed: ${JSON.stringify(response)}`);
+const ADMIN_TOKEN = 'the-admin-token-of-the-monitoring-tests';
+const AUTHORIZED = { authorization: `Bearer ${ADMIN_TOKEN}` };
+
+async function call<Result>(method: string, path: string, body: object = {}): Promise<Result> {
+  const headers = { ...AUTHORIZED, 'content-type': 'application/json' };
+  const response = await fetch(`${cluster.url(0)}/v1/${path}`, { method, headers, body: JSON.stringify(body) });
+  if (!response.ok) throw new Error(`${method} ${path} failed: ${await response.text()}`);
+  return (await response.json()) as Result;
 }
+
+const receive = async (topic: string, body: object): Promise<Delivered[]> =>
+  (await call<{ messages: Delivered[] }>('POST', `topics/${topic}/receive`, body)).messages;
 
 /** Creates topics in which messages wait for a good reason, and the topic `abandoned`, which has no consumer. */
 async function createWaitingTopics(): Promise<void> {
@@ -43,8 +53,8 @@ async function createWaitingTopics(): Promise<void> {
   await call('POST', 'topics/reminders/messages', { body: 1, delayMs: 86_400_000 });
   for (const topic of ['paused', 'source', 'limited', 'limited'])
     await call('POST', `topics/${topic}/messages`, { body: 1 });
-  await receive(cluster.url(0), 'limited', { leaseMs: 600_000 });
-  await call('POST', 'topics/paused/pause');
+  await receive('limited', { leaseMs: 600_000 });
+  await call('POST', 'topics/paused/pause', { publishing: true, receiving: true });
   const at = new Date(Date.now() + 2000).toISOString();
   await call('PUT', 'schedules/refused', { topic: 'paused', message: { body: 1 }, at });
 }
@@ -52,7 +62,7 @@ async function createWaitingTopics(): Promise<void> {
 /** Publishes two orders, acks one and rejects the other. */
 async function processOrders(): Promise<void> {
   await call('POST', 'topics/orders/messages', { messages: [{ body: 1 }, { body: 2 }] });
-  const [good, bad] = await receive(cluster.url(0), 'orders', { max: 2 });
+  const [good, bad] = await receive('orders', { max: 2 });
   await call('POST', 'topics/orders/settle', {
     ack: [good?.token],
     reject: [{ token: bad?.token }],
@@ -70,15 +80,20 @@ const seriesOf = (query: string, count = 1) =>
 const labelsOf = async (query: string, label: string, count = 1) =>
   (await seriesOf(query, count)).map(({ metric }) => metric[label] ?? '').toSorted();
 
-const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metrics`)).text();
+const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metrics`, { headers: AUTHORIZED })).text();
+
+afterAll(() => folder[Symbol.dispose]());
 
 (hasPrometheus() ? describe : describe.skip)('deploy/monitoring', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start(3, STEADY_LEADER);
+    writeFileSync(folder.file('admin.token'), ADMIN_TOKEN);
+    const flags = [...STEADY_LEADER, '--admin-token-file', folder.file('admin.token')];
+    cluster = await TestCluster.start(3, flags);
     standby = new JoinedNode(cluster.folder, 'standby');
-    await standby.join(cluster.url(0), ['--as', 'learner']);
+    await standby.join(cluster.url(0), [...flags, '--as', 'learner']);
     const peerPorts = cluster.indexes.map((i) => `http://127.0.0.1:${cluster.ports[2 * i + 1]}`);
-    prometheus = await Prometheus.start([...peerPorts, standby.url]);
+    const { token } = await call<{ token: string }>('POST', 'tokens', { name: 'prometheus', scopes: ['metrics'] });
+    prometheus = await Prometheus.start([...peerPorts, standby.url], token);
     await createWaitingTopics();
     await processOrders();
   });

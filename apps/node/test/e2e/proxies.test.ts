@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
@@ -13,6 +13,7 @@ import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 import { DashboardTab } from '../support/dashboard-tab.ts';
+import { type Sdk, THIS_SDK } from '../support/load.ts';
 import { RunningProxy, installedProxies } from '../support/proxy.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
 import { rrmq } from '../support/rrmq.ts';
@@ -27,6 +28,27 @@ const UPLOAD_BYTES = (IS_LONG ? 5 : 1.5) * 2 ** 20;
 const UPLOADS = IS_LONG ? 5 : 1;
 const SIGNALS: NodeJS.Signals[] = IS_LONG ? ['SIGTERM', 'SIGSTOP', 'SIGKILL'] : ['SIGKILL'];
 const ADMIN_TOKEN = 'the-admin-token-of-the-proxy-tests';
+const AUTHORIZED = { authorization: `Bearer ${ADMIN_TOKEN}` };
+
+const SDK_WITH_TOKEN: Sdk = {
+  ...THIS_SDK,
+  connect: (urls, options) => connect(urls, { ...options, token: ADMIN_TOKEN }),
+};
+
+/** A write of each shape that a proxy could repeat. A pop and a stream are GET requests that take messages. */
+const WRITES: readonly (readonly [method: string, path: string, body?: object])[] = [
+  ['PUT', '/v1/topics/TOPIC', {}],
+  ['PUT', '/v1/topics/TOPIC'],
+  ['PATCH', '/v1/topics/TOPIC', { maxFailures: 3 }],
+  ['POST', '/v1/topics/TOPIC/messages', { body: 'tea' }],
+  ['PUT', '/message', { topic: 'TOPIC', message: 'tea' }],
+  ['GET', '/message/TOPIC'],
+  ['GET', '/v1/topics/TOPIC/stream'],
+  ['GET', '/?Action=PurgeQueue&QueueUrl=TOPIC'],
+  ['POST', '/v1/topics/TOPIC/pause'],
+  ['DELETE', '/v1/schedules/TOPIC'],
+  ['DELETE', '/v1/topics/TOPIC'],
+];
 
 const names = installedProxies();
 const browserPath = IS_LONG ? findBrowser() : undefined;
@@ -56,7 +78,7 @@ async function topicAt({ url }: RunningProxy, topic: string): Promise<string> {
 }
 
 function send(url: string, body: object, init: RequestInit = {}): Promise<Response> {
-  const headers = { 'content-type': 'application/json' };
+  const headers = { ...AUTHORIZED, 'content-type': 'application/json' };
   return fetch(url, { method: 'POST', headers, body: JSON.stringify(body), ...init });
 }
 
@@ -64,7 +86,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
   beforeAll(async () => {
     writeFileSync(folder.file('admin.token'), ADMIN_TOKEN);
     cluster = await TestCluster.start(3, [...STEADY_LEADER, ...flags]);
-    direct = connect(cluster.urls, { timeoutMs: 30_000 });
+    direct = connect(cluster.urls, { token: ADMIN_TOKEN, timeoutMs: 30_000 });
     for (const name of names) proxies.push(await RunningProxy.start(name, cluster.urls));
   });
 
@@ -77,7 +99,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
   it('topic names arrive unchanged, with and without the prefix', () =>
     atEach(async ({ name, url, origin }) => {
       for (const base of [`${url}/`, origin]) {
-        await using client = connect(base, { timeoutMs: 30_000 });
+        await using client = connect(base, { token: ADMIN_TOKEN, timeoutMs: 30_000 });
         const topic = `${name}/queue//ü %2F?${base.length}`;
         await client.topics.create(topic);
         await client.topic(topic).publish('tea');
@@ -105,9 +127,10 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       const topic = `stream-${proxy.name}`;
       const retries: Retry[] = [];
       const onRetry = (retry: Retry): void => void retries.push(retry);
-      await using client = connect(proxy.url, { onRetry, answerTimeoutMs: 10_000 });
+      await using client = connect(proxy.url, { token: ADMIN_TOKEN, onRetry, answerTimeoutMs: 10_000 });
       const leave = new AbortController();
       const { body } = await fetch(`${await topicAt(proxy, topic)}/stream`, {
+        headers: AUTHORIZED,
         signal: leave.signal,
       });
       let text = '';
@@ -127,7 +150,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
     const proxy = proxies[names.indexOf(name)];
     assert(proxy !== undefined);
     const [topic, bytes] = [`large-${name}`, randomBytes(UPLOAD_BYTES)];
-    const options = { adminToken: ADMIN_TOKEN, timeoutMs: 60_000 };
+    const options = { token: ADMIN_TOKEN, timeoutMs: 60_000 };
     await using client = connect(proxy.url, options);
     await client.topics.create(topic);
     for (let count = 0; count < UPLOADS; count += 1) await client.topic(topic).publish(bytes);
@@ -139,37 +162,42 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
     await using other = await RunningProxy.start(name, nodes);
     await using restored = connect(other.url, options);
     await restored.backup.restore(parts);
+    await restored.backup.resume();
     expect((await restored.topics.get(topic)).stats.ready).toBe(UPLOADS);
     const [delivery] = await restored.topic<Uint8Array>(topic).receive();
     expect(bytes.equals(delivery?.body ?? Buffer.alloc(0))).toBe(true);
   });
 
-  it('the proxy does not retry a publish or pop whose response was lost', () =>
-    atEach(async ({ name }) => {
-      const topic = `lost-${name}`;
-      const leader = cluster.url((await cluster.leader()).index);
-      using line = await lineThatLoses(topic, leader);
-      await using proxy = await RunningProxy.start(name, [line.url, line.url, line.url]);
-      const url = await topicAt(proxy, topic);
-      for (const lost of [
-        () => send(`${url}/messages`, { body: 'tea' }),
-        () => send(`${proxy.url}/message`, { topic, message: 'tea' }, { method: 'PUT' }),
-        () => fetch(`${proxy.url}/message/${topic}`),
-      ]) {
-        // Use a warm connection, because proxies are more likely to retry failures on a reused one.
-        await until(
-          'the proxy serves',
-          async () => (await send(`${proxy.url}/v1/none`, {})).status === 404,
+  it.each(names)('%s never repeats a write whose response was lost', async (name) => {
+    const topic = `lost-${name}`;
+    let arrivals = 0;
+    using line = await lineThatLoses(topic, cluster.url((await cluster.leader()).index), () => (arrivals += 1));
+    await using proxy = await RunningProxy.start(name, [line.url, line.url, line.url]);
+    const faults: string[] = [];
+    for (const [method, path, body] of WRITES) {
+      // Go's HTTP client considers a request with an idempotency key safe to repeat.
+      for (const hasKey of [false, true]) {
+        await warmUp(proxy);
+        arrivals = 0;
+        const status = await fetch(proxy.url + path.replace('TOPIC', topic), {
+          method,
+          headers: {
+            ...AUTHORIZED,
+            'content-type': 'application/json',
+            ...(hasKey && { 'idempotency-key': randomUUID() }),
+          },
+          body: body === undefined ? null : JSON.stringify(body).replace('TOPIC', topic),
+        }).then(
+          (response) => response.status,
+          // HAProxy closes the client's connection if the node has closed a reused one.
+          () => 502,
         );
-        expect(
-          await lost().then(
-            ({ status }) => status,
-            () => 502,
-          ),
-        ).toBe(502);
+        if (status !== 502 || arrivals !== 1)
+          faults.push(`${method} ${path} (key: ${hasKey}): status ${status}, ${arrivals} arrivals`);
       }
-      expect((await direct.topics.get(topic)).stats).toMatchObject({ published: 2, ready: 1 });
-    }));
+    }
+    expect(faults).toEqual([]);
+  });
 
   it('root API requests fail over from nodes that refuse connections', () =>
     atEach(async ({ name }) => {
@@ -182,15 +210,41 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       for (const message of messages) {
         const put = await send(`${proxy.url}/message`, { topic, message }, { method: 'PUT' });
         expect(await put.json()).toEqual({ success: true });
-        const popped = await fetch(`${proxy.url}/message/${topic}`);
+        const popped = await fetch(`${proxy.url}/message/${topic}`, { headers: AUTHORIZED });
         expect(await popped.json()).toEqual({ success: true, message });
       }
       expect((await direct.topics.get(topic)).stats).toMatchObject({ published: 10, ready: 0 });
     }));
 
+  it('PUT and DELETE requests under /v1 fail over from nodes that refuse connections', () =>
+    atEach(async ({ name }) => {
+      const stopped = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+      await using proxy = await RunningProxy.start(name, [...stopped, cluster.url(0)]);
+      const url = `${proxy.url}/v1/topics/unsent-${name}`;
+      for (let count = 0; count < 10; count += 1) {
+        const created = await send(url, { maxFailures: 7 }, { method: 'PUT' });
+        expect(await created.json()).toMatchObject({ settings: { maxFailures: 7 } });
+        expect((await fetch(url, { method: 'DELETE', headers: AUTHORIZED })).ok).toBe(true);
+      }
+    }));
+
+  it('a node without an admin token serves only clients with a token through a local proxy', async () => {
+    await using local = await TestCluster.start(1);
+    await using client = connect(local.urls);
+    const { token } = await client.tokens.create({ name: 'app', scopes: ['read:*'] });
+    await atEach(async ({ name }) => {
+      await using proxy = await RunningProxy.start(name, [local.url(0), local.url(0), local.url(0)]);
+      for (const path of ['/v1/topics', '/topic', '/metrics']) {
+        expect((await fetch(proxy.url + path)).status).toBe(401);
+        const headers = { authorization: `Bearer ${token}` };
+        expect((await fetch(proxy.url + path, { headers })).status).toBe(200);
+      }
+    });
+  });
+
   it('rrmq finds a leader', () =>
     atEach(async ({ url }) => {
-      const { code, stdout } = await rrmq([url], ['status', '-o', 'json']);
+      const { code, stdout } = await rrmq([url], ['status', '-o', 'json'], { RRMQ_TOKEN: ADMIN_TOKEN });
       expect([code, stdout]).toEqual([0, expect.stringContaining('"Leader"')]);
     }));
 
@@ -198,7 +252,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
     it('a slow upload succeeds when it requests progress reports, as the SDK does', () =>
       atEach(async (proxy) => {
         const url = `${await topicAt(proxy, `slow-${proxy.name}`)}/messages`;
-        const headers = { 'content-type': 'text/plain', 'RRMQ-Progress': 'yes' };
+        const headers = { ...AUTHORIZED, 'content-type': 'text/plain', 'RRMQ-Progress': 'yes' };
         const upload = request(url, { method: 'POST', headers });
         const answered = once(upload, 'response') as Promise<[IncomingMessage]>;
         for (let part = 0; part < 25; part += 1) {
@@ -211,7 +265,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       }));
 
     it('a handler that blocks the event loop for longer than leaseMs keeps its lease', async () => {
-      await using client = connect(proxies[0]?.url ?? '');
+      await using client = connect(proxies[0]?.url ?? '', { token: ADMIN_TOKEN });
       await client.topics.create('computing', { leaseMs: 3000 });
       await client.topic('computing').publish('tea');
       const block = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5000);
@@ -244,7 +298,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
 
   it('no SDK request fails when the leader crashes, shuts down or stalls', async () => {
     const loads = await Promise.all(
-      proxies.map(({ name, url }) => RoundTripLoad.start([url], `load-${name}`)),
+      proxies.map(({ name, url }) => RoundTripLoad.start([url], `load-${name}`, SDK_WITH_TOKEN)),
     );
     const goOn = () => Promise.all(loads.map((load) => load.goesOn()));
     try {
@@ -279,12 +333,23 @@ const publishesWithoutRetries =
     }
   };
 
+/** Leaves idle connections to the nodes, because proxies are more likely to retry failures on a reused one. */
+async function warmUp(proxy: RunningProxy): Promise<void> {
+  await until('the proxy serves', async () => {
+    const response = await send(`${proxy.url}/v1/none`, {});
+    await response.arrayBuffer();
+    return response.status === 404;
+  });
+}
+
 /** Starts a proxy that drops the connection instead of relaying the response to a request that contains `word`. */
-function lineThatLoses(word: string, nodeUrl: string): Promise<TestProxy> {
+function lineThatLoses(word: string, nodeUrl: string, onLoss: () => unknown): Promise<TestProxy> {
   const line = new TestProxy(nodeUrl);
   line.intercept = async ({ path, body, response, forward, respond }) => {
     const reply = await forward();
-    return path.includes(word) || body.includes(word) ? response.destroy() : respond(reply);
+    if (!path.includes(word) && !body.includes(word)) return respond(reply);
+    onLoss();
+    return response.destroy();
   };
   return line.listen();
 }

@@ -41,14 +41,15 @@ export class Prometheus {
   readonly #exited: Promise<unknown>;
   #log = '';
 
-  private constructor(port: number, nodes: readonly string[]) {
+  private constructor(port: number, nodes: readonly string[], token: string) {
     this.#url = `http://127.0.0.1:${port}`;
     const targets = nodes.map((url) => new URL(url).host);
     const config = {
       global: { scrape_interval: '250ms', evaluation_interval: '250ms' },
       rule_files: [monitoringFile('rules.yaml')],
-      scrape_configs: [{ job_name: 'queue', static_configs: [{ targets }] }],
+      scrape_configs: [{ job_name: 'queue', authorization: { credentials_file: 'metrics.token' }, static_configs: [{ targets }] }],
     };
+    writeFileSync(this.#folder.file('metrics.token'), `${token}\n`);
     writeFileSync(this.#folder.file('config.yaml'), JSON.stringify(config));
     const args = [
       `--config.file=${this.#folder.file('config.yaml')}`,
@@ -61,9 +62,9 @@ export class Prometheus {
   }
 
   /** Starts Prometheus with one job named `queue`, and resolves once it answers queries. */
-  static async start(nodes: readonly string[]): Promise<Prometheus> {
+  static async start(nodes: readonly string[], token: string): Promise<Prometheus> {
     const [port = 0] = await freePorts(1);
-    const prometheus = new Prometheus(port, nodes);
+    const prometheus = new Prometheus(port, nodes, token);
     try {
       await until('Prometheus is ready', () => prometheus.#isReady());
       return prometheus;
