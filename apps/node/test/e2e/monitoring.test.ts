@@ -35,7 +35,11 @@ const AUTHORIZED = { authorization: `Bearer ${ADMIN_TOKEN}` };
 
 async function call<Result>(method: string, path: string, body: object = {}): Promise<Result> {
   const headers = { ...AUTHORIZED, 'content-type': 'application/json' };
-  const response = await fetch(`${cluster.url(0)}/v1/${path}`, { method, headers, body: JSON.stringify(body) });
+  const response = await fetch(`${cluster.url(0)}/v1/${path}`, {
+    method,
+    headers,
+    body: JSON.stringify(body),
+  });
   if (!response.ok) throw new Error(`${method} ${path} failed: ${await response.text()}`);
   return (await response.json()) as Result;
 }
@@ -80,7 +84,8 @@ const seriesOf = (query: string, count = 1) =>
 const labelsOf = async (query: string, label: string, count = 1) =>
   (await seriesOf(query, count)).map(({ metric }) => metric[label] ?? '').toSorted();
 
-const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metrics`, { headers: AUTHORIZED })).text();
+const scrape = async (): Promise<string> =>
+  (await fetch(`${cluster.url(0)}/metrics`, { headers: AUTHORIZED })).text();
 
 afterAll(() => folder[Symbol.dispose]());
 
@@ -92,7 +97,10 @@ afterAll(() => folder[Symbol.dispose]());
     standby = new JoinedNode(cluster.folder, 'standby');
     await standby.join(cluster.url(0), [...flags, '--as', 'learner']);
     const peerPorts = cluster.indexes.map((i) => `http://127.0.0.1:${cluster.ports[2 * i + 1]}`);
-    const { token } = await call<{ token: string }>('POST', 'tokens', { name: 'prometheus', scopes: ['metrics'] });
+    const { token } = await call<{ token: string }>('POST', 'tokens', {
+      name: 'prometheus',
+      scopes: ['metrics'],
+    });
     prometheus = await Prometheus.start([...peerPorts, standby.url], token);
     await createWaitingTopics();
     await processOrders();

@@ -127,7 +127,11 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       const topic = `stream-${proxy.name}`;
       const retries: Retry[] = [];
       const onRetry = (retry: Retry): void => void retries.push(retry);
-      await using client = connect(proxy.url, { token: ADMIN_TOKEN, onRetry, answerTimeoutMs: 10_000 });
+      await using client = connect(proxy.url, {
+        token: ADMIN_TOKEN,
+        onRetry,
+        answerTimeoutMs: 10_000,
+      });
       const leave = new AbortController();
       const { body } = await fetch(`${await topicAt(proxy, topic)}/stream`, {
         headers: AUTHORIZED,
@@ -171,7 +175,11 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
   it.each(names)('%s never repeats a write whose response was lost', async (name) => {
     const topic = `lost-${name}`;
     let arrivals = 0;
-    using line = await lineThatLoses(topic, cluster.url((await cluster.leader()).index), () => (arrivals += 1));
+    using line = await lineThatLoses(
+      topic,
+      cluster.url((await cluster.leader()).index),
+      () => (arrivals += 1),
+    );
     await using proxy = await RunningProxy.start(name, [line.url, line.url, line.url]);
     const faults: string[] = [];
     for (const [method, path, body] of WRITES) {
@@ -233,7 +241,11 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
     await using client = connect(local.urls);
     const { token } = await client.tokens.create({ name: 'app', scopes: ['read:*'] });
     await atEach(async ({ name }) => {
-      await using proxy = await RunningProxy.start(name, [local.url(0), local.url(0), local.url(0)]);
+      await using proxy = await RunningProxy.start(name, [
+        local.url(0),
+        local.url(0),
+        local.url(0),
+      ]);
       for (const path of ['/v1/topics', '/topic', '/metrics']) {
         expect((await fetch(proxy.url + path)).status).toBe(401);
         const headers = { authorization: `Bearer ${token}` };
@@ -244,7 +256,9 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
 
   it('rrmq finds a leader', () =>
     atEach(async ({ url }) => {
-      const { code, stdout } = await rrmq([url], ['status', '-o', 'json'], { RRMQ_TOKEN: ADMIN_TOKEN });
+      const { code, stdout } = await rrmq([url], ['status', '-o', 'json'], {
+        RRMQ_TOKEN: ADMIN_TOKEN,
+      });
       expect([code, stdout]).toEqual([0, expect.stringContaining('"Leader"')]);
     }));
 

@@ -47,7 +47,13 @@ export class Prometheus {
     const config = {
       global: { scrape_interval: '250ms', evaluation_interval: '250ms' },
       rule_files: [monitoringFile('rules.yaml')],
-      scrape_configs: [{ job_name: 'queue', authorization: { credentials_file: 'metrics.token' }, static_configs: [{ targets }] }],
+      scrape_configs: [
+        {
+          job_name: 'queue',
+          authorization: { credentials_file: 'metrics.token' },
+          static_configs: [{ targets }],
+        },
+      ],
     };
     writeFileSync(this.#folder.file('metrics.token'), `${token}\n`);
     writeFileSync(this.#folder.file('config.yaml'), JSON.stringify(config));
