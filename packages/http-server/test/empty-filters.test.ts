@@ -12,7 +12,7 @@ it('refuses an empty or null filter of a destructive call', async () => {
   await t.publish({ body: 3 });
   const state = (await t.node.call('GET', ORDERS)).text;
   const filters = ['since', 'until', 'reason', 'cause', 'key', 'attribute', 'waitsFor'];
-  const requests = [null, '', []].flatMap((empty): Request[] => [
+  const requests = [null, '', [], {}].flatMap((empty): Request[] => [
     ...['state', 'olderThanMs'].map((name): Request => [
       'POST',
       `${ORDERS}/purge`,

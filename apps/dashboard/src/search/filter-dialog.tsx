@@ -54,7 +54,8 @@ function toOperation({ action, query }: FilterChange, range?: TimeRange) {
   };
   const filter = { since, until, reason, cause, key, attribute, waitsFor };
   const state = action === 'redrive' ? 'dead' : (query.state ?? 'all');
-  return { topic, body: { action, state, search, filter } };
+  const hasFilter = Object.values(filter).some((value) => value !== undefined);
+  return { topic, body: { action, state, search, ...(hasFilter && { filter }) } };
 }
 
 function usePreview(change: FilterChange, typed: Typed): Preview {

@@ -49,7 +49,7 @@ const bulkFields = {
   in: [searchIn.schema.exactOptional(), searchIn.summary],
   filter: [
     filterSchema.exactOptional(),
-    'Further filters, which work like the query parameters of a message list.',
+    'Further filters, which work like the query parameters of a message list. An empty object is rejected.',
   ],
   limit: [
     wholeNumber(1, MESSAGES_PER_CALL_MAX).exactOptional(),
@@ -109,6 +109,9 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
       'reason',
       'can only be used with the reject action (use filter.reason to select by reason)',
     );
+  // `JSON.stringify({ key: undefined })` is `{}`, so an empty filter is usually a missing value.
+  if (body.filter !== undefined && Object.keys(body.filter).length === 0)
+    addIssue('filter', 'must have at least one field (omit it to select without a filter)');
   if (body.in !== undefined && body.search === undefined)
     addIssue('in', 'can only be used with search');
   if (Date.parse(body.filter?.since ?? '') > Date.parse(body.filter?.until ?? ''))
