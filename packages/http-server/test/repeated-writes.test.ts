@@ -84,12 +84,25 @@ const CREATED: Record<string, readonly Request[]> = {
 
 const twice = (request: Request): Request[] => [request, request];
 
+const afterDeleting = (path: string, names: readonly V1EndpointName[]) =>
+  Object.fromEntries(
+    names.map((name): [string, Request[]] => [name, [['DELETE', path], ...(KEYED[name] ?? [])]]),
+  );
+
 const MISSING: Record<string, readonly Request[]> = {
   topic: twice(['DELETE', ORDERS]),
-  'topic to purge': [
-    ['DELETE', ORDERS],
-    ['POST', `${ORDERS}/purge`, {}],
-  ],
+  ...afterDeleting(ORDERS, [
+    'patchTopic',
+    'pauseTopic',
+    'resumeTopic',
+    'purgeTopic',
+    'patchMessage',
+    'redrive',
+    'changeMessages',
+    'startMove',
+  ]),
+  ...afterDeleting(HOURLY, ['pauseSchedule', 'resumeSchedule']),
+  flow: [['DELETE', '/v1/flows/flow-1']],
   schedule: twice(['DELETE', HOURLY]),
   subscription: twice(['DELETE', SUBSCRIPTION]),
   job: twice(['DELETE', `${ORDERS}/messages/dedup:d`]),
@@ -147,7 +160,7 @@ describe('a repeated write', () => {
   );
 
   it.each(Object.entries(MISSING))(
-    'spares a newer %s if it first found none',
+    'spares a newer subject if it first found none: %s',
     async (_, requests) => expect(await expectSameResponses(requests)).toBe(404),
   );
 
@@ -158,6 +171,26 @@ describe('a repeated write', () => {
     const [method = '', path = '', body] = request ?? [];
     await t.node.call(method, path, body, KEY);
     expect(t.batches().flat()).toHaveLength(1);
+  });
+
+  it.each<Request>([
+    ['POST', `${ORDERS}/messages`, { body: 1 }],
+    ['PUT', HOURLY, hourly],
+    ['PUT', SUBSCRIPTION, {}],
+  ])('can add work once its topic exists: %s %s', async (method, path, body) => {
+    await using t = await TopicCalls.start();
+    await t.node.call('DELETE', ORDERS);
+    expect((await t.node.call(method, path, body, KEY)).status).toBe(404);
+    await populate(t);
+    expect((await t.node.call(method, path, body, KEY)).status).toBeLessThan(300);
+  });
+
+  it('fails if another request with its key found the same topic missing', async () => {
+    await using t = await TopicCalls.start();
+    const gone = '/v1/topics/gone';
+    const deletion = await t.node.call('DELETE', gone, undefined, KEY);
+    const purge = await t.node.call('POST', `${gone}/purge`, {}, KEY);
+    expect([deletion.status, json(purge.text)['outcome']]).toEqual([404, 'none']);
   });
 
   it('has no effect if the leader failed before it stored the response', async () => {

@@ -6,9 +6,11 @@ import type { QueueResult, Refused } from '@rrmq/queue';
 import type { PlainCommand } from '@rrmq/queue/internal';
 import { ErrorReply, type Head, type Reply, jsonReply } from '../replies/reply.ts';
 import type { Call, MaybeReply } from './call.ts';
+import { queryOf } from './parameters.ts';
 import { confirm, propose, withIdempotencyKey } from './proposals.ts';
 import { commandError } from './queue-errors.ts';
 import { findFirstResponse, findResult, withFirstResponse } from './repeats.ts';
+import { findStoredRequest, requestHashOf, toStoredKey } from './request-hash.ts';
 
 /** Responds to the result of a request's command, which an earlier attempt may have proposed. */
 export type Responder = (result: Exclude<QueueResult, Refused>) => MaybeReply;
@@ -24,17 +26,29 @@ function toStored(reply: Reply): Stored {
 }
 
 /** Converts a stored value to its response. */
-export function toFirstReply(value: object): Reply {
+function toFirstReply(value: object): Reply {
   const stored = value as Stored;
   if ('reply' in stored) return stored.reply;
   if ('problem' in stored) return new ErrorReply(stored.problem.code, stored.problem.detail);
   return jsonReply(200, value);
 }
 
+/**
+ * Returns the request hash under which an error is stored. During a rolling upgrade, a leader of the
+ * previous release would take the stored error for a result. With another hash, it refuses the key.
+ */
+const errorHashOf = (call: Call): Buffer => Buffer.from(requestHashOf(call).map((byte) => ~byte));
+
+const parseReply = (result: QueueResult | undefined): Reply | undefined =>
+  result?.ok === true && result.kind === 'response-stored'
+    ? toFirstReply(JSON.parse(result.response.toString()) as object)
+    : undefined;
+
 /** Returns the response that was stored for an earlier attempt of the request, if there is one. */
 export function findFirstReply(call: Call): Reply | undefined {
   const first = findFirstResponse(call);
-  return first && toFirstReply(first);
+  if (first !== undefined) return toFirstReply(first);
+  return parseReply(findStoredRequest(call)?.resultFor(errorHashOf(call)));
 }
 
 /**
@@ -48,7 +62,7 @@ export function unlessRepeated(
 ): undefined {
   return confirm(call, () => {
     const result = findResult(call);
-    return result?.ok === true ? (findFirstReply(call) ?? respond(result)) : attempt();
+    return findFirstReply(call) ?? (result?.ok === true ? respond(result) : attempt());
   });
 }
 
@@ -57,10 +71,13 @@ export function commitOnce(
   call: Call,
   command: PlainCommand,
   respond: Responder,
-  onRefusal: (refused: Refused) => MaybeReply = (refused) => errorOf(call, refused, command),
+  onRefusal = (refused: Refused): MaybeReply =>
+    refuseOnce(call, errorOf(call, refused, command), respond),
 ): undefined {
-  return propose(call, withIdempotencyKey(call, command), (result) =>
-    result.ok ? (findFirstReply(call) ?? respond(result)) : onRefusal(result),
+  return propose(
+    call,
+    withIdempotencyKey(call, command),
+    (result) => findFirstReply(call) ?? (result.ok ? respond(result) : onRefusal(result)),
   );
 }
 
@@ -80,8 +97,7 @@ export function commitOrRetry(
 ): undefined {
   return commitOnce(call, command, respond, (refused) => {
     if (refused.code === 'version-mismatch') return call.isDone ? undefined : again();
-    const error = errorOf(call, refused, command);
-    return call.route.row.method === 'DELETE' ? refuseOnce(call, error, respond) : error;
+    return refuseOnce(call, errorOf(call, refused, command), respond);
   });
 }
 
@@ -99,23 +115,31 @@ export function storeReply(call: Call, reply: Reply): MaybeReply {
 
 /** Stores and sends the response to a request that changes nothing, so that its repetition changes nothing either. */
 export function storeOnlyReply(call: Call, reply: Reply, respond: Responder): MaybeReply {
-  if (call.idempotencyKey === undefined) return reply;
+  const { idempotencyKey } = call;
+  if (idempotencyKey === undefined) return reply;
   const response = Buffer.from(JSON.stringify(toStored(reply)));
-  return commitOnce(call, { kind: 'store-response', response }, respond);
+  const command = { kind: 'store-response', response } as const;
+  const key = toStoredKey(call, idempotencyKey);
+  const request = reply instanceof ErrorReply ? errorHashOf(call) : requestHashOf(call);
+  return propose(call, { kind: 'once', key, command, request }, (result) => {
+    const first = findFirstReply(call) ?? parseReply(result);
+    if (first !== undefined) return first;
+    // A concurrent attempt may have taken effect.
+    const outcome = findResult(call) ?? result;
+    return outcome.ok ? respond(outcome) : errorOf(call, outcome, command);
+  });
 }
 
 /**
- * Sends the error of a deletion. If there was nothing to delete, the error is stored, so that a
- * repetition cannot delete something newer. After any other error, the client can try again.
+ * Sends the error of a request that changes or deletes something. If its subject does not exist,
+ * the error is stored, so that a repetition cannot reach a newer subject of the same name. After
+ * any other error, the client can try again with the same key.
  */
-export const refuseOnce = (call: Call, error: ErrorReply, respond: Responder): MaybeReply =>
-  error.status === 404 ? storeOnlyReply(call, error, respond) : error;
-
-/** Proposes a command that deletes or cancels something. */
-export const commitDeletion = (call: Call, command: PlainCommand, respond: Responder): undefined =>
-  commitOnce(call, command, respond, (refused) =>
-    refuseOnce(call, errorOf(call, refused, command), respond),
-  );
+export function refuseOnce(call: Call, error: ErrorReply, respond: Responder): MaybeReply {
+  const isDryRun = queryOf(call.request)?.get('dryRun') === 'true';
+  const isFinal = error.status === 404 && call.route.row.method !== 'PUT' && !isDryRun;
+  return findFirstReply(call) ?? (isFinal ? storeOnlyReply(call, error, respond) : error);
+}
 
 /** Narrows the result of a request's command to the kind that the command produces. */
 export function expectResult<Kind extends Exclude<QueueResult, Refused>['kind']>(

@@ -89,20 +89,21 @@ export function changeJob(call: Call, change: JobChange): MaybeReply {
   const { id = '' } = call.params;
   if (!isJobReference(id)) return unknownMessage(topic, id);
   const attempt = (): MaybeReply => {
-    const invalid = change.checkInput?.();
-    if (invalid !== undefined) return invalid;
+    const early = change.checkInput?.() ?? findFirstReply(call);
+    if (early !== undefined) return early;
     const found = lookUpJob(queue, topic, id);
     const location = found
       ? { topic: found.topic, ...currentIdOf(found) }
       : { topic, ...(parseMessageId(id) ?? NO_JOB) };
     const repeated = findResult(call);
-    if (repeated !== undefined) return findFirstReply(call) ?? change.replyTo(repeated, location);
+    if (repeated !== undefined) return change.replyTo(repeated, location);
     // A result stored before `repeatedResponses` is recognized only by its command, even if the topic has been deleted.
     const mayRepeat = findStoredRequest(call) !== undefined;
     if (found === undefined && !mayRepeat && queue.restoring() === undefined) {
       const missing = queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
       // Unlike an ID, a dedup ID can name a newer job by the time that the request is repeated.
-      const mayHitNewer = call.route.row.method === 'DELETE' && parseDedupId(id) !== undefined;
+      // A signal or a replay only adds work, so its sender may try again until the job exists.
+      const mayHitNewer = call.route.row.method !== 'POST' && parseDedupId(id) !== undefined;
       return mayHitNewer
         ? refuseOnce(call, missing, (result) => change.replyTo(result, location))
         : missing;

@@ -6,13 +6,14 @@ import { timeText } from '../../json/message-text.ts';
 import { type Reply, invalidField, jsonReply } from '../../replies/reply.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import {
-  commitDeletion,
+  commitOnce,
+  errorOf,
   refuseOnce,
   storeReply,
   unlessRepeated,
 } from '../../request/first-responses.ts';
 import type { Handlers } from '../../request/handler-types.ts';
-import { afterPurge, commit, withTopic } from '../../request/proposals.ts';
+import { afterPurge, propose, withIdempotencyKey, withTopic } from '../../request/proposals.ts';
 import { queueError, unknownTopic } from '../../request/queue-errors.ts';
 import { serveRead } from '../../request/reads.ts';
 import { findFirstResponse, withFirstResponse } from '../../request/repeats.ts';
@@ -21,10 +22,12 @@ export const moveCalls = {
   startMove(call, { topic, body }) {
     if (body.to === topic)
       return invalidField('to', 'must not be the topic that the jobs are moved from.');
+    const command = { kind: 'start-move', topic, ...body } as const;
     const start = () =>
-      commit(call, { kind: 'start-move', topic, ...body }, 'redriven', (_, at) =>
-        startedReply(call, topic, at),
-      );
+      propose(call, withIdempotencyKey(call, command), (result, at) => {
+        const respond = () => startedReply(call, topic, at);
+        return result.ok ? respond() : refuseOnce(call, errorOf(call, result, command), respond);
+      });
     const isPurging = () => call.node.queue.isPurging(topic);
     return (
       // Without a target, each message returns to its origin, which can be any topic.
@@ -47,7 +50,7 @@ export const moveCalls = {
       if (moves === undefined) return refuseOnce(call, unknownTopic(topic), respond);
       if (moves[0]?.state !== 'running')
         return refuseOnce(call, queueError('no-move', { topic }), respond);
-      return commitDeletion(call, { kind: 'cancel-move', topic, number: moves[0].number }, respond);
+      return commitOnce(call, { kind: 'cancel-move', topic, number: moves[0].number }, respond);
     });
   },
 } satisfies Partial<Handlers>;
