@@ -7,8 +7,8 @@ export interface Action {
   readonly input: Shape<unknown>;
   /** The shape of the result, or `undefined` if an XML response has no result element. */
   readonly output: Shape<unknown> | undefined;
-  /** See `once`. */
-  readonly runsOnce?: true;
+  /** Which responses are stored for the AWS SDKs' retries. See `once` and `createsOnce`. */
+  readonly remembers?: 'every-call' | 'effects';
   run(input: unknown, context: Context): Promise<unknown>;
 }
 
@@ -41,4 +41,10 @@ export function actionWithoutResult<const Input extends Fields>(definition: {
 }
 
 /** Marks an action that deletes or replaces something, so that the AWS SDKs' retries of one call take effect only once. */
-export const once = (plain: Action): Action => ({ ...plain, runsOnce: true });
+export const once = (plain: Action): Action => ({ ...plain, remembers: 'every-call' });
+
+/**
+ * Works like `once` for an action that creates something. Frameworks call such actions all the time,
+ * so a call that finds nothing to create is not stored, and costs no log entry.
+ */
+export const createsOnce = (plain: Action): Action => ({ ...plain, remembers: 'effects' });

@@ -29,8 +29,10 @@ it.each([
 
 it('refuses a data protection policy', async () => {
   await using node = await startNode();
-  const { code } = await node.query('CreateTopic', { Name: 'events', DataProtectionPolicy: '{}' });
-  expect(code).toBe('InvalidParameter');
+  const create = () => node.query('CreateTopic', { Name: 'events', DataProtectionPolicy: '{}' });
+  expect((await create()).code).toBe('InvalidParameter');
+  await node.query('CreateTopic', { Name: 'events' });
+  expect((await create()).code).toBe('InvalidParameter');
 });
 
 it('keeps a queue usable that already has such attributes', async () => {

@@ -28,6 +28,28 @@ describe('a retry with the same invocation ID', () => {
     expect([await queue.attributes(), await queue.call('ListQueueTags')]).toEqual(before);
   });
 
+  it('does not bring back a queue, a topic or a subscription that was deleted since', async () => {
+    await using node = await startNode();
+    const Endpoint = 'arn:aws:sqs:us-east-1:000000000000:orders';
+    const create = async () => [
+      (await node.json('CreateQueue', { QueueName: 'orders' }, ID)).text,
+      (await node.query('CreateTopic', { Name: 'events' }, '/', ID)).text,
+      (await node.query('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint }, '/', ID)).text,
+    ];
+    const first = await create();
+    expect(node.queue.subscriptions('sns:events')?.subscribers).toHaveLength(1);
+    for (const topic of node.queue.topics()) await node.propose({ kind: 'delete-topic', topic });
+    expect([await create(), node.queue.topics()]).toEqual([first, []]);
+  });
+
+  it('costs no log entry if it declares a queue that exists', async () => {
+    await using node = await startNode();
+    const { name } = await TestQueue.create(node);
+    const { appliedIndex } = node.queue;
+    expect((await node.json('CreateQueue', { QueueName: name }, ID)).status).toBe(200);
+    expect(node.queue.appliedIndex).toBe(appliedIndex);
+  });
+
   it('gets the handle of its own move task', async () => {
     await using node = await startNode();
     const dead = await TestQueue.create(node);

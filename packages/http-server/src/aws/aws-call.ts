@@ -134,6 +134,11 @@ export class AwsCall {
     return findResult(call) !== undefined;
   }
 
+  /** Whether this attempt has stored a command under the request's idempotency key. */
+  get hasTakenEffect(): boolean {
+    return this.#hasTakenEffect;
+  }
+
   /** Works like `propose`, but the first command of a request that succeeds is stored under its idempotency key. */
   async proposeOnce(command: PlainCommand): Promise<Applied> {
     if (this.#hasTakenEffect || this.#call.idempotencyKey === undefined)

@@ -1,4 +1,4 @@
-import { type Action, once } from '../action.ts';
+import { type Action, createsOnce, once } from '../action.ts';
 import { getQueueAttributes, setQueueAttributes } from './attributes.ts';
 import { cancelMessageMoveTask, listMessageMoveTasks, startMessageMoveTask } from './move-tasks.ts';
 import { addPermission, removePermission } from './permissions.ts';
@@ -26,7 +26,7 @@ export const sqsActions: Readonly<Record<string, Action>> = {
   CancelMessageMoveTask: once(cancelMessageMoveTask),
   ChangeMessageVisibility: changeMessageVisibility,
   ChangeMessageVisibilityBatch: changeMessageVisibilityBatch,
-  CreateQueue: createQueue,
+  CreateQueue: createsOnce(createQueue),
   DeleteMessage: deleteMessage,
   DeleteMessageBatch: deleteMessageBatch,
   DeleteQueue: once(deleteQueue),

@@ -1,4 +1,4 @@
-import { type Service, once } from '../action.ts';
+import { type Service, createsOnce, once } from '../action.ts';
 import { snsErrors } from '../protocol/sns-errors.ts';
 import { publish, publishBatch } from './publish.ts';
 import * as subscriptions from './subscriptions.ts';
@@ -9,7 +9,7 @@ export const sns: Service = {
   namespace: 'http://sns.amazonaws.com/doc/2010-03-31/',
   errors: snsErrors,
   actions: {
-    CreateTopic: topics.createTopic,
+    CreateTopic: createsOnce(topics.createTopic),
     DeleteTopic: once(topics.deleteTopic),
     ListTopics: topics.listTopics,
     GetTopicAttributes: topics.getTopicAttributes,
@@ -17,7 +17,7 @@ export const sns: Service = {
     TagResource: once(topics.tagResource),
     UntagResource: once(topics.untagResource),
     ListTagsForResource: topics.listTagsForResource,
-    Subscribe: subscriptions.subscribe,
+    Subscribe: createsOnce(subscriptions.subscribe),
     Unsubscribe: once(subscriptions.unsubscribe),
     ListSubscriptions: subscriptions.listSubscriptions,
     ListSubscriptionsByTopic: subscriptions.listSubscriptionsByTopic,

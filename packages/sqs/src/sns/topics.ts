@@ -94,6 +94,11 @@ export const createTopic: Action = action({
       );
     }
     context.require('any-token', name);
+    if (DataProtectionPolicy !== '') {
+      throw invalidParameter(
+        'DataProtectionPolicy Reason: RRMQ does not inspect, mask or block messages. Remove the policy.',
+      );
+    }
     const given = [...Attributes].filter(([attribute]) => attribute !== 'FifoTopic');
     const base = { ...defaultTopicSettings, dedupMs: DEDUP_MS, dedupStrict: true } as const;
     const forwarding = withAttributes(
@@ -105,10 +110,6 @@ export const createTopic: Action = action({
     checkProtections(context.queue.topic(name), given);
     if (!context.queue.has(name)) {
       context.require('manage', name);
-      if (DataProtectionPolicy !== '')
-        throw invalidParameter(
-          'DataProtectionPolicy Reason: RRMQ does not inspect, mask or block messages. Remove the policy.',
-        );
       const command = { kind: 'create-topic', topic: name, settings } as const;
       const { result } = await context.propose(command);
       if (!result.ok && result.code !== 'topic-exists') throw context.errorOf(result, command);

@@ -12,7 +12,6 @@ resource "aws_sqs_queue" "orders" {
   max_message_size           = 2048
   receive_wait_time_seconds  = 10
   visibility_timeout_seconds = 0
-  kms_master_key_id          = "alias/aws/sqs"
   redrive_policy             = jsonencode({ deadLetterTargetArn = aws_sqs_queue.failed.arn, maxReceiveCount = 4 })
   tags                       = { team = "shop" }
 }
