@@ -101,13 +101,16 @@ describe('docs/guides/other-languages.md', () => {
 
   for (const title of Object.keys(LANGUAGES)) {
     (canRun(title) ? describe : describe.skip)(title, () => {
-      it('publishes, receives and acks', async () => {
+      it('keeps the settings of the topic, and publishes, receives and acks', async () => {
         await using client = connect(cluster.urls, { timeoutMs: 30_000 });
         const follower = cluster.url(1 - (await cluster.leader()).index);
+        const retention = { maxMessages: 9 };
+        const { settings } = await client.topics.create('orders', { retention, concurrency: 3 });
         try {
           expect(await runSection(sections.get(title) ?? '', follower)).toMatch(/item\W+tea/);
-          const { stats } = await client.topics.get('orders');
-          expect(stats).toMatchObject({ published: 1, acked: 1, ready: 0, leased: 0 });
+          const topic = await client.topics.get('orders');
+          expect(topic.settings).toEqual(settings);
+          expect(topic.stats).toMatchObject({ published: 1, acked: 1, ready: 0, leased: 0 });
         } finally {
           await client.topics.delete('orders').catch(() => undefined);
         }
