@@ -81,7 +81,7 @@ describe('The detail of an error', () => {
     await node.call('PUT', '/v1/topics/orders', {});
     await node.call('PUT', '/v1/topics/audit', {});
     await node.call('PUT', '/v1/topics/audit/subscriptions/orders', {});
-    await node.call('POST', '/v1/topics/audit/pause', {});
+    await node.call('POST', '/v1/topics/audit/pause', { publishing: true, receiving: true });
     const expected = 'topic "orders" because its subscriber "audit" is paused.';
     const v1 = await node.call('POST', '/v1/topics/orders/messages', { body: 1 });
     expect(detailOf(v1)).toContain(expected);

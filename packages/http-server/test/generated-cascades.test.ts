@@ -267,7 +267,8 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
     await using t = await JobCalls.start();
     await createFamilies(t, random);
     for (const topic of TOPICS) {
-      if (random.chance(0.2)) await t.ok('POST', `topics/${topic}/pause`, {});
+      if (random.chance(0.2))
+        await t.ok('POST', `topics/${topic}/pause`, { publishing: true, receiving: true });
       else if (random.chance(0.3)) {
         await t.ok('POST', `topics/${topic}/messages`, { body: topic });
         await t.ok('PATCH', `topics/${topic}`, { limits: { maxMessages: 1 } });

@@ -90,6 +90,7 @@ const OPERATIONS: Readonly<Record<string, (t: JobCalls) => Promise<unknown>>> = 
     t.node.group.appliesRestores = true;
     await t.advance(1000);
     await t.ok('POST', 'backup', Buffer.from(backup), { 'Content-Type': BACKUP_MEDIA_TYPE });
+    await t.ok('POST', 'backup/resume');
   },
 };
 

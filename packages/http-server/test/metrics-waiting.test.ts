@@ -81,7 +81,7 @@ describe('the metrics that exempt a topic from alerts', () => {
     expect(await available()).toBe(0);
     await t.pass(60_000);
     expect(await available()).toBeGreaterThan(0);
-    await t.post('pause', {});
+    await t.post('pause', { publishing: true, receiving: true });
     expect(await available()).toBe(0);
   });
 

@@ -25,9 +25,9 @@ describe('two problems', () => {
     // A problem that the leader's first check finds has no grace period.
     await passSeconds(t, 1);
 
-    await t.ok('POST', 'topics/orders/pause', {});
+    await t.ok('POST', 'topics/orders/pause', { publishing: true, receiving: true });
     await passSeconds(t, gapSeconds);
-    await t.ok('POST', 'topics/mails/pause', {});
+    await t.ok('POST', 'topics/mails/pause', { publishing: true, receiving: true });
     await passSeconds(t, 1);
 
     // A pause is listed after 30 seconds and reported a minute later. Only those moments need checks.

@@ -22,10 +22,14 @@ async function start(): Promise<TopicCalls> {
   return t;
 }
 
-type Request = readonly [method: string, path: string, body?: object];
+type Request = readonly [method: string, path: string, body?: object, conditions?: object];
 
 /** Checks that a request needs each of the scopes and no other, and that each error names the missing scope. */
-async function expectNeeds({ node }: TopicCalls, needed: string[], [method, path, body]: Request) {
+async function expectNeeds(
+  { node }: TopicCalls,
+  needed: string[],
+  [method, path, body, conditions]: Request,
+) {
   const all = ['orders', 'mails', 'review', 'new'].flatMap((topic) =>
     scopeKinds.map((kind) => `${kind}:${topic}`),
   );
@@ -36,14 +40,15 @@ async function expectNeeds({ node }: TopicCalls, needed: string[], [method, path
       ...[...new Set([...all, ...needed])].filter((each) => !sufficient.has(each)),
     );
     node.group.batches.length = 0;
-    const { text } = await node.call(method, path, body, head);
+    const { text } = await node.call(method, path, body, { ...head, ...conditions });
     expect(json(text)).toMatchObject({
       code: 'forbidden',
       detail: expect.stringContaining(`"${missing}"`),
     });
     expect(node.group.batches).toEqual([]);
   }
-  const answer = await node.call(method, path, body, await bearerOf(node, ...needed));
+  const allowed = { ...(await bearerOf(node, ...needed)), ...conditions };
+  const answer = await node.call(method, path, body, allowed);
   expect([answer.text, answer.status < 300]).toEqual([answer.text, true]);
   const onlyManages = needed.every((scope) => scope.startsWith('manage:'));
   expect(onlyManages && answer.text.includes(SECRET)).toBe(false);
@@ -95,7 +100,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     [['PATCH', `${ORDERS}/messages/1-3`, { attributes: {} }], WRITE],
     [['PUT', SCHEDULE, tick], WRITE],
     [
-      ['PUT', SCHEDULE, { ...tick, topic: to }],
+      ['PUT', SCHEDULE, { ...tick, topic: to }, { 'If-Match': '*' }],
       [...MANAGE, 'manage:mails', 'publish:mails'],
     ],
     [['POST', `${SCHEDULE}/run`], WRITE],

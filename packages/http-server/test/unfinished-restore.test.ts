@@ -21,7 +21,7 @@ async function listProblems(t: JobCalls, head?: object, query = ''): Promise<Clu
 }
 
 /** Returns a new node that has restored the three topics, a schedule, and what `prepare` has added. */
-async function restore(prepare?: Act, query = '?paused=true'): Promise<JobCalls> {
+async function restore(prepare?: Act, query = ''): Promise<JobCalls> {
   const t = await JobCalls.start();
   await t.ok('PUT', 'schedules/nightly', NIGHTLY);
   await prepare?.(t);
@@ -68,7 +68,8 @@ describe('a paused restore', () => {
   it('stays a problem while only a schedule is paused, even if it is declared again', async () => {
     await using t = await restore();
     await changeTopics(t, 'resume');
-    await t.ok('PUT', 'schedules/nightly', { ...NIGHTLY, topic: 'orders' });
+    await t.ok('PUT', 'schedules/nightly', NIGHTLY);
+    await t.ok('PUT', 'schedules/nightly', { ...NIGHTLY, topic: 'orders' }, { 'If-Match': '*' });
     expect(await listProblems(t)).toMatchObject([
       { summary: 'A restore is unfinished, and still pauses 1 schedule.' },
     ]);
@@ -186,7 +187,7 @@ describe('a restore without a pause', () => {
     await using t = await restore(async (source) => {
       await source.ok('POST', 'schedules/nightly/pause');
       await changeTopics(source, 'pause');
-    }, '');
+    }, '?paused=false');
     expect(await listProblems(t)).toEqual([]);
   });
 });
@@ -199,7 +200,7 @@ describe('a restore that has not loaded its backup', () => {
     await group.run({ kind: 'restore-begin', backupId: 'b', text: '' });
     expect(await listProblems(t)).toEqual([]);
     expect(await listProblems(t)).toMatchObject([
-      { ...UNFINISHED, advice: expect.stringContaining('rrmq backup restore FILE --paused') },
+      { ...UNFINISHED, advice: expect.stringContaining('rrmq backup restore FILE" again') },
     ]);
     await group.run({ kind: 'restore-chunk', number: 0, chunk: new Uint8Array(0) });
     expect(await listProblems(t)).toEqual([]);

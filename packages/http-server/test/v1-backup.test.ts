@@ -149,7 +149,10 @@ describe('POST /v1/backup', () => {
   it('restores the chunks in order, and finishes once everything is verified', async () => {
     await using node = await startNode();
     const answer = await restore(node, await backupOf(node));
-    expect(answer).toMatchObject({ status: 200, text: '{"topics":0,"messages":0}' });
+    expect([answer.status, JSON.parse(answer.text)]).toEqual([
+      200,
+      { topics: 0, messages: 0, paused: { topics: 0, schedules: 0 } },
+    ]);
     expect(kinds(node)).toEqual([
       'restore-begin',
       'restore-chunk',
@@ -191,7 +194,9 @@ describe('POST /v1/backup', () => {
     const backup = await backupOf(node);
     await node.call('PUT', '/topic', { topic: 't' });
     await node.call('PUT', '/message', { topic: 't', message: 'm' });
-    expect(await restore(node, backup)).toMatchObject({ text: '{"topics":1,"messages":1}' });
+    expect(await node.call('POST', '/v1/backup?paused=false', backup, type)).toMatchObject({
+      text: '{"topics":1,"messages":1}',
+    });
   });
 
   it.each<[string, (backup: Buffer) => Buffer, string]>([

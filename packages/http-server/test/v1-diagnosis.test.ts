@@ -11,7 +11,8 @@ const leaseTwo = async (t: JobCalls) => [await t.lease(), await t.lease()];
 const complete = (t: JobCalls) => t.complete(1);
 const nack = async (t: JobCalls) => t.settle('nack', await t.lease());
 const suspend = async (t: JobCalls) => t.record(await t.lease(), [SIGNAL], { suspend: true });
-const pause = (t: JobCalls) => t.ok('POST', 'topics/orders/pause', {});
+const pause = (t: JobCalls) =>
+  t.ok('POST', 'topics/orders/pause', { publishing: true, receiving: true });
 const idle = (t: JobCalls) => t.advance(0);
 
 describe('a diagnosis', () => {
@@ -68,7 +69,7 @@ describe('a diagnosis', () => {
     await t.ok('PUT', 'topics/mails/subscriptions/orders', {});
     await t.publish();
     expect(await t.get(TOPIC)).toMatchObject({ cause: 'full-subscriber', subscriber: 'mails' });
-    await t.ok('POST', 'topics/mails/pause', {});
+    await t.ok('POST', 'topics/mails/pause', { publishing: true, receiving: true });
     const hidden = await t.get(TOPIC, await bearerOf(t.node, 'receive:orders'));
     expect(hidden).toMatchObject({ cause: 'paused-subscriber' });
     expect(JSON.stringify(hidden)).not.toContain('mails');

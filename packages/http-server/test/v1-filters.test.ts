@@ -39,7 +39,7 @@ describe('The filter parameter', () => {
       if (topic === 'left') await calls.settle({ ack: await calls.lease(1) });
       await calls.publish({ messages: [{ body: 1 }, { body: 2 }] });
       if (topic === 'slow') await calls.receive({ max: 1, leaseMs: 600_000 });
-      if (topic === 'paused') await calls.post('pause');
+      if (topic === 'paused') await calls.post('pause', { publishing: true, receiving: true });
     }
     node.group.nowMs += 120_000;
     const busy = new TopicCalls(node, 'busy');
@@ -55,7 +55,7 @@ describe('The filter parameter', () => {
     const tick = { topic: 'orders', everyMs: 1000, message: { body: 'tick' } };
     const names = ['failing', 'paused', 'recovered'];
     for (const name of names) await node.call('PUT', `/v1/schedules/${name}`, tick);
-    await calls.post('pause');
+    await calls.post('pause', { publishing: true, receiving: true });
     node.group.nowMs += 1000;
     const runner = new ScheduleRunner({
       group: node.group,

@@ -289,7 +289,7 @@ describe('root causes', () => {
 
 describe.each([
   ['a blocked step', 'PATCH', '', {}, 3],
-  ['a paused target', 'POST', '/pause', {}, 0],
+  ['a paused target', 'POST', '/pause', { publishing: true, receiving: true }, 0],
   ['a limit on messages', 'PATCH', '', { limits: { maxMessages: 2 } }, 2],
   ['a limit on bytes', 'PATCH', '', { limits: { maxBytes: 1 } }, 1],
 ])('a dry run with %s', (...row) => {

@@ -286,6 +286,7 @@ describe('a reader', () => {
     await t.replaceNode();
     t.node.group.appliesRestores = true;
     await t.ok('POST', 'backup', Buffer.from(backup), { 'Content-Type': BACKUP_MEDIA_TYPE });
+    await t.ok('POST', 'backup/resume');
     expect(await t.state(`${JOB}/output`, before)).toBe('stale-cursor');
     const after = await readCursor();
     await leaseNew(t);

@@ -623,7 +623,7 @@ describe('the list of problems', () => {
     await publish(t, 50);
     await failAll(t);
     await publish(t, 1, {}, 'mails');
-    await t.ok('POST', 'topics/failed/pause', {});
+    await t.ok('POST', 'topics/failed/pause', { publishing: true, receiving: true });
     await t.advance(2 * MINUTE_MS);
     await using next = await failOver(t);
     next.node.group.gaugeOverrides = { freeBytes: 1 };

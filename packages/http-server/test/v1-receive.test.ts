@@ -625,7 +625,7 @@ describe('The root API', () => {
     expect(await publish('xxxxx')).toEqual([413, 'message-too-large']);
     await publish('x');
     expect(await publish('x')).toEqual([503, 'topic-full']);
-    await calls.post('pause');
+    await calls.post('pause', { publishing: true, receiving: true });
     expect(await publish('x')).toEqual([503, 'paused']);
   });
 });

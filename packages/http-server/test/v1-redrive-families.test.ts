@@ -84,7 +84,8 @@ describe('a redrive in all topics counts a dead parent and its dead child once e
     },
     'limited to smaller messages': (t: JobCalls, topic: string) =>
       t.ok('PATCH', `topics/${topic}`, { limits: { maxMessageBytes: 1 } }),
-    paused: (t: JobCalls, topic: string) => t.ok('POST', `topics/${topic}/pause`, {}),
+    paused: (t: JobCalls, topic: string) =>
+      t.ok('POST', `topics/${topic}/pause`, { publishing: true, receiving: true }),
   };
 
   async function count(t: JobCalls, isDryRun: boolean): Promise<object> {

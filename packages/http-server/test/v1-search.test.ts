@@ -224,7 +224,7 @@ describe('a bulk operation', () => {
 
   it('reports the messages that a paused target did not accept', async () => {
     await using node = await startWithOrders();
-    await node.call('POST', `${ORDERS}/pause`, {});
+    await node.call('POST', `${ORDERS}/pause`, { publishing: true, receiving: true });
     expect(await step(node, { action: 'redrive', state: 'dead' })).toMatchObject({
       matched: 1,
       changed: 0,

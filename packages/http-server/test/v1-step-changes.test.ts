@@ -216,7 +216,11 @@ describe('resuming a job', () => {
     ['was delivered again', (t) => signal(t).then(() => t.lease()), 'leased'],
     ['was cancelled', (t) => t.ok('DELETE', JOB), 'unknown-message'],
     ['has a busy key', (t) => leaseNew(t, { key: 'k' }), 'ready'],
-    ['is in a paused topic', (t) => t.ok('POST', 'topics/orders/pause', {}), 'ready'],
+    [
+      'is in a paused topic',
+      (t) => t.ok('POST', 'topics/orders/pause', { publishing: true, receiving: true }),
+      'ready',
+    ],
   ])('fails if the job %s', async (_, change, state) => {
     await using t = await JobCalls.start();
     const token = await suspendNew(t, { key: 'k' });

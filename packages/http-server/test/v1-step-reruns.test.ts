@@ -106,7 +106,7 @@ describe.each([
   it('keeps the steps if the topic does not take the job', async () => {
     await using t = await JobCalls.start(settings);
     await failJob(t, isParked);
-    await t.ok('POST', 'topics/orders/pause', {});
+    await t.ok('POST', 'topics/orders/pause', { publishing: true, receiving: true });
     const before = await listSteps(t);
     expect(await send(t, RERUN, DRY_RUN)).not.toHaveProperty('cascade');
     await send(t, RERUN);

@@ -42,7 +42,7 @@ describe('subscriptions', () => {
     expect(json((await copies.get('subscriptions')).text)).toMatchObject({
       sources: [{ filter: {}, match, copied: 1 }],
     });
-    await copies.post('pause');
+    await copies.post('pause', { publishing: true, receiving: true });
     expect(json((await orders.post('messages', { messages })).text)).toMatchObject({
       blocked: [1],
     });
@@ -60,7 +60,7 @@ describe('subscriptions', () => {
   it('name the subscriber that blocks a publish', async () => {
     const [orders, copies] = await start({});
     await using _ = orders;
-    await copies.post('pause');
+    await copies.post('pause', { publishing: true, receiving: true });
     const detail =
       'Nothing was published to topic "orders" because its subscriber "a/b" is paused. Resume the subscriber.';
     expect(json((await orders.post('messages', { body: 1 })).text)).toMatchObject({
@@ -78,7 +78,11 @@ describe('subscriptions', () => {
     await orders.node.call('PUT', '/v1/topics/refunds', { limits: { maxMessages: 1 } });
     const filter = { type: 'refund' };
     await orders.node.call('PUT', '/v1/topics/refunds/subscriptions/a%2Fb', { filter });
-    if (code === 'paused') await new TopicCalls(orders.node, 'refunds').post('pause');
+    if (code === 'paused')
+      await new TopicCalls(orders.node, 'refunds').post('pause', {
+        publishing: true,
+        receiving: true,
+      });
     const messages = ['fr refund', 'de refund', 'de order', 'de refund'].map((body) => ({
       body,
       attributes: { country: body.slice(0, 2), type: body.slice(3) },

@@ -66,14 +66,14 @@ describe('PUT /v1/topics/{topic}', () => {
     expect(json(text)['settings']).toEqual(DEFAULTS);
   });
 
-  it('replaces the settings of an existing topic', async () => {
+  it('changes the given settings of an existing topic', async () => {
     await using node = await withTopic();
     const first = await node.call('PUT', '/v1/topics/orders', { ttlMs: 5000 });
     expect([first.status, first.headers.etag]).toEqual([200, '"1-2"']);
     const second = await node.call('PUT', '/v1/topics/orders', { maxFailures: 3 });
     expect(json(second.text)).toMatchObject({
       version: 3,
-      settings: { ...DEFAULTS, maxFailures: 3 },
+      settings: { ...DEFAULTS, ttlMs: 5000, maxFailures: 3 },
     });
   });
 
@@ -337,6 +337,8 @@ describe('POST /v1/topics/{topic}/pause and /resume', () => {
       ['resume', { receiving: true }],
       ['resume', {}],
       ['pause', {}],
+      ['pause', { publishing: true, receiving: true }],
+      ['resume', {}],
     ] as const) {
       const { status, text } = await post(node, what, body);
       states.push([status, json(text)['paused']]);
@@ -346,7 +348,9 @@ describe('POST /v1/topics/{topic}/pause and /resume', () => {
       [200, { publishing: true, receiving: true }],
       [200, { publishing: true, receiving: false }],
       [200, { publishing: false, receiving: false }],
+      [200, { publishing: false, receiving: true }],
       [200, { publishing: true, receiving: true }],
+      [200, { publishing: false, receiving: false }],
     ]);
   });
 
@@ -364,13 +368,13 @@ describe('POST /v1/topics/{topic}/pause and /resume', () => {
     expect(json(text)['paused']).toEqual({ publishing: true, receiving: true });
   });
 
-  it('are idempotent, so an idempotency key has no effect', async () => {
+  it('return the first response for a repeated idempotency key', async () => {
     await using node = await withTopic();
     const key = { 'Idempotency-Key': 'k-1' };
     await node.call('POST', '/v1/topics/orders/pause', { receiving: true }, key);
     await post(node, 'pause', { publishing: true });
     const again = await node.call('POST', '/v1/topics/orders/pause', { receiving: true }, key);
-    expect(json(again.text)).toEqual({ paused: { publishing: true, receiving: true } });
+    expect(json(again.text)).toEqual({ paused: { publishing: false, receiving: true } });
     const wrong = { 'Idempotency-Key': 'a b' };
     const refused = node.call('POST', '/v1/topics/orders/pause', {}, wrong);
     expect(await refusal(refused)).toEqual([400, 'invalid-parameter']);
@@ -378,7 +382,7 @@ describe('POST /v1/topics/{topic}/pause and /resume', () => {
 
   it('cause publishes and receives to be rejected', async () => {
     await using node = await withTopic();
-    await post(node, 'pause');
+    await post(node, 'pause', { publishing: true, receiving: true });
     const publish = node.call('POST', '/v1/topics/orders/messages', { body: 1 });
     expect(await refusal(publish)).toEqual([409, 'paused']);
     expect(await refusal(post(node, 'receive'))).toEqual([409, 'paused']);

@@ -80,7 +80,7 @@ describe('GET /v1/workers', () => {
     ]);
     stream.destroy();
     await until(() => node.server.openStreams === 0);
-    await calls.post('pause');
+    await calls.post('pause', { publishing: true, receiving: true });
     await poll;
     node.group.nowMs += 61_000;
     expect(await workersOf(node)).toMatchObject([{ name: 'streamer', topics: [{ waiting: 0 }] }]);

@@ -161,7 +161,8 @@ const keyedBacklog: Trial = {
 };
 
 const paused: Trial = {
-  prepare: (node) => node.call('POST', '/v1/topics/orders/pause', {}),
+  prepare: (node) =>
+    node.call('POST', '/v1/topics/orders/pause', { publishing: true, receiving: true }),
 };
 
 const membership: Trials = {

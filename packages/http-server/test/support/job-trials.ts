@@ -114,7 +114,9 @@ function refusals(request: Trial = {}, first?: Trial['prepare']): Trials {
     },
   });
   return {
-    paused: after((node) => node.call('POST', '/v1/topics/orders/pause', {})),
+    paused: after((node) =>
+      node.call('POST', '/v1/topics/orders/pause', { publishing: true, receiving: true }),
+    ),
     'message-too-large': after(patched({ limits: { maxMessageBytes: 1 } })),
     'topic-full': after(patched({ limits: { maxBytes: 1 } })),
   };

@@ -154,21 +154,23 @@ function phasesOf(swarm: Swarm, topics: readonly string[]): fc.Arbitrary<Step[]>
     return weight === 0 ? [] : [{ weight, arbitrary: requestsOf(place, values, leasesMin) }];
   });
   const settings = values.field('settings', TOPIC_SETTINGS);
-  const setUp = topics.map((topic) => settings.map((body) => putTopic(topic, body)));
+  const setUp = topics.map((topic) =>
+    settings.map((body) => [putTopic(topic, {}), putTopic(topic, body, { 'If-Match': '*' })]),
+  );
   const step = fc.oneof<fc.WeightedArbitrary<Step>[]>(...requests, ...eventsOf(swarm), {
     weight: swarm.pick('set-budget', [0, 20, 40]),
     arbitrary: budgetsOf(swarm),
   });
   const steps = fc.array(step, { minLength: STEPS_PER_PHASE, maxLength: STEPS_PER_PHASE });
-  return fc.tuple(budgetsOf(swarm), fc.tuple(...setUp), steps).map((all) => all.flat());
+  return fc.tuple(budgetsOf(swarm), fc.tuple(...setUp), steps).map((all) => all.flat(2));
 }
 
-const putTopic = (topic: string, body: unknown): RequestStep => ({
+const putTopic = (topic: string, body: unknown, headers = {}): RequestStep => ({
   kind: 'request',
   place: PLACES.find(({ operation }) => operation.operationId === 'putTopic') as Place,
   params: { topic },
   query: {},
-  headers: {},
+  headers,
   body,
   contentType: 'application/json',
   isForced: true,
