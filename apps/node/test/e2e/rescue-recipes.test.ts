@@ -235,7 +235,7 @@ function defineTests(getStore: () => S3Server | undefined): void {
     const rows = listed.map((line) => line.split('\t'));
     const lastBeforeLoss = rows.findLast(([, , history]) => history === rows[0]?.[2]);
     await production.restoreFrom(lastBeforeLoss?.[3] ?? '');
-    await follow(step('rrmq backup resume'));
+    await follow(step('rrmq backup resume --token-file'));
 
     const args = step('rrmq backup open').split(' ').slice(1);
     await using opened = new Program(args, { program: 'rrmq', cwd: shell.folder.path });
