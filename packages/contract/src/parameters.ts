@@ -411,7 +411,7 @@ export const v1Parameters = {
     summary:
       'Unique value, such as a UUID, that makes the request safe to retry. A retry with the same key returns the original response while the cluster remembers the key, which is for up to five minutes.',
   },
-  /** Every endpoint that lists `idempotencyKey` also accepts this parameter. */
+  /** Every endpoint whose rule for repeats is `keyed` reads this parameter. The others ignore it. */
   idempotencyAgeMs: {
     in: 'header',
     name: headers.idempotencyAgeMs,

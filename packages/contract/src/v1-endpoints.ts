@@ -18,7 +18,7 @@ import { subscriptionEndpoints } from './calls/subscriptions.ts';
 import { tokenEndpoints } from './calls/tokens.ts';
 import { topicEndpoints } from './calls/topics.ts';
 import { watchingEndpoints } from './calls/watching.ts';
-import type { V1Endpoint } from './endpoint.ts';
+import { type V1Endpoint, repeatRuleOf } from './endpoint.ts';
 import { anyBoolean, anyString, integer, object } from './fields.ts';
 import { type ProblemCode, problemCodes } from './problems.ts';
 
@@ -211,7 +211,8 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     // The leader's response to a forwarded request can be lost.
     ...when(answeredBy === 'leader' && method !== 'GET', 'not-committed-in-time'),
     ...when(access === 'manage' && method !== 'GET', 'restoring'),
-    ...when(parameters?.includes('idempotencyKey') === true, 'key-reused', 'request-forgotten'),
+    ...when(parameters?.includes('idempotencyKey') === true, 'key-reused'),
+    ...when(repeatRuleOf(endpoint) === 'keyed', 'request-forgotten'),
     ...when(body !== undefined, 'unsupported-media-type'),
     // An endpoint without a body rejects any body other than `{}`.
     ...when(body !== 'backup', 'invalid-body', 'body-too-large'),

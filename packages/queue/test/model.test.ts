@@ -21,6 +21,7 @@ import { someJobSteps } from './support/some-jobs.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { somePrioritySteps } from './support/some-priorities.ts';
+import { someCompetingRequests } from './support/some-requests.ts';
 import { someRetriedHistories, someRetriedSteps } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
@@ -159,6 +160,10 @@ describe('the machine', () => {
     [
       'any history with topics that may be unattended',
       someUnattendedTopics.map((steps) => [RAISE, ...steps]),
+    ],
+    [
+      'any history with idempotent requests that compete for space',
+      someCompetingRequests.map((steps) => [RAISE, ...steps]),
     ],
     [
       'any history with jobs that close their waits',

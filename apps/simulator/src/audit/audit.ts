@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { has } from '@rrmq/contract/features';
 import {
   type DecodedCommand,
   type QueueMachine,
@@ -70,6 +71,8 @@ export class Audit {
   readonly #durableJobs: DurableAudit;
   readonly #chats: ChatAudit;
   readonly #requests = new Map<string, Request>();
+  /** The key of the newest receive, pop or settlement in the pool for traffic. No other request may drop its result. */
+  #newestTrafficKey: string | undefined;
   /** Entries by index, used to verify the results that clients receive. */
   readonly #entries = new Map<number, Entry>();
   #now: LogPosition = { index: 0, at: 0, gapMs: 0 };
@@ -119,7 +122,7 @@ export class Audit {
     this.#coverage.result(result);
     switch (decoded.kind) {
       case 'once':
-        if (this.#isNew(decoded, result)) {
+        if (this.#isNew(machine, decoded, result)) {
           this.#executed(machine, decoded.command, result);
         }
         break;
@@ -224,15 +227,23 @@ export class Audit {
   }
 
   /** Returns true if a command with an idempotency key should be executed, or false if the key is already in use. */
-  #isNew(once: Extract<DecodedCommand, { kind: 'once' }>, result: QueueResult): boolean {
+  #isNew(
+    machine: QueueMachine,
+    once: Extract<DecodedCommand, { kind: 'once' }>,
+    result: QueueResult,
+  ): boolean {
     const { key, bytes: command } = once;
     const hash = once.request?.toString('hex');
     const { at } = this.#now;
     const before = this.#requests.get(key);
-    if (before === undefined || at >= before.at + REQUEST_MS) {
-      if (result.ok) this.#requests.set(key, { command, hash, result, at });
+    const remember = (): true => {
+      if (!result.ok) return true;
+      this.#requests.set(key, { command, hash, result, at });
+      const isTraffic = once.isTraffic ?? ['receive', 'pop', 'settle'].includes(once.command.kind);
+      if (isTraffic && has(machine, 'trafficKeys')) this.#newestTrafficKey = key;
       return true;
-    }
+    };
+    if (before === undefined || at >= before.at + REQUEST_MS) return remember();
     const isSameCommand = before.command.equals(command);
     if (!isSameCommand && hash !== undefined && hash === before.hash)
       this.#coverage.add('repeated-by-hash');
@@ -243,11 +254,12 @@ export class Audit {
     this.#coverage.add('once-repeated');
     if (isSameResult(before.result, result)) return false;
     const mayBeDropped =
-      this.#budget.isSmall && ['receive', 'store-response'].includes(once.command.kind);
+      this.#budget.isSmall &&
+      key !== this.#newestTrafficKey &&
+      ['receive', 'store-response'].includes(once.command.kind);
     if (!mayBeDropped) this.#fail(`the request with the idempotency key ${key} was executed twice`);
     this.#coverage.add('stored-result-dropped');
-    if (result.ok) this.#requests.set(key, { command, hash, result, at });
-    return true;
+    return remember();
   }
 
   #executed(machine: QueueMachine, command: DecodedPlainCommand, result: QueueResult): void {

@@ -41,8 +41,19 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/once.ts',
-        find: 'if (size !== undefined) requests',
-        replace: 'if (false) requests',
+        find: 'if (size !== undefined) pool',
+        replace: 'if (false) pool',
+      },
+    ],
+  },
+  {
+    name: 'traffic-shares-pool',
+    what: "receives and other calls push out each other's stored results (decision 0054)",
+    patches: [
+      {
+        file: 'queue/src/commands/once.ts',
+        find: 'requests.traffic : requests.main',
+        replace: 'requests.main : requests.main',
       },
     ],
   },

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { BACKUP_MEDIA_TYPE } from '../backup-format.ts';
 import { type Endpoint, endpoints, refusalSchema } from '../calls/root-api.ts';
-import type { V1Endpoint } from '../endpoint.ts';
+import { type V1Endpoint, repeatRuleOf } from '../endpoint.ts';
 import { type ErrorCode, errorCodes } from '../error-codes.ts';
 import { topicNameSchema } from '../fields.ts';
 import { headers } from '../headers.ts';
@@ -25,7 +25,9 @@ export function operationOf(id: string, row: V1Endpoint | Endpoint): Operation {
       ? PRODUCER
       : []
     : (row.parameters ?? []).flatMap((name) =>
-        name === 'idempotencyKey' ? ([name, 'idempotencyAgeMs'] as const) : [name],
+        name === 'idempotencyKey' && repeatRuleOf(row) === 'keyed'
+          ? ([name, 'idempotencyAgeMs'] as const)
+          : [name],
       );
   const parameters = [...pathParameters(row.path), ...names.flatMap(parameterOf)];
   const [example] = examplesOf(id);

@@ -9,7 +9,7 @@ import {
   v1Endpoints,
   v1Parameters,
 } from '@rrmq/contract';
-import { type ParsedBody, parseBody } from '@rrmq/contract/internal';
+import { type ParsedBody, parseBody, repeatRuleOf } from '@rrmq/contract/internal';
 import { parseReceiveBody, parseSettleBody } from '../calls/consuming/ack-fast-path.ts';
 import {
   type Content,
@@ -31,6 +31,7 @@ import type { MaybeReply, Call, ApiStyle, Route } from '../request/call.ts';
 import type { Handlers, Input } from '../request/handler-types.ts';
 import { accepts, readParameter, parseTopic } from '../request/parameters.ts';
 import { whenAuthorized } from '../request/proposals.ts';
+import { unlessForgotten } from '../request/retry-age.ts';
 import { supportChecks } from '../request/supported-options.ts';
 import {
   checkQuery,
@@ -85,6 +86,7 @@ function v1Route<Name extends V1EndpointName>(
   const inQuery = parameters.filter((each) => v1Parameters[each].in === 'query');
   const supportsTimeout = parameters.includes('timeoutMs');
   const supportsKey = parameters.includes('idempotencyKey');
+  const isKeyed = repeatRuleOf(row) === 'keyed';
   const namesWorker = parameters.includes('worker');
   // Endpoints that operate on the queue reject a malformed idempotency key even if they do not use the key.
   const checksKey = supportsTimeout && !path.startsWith('/v1/cluster');
@@ -130,7 +132,8 @@ function v1Route<Name extends V1EndpointName>(
       const waitMs = Math.min(timeoutMs, V1_TIMEOUT_MS);
       if (supportsTimeout) call.setDeadline(waitMs, NOT_COMMITTED_IN_TIME);
       const input = { topic, query, body: parsed, timeoutMs, waitMs } as Input<Name>;
-      return whenAuthorized(call, () => handler(call, input));
+      const serve = () => whenAuthorized(call, () => handler(call, input));
+      return isKeyed ? unlessForgotten(call, waitMs, serve) : serve();
     },
   };
 }

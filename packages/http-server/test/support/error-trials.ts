@@ -122,6 +122,7 @@ const common: Trials = {
   'version-mismatch': { headers: { 'If-Match': '"1-7"' } },
   'disk-full': { prepare: behaves('disk-full') },
   restoring: { withoutTopic: true, prepare: restoring, headers: { 'Idempotency-Key': 'k' } },
+  'request-forgotten': { headers: { 'Idempotency-Key': 'k', 'Idempotency-Age-Ms': '300000' } },
   'key-reused': {
     headers: { 'Idempotency-Key': 'k' },
     prepare: ({ group }) =>

@@ -4,7 +4,7 @@ import type { Sliced } from '../lifecycle/slices.ts';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
 import { type Success, decodeResult, encodeResult } from '../results/result-encoding.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { REQUEST_HASH_BYTES, isSameRequest } from '../state/dedup/requests.ts';
+import { REQUEST_HASH_BYTES, isSameRequest, poolOf } from '../state/dedup/requests.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import type { StoredRequest } from '../views/queue-view.ts';
@@ -27,6 +27,8 @@ export interface Once {
    * if it differs, because the leader may build another command from the same request after a topic has changed.
    */
   readonly request?: Buffer;
+  /** Stores the key in the pool `traffic`, even if the command is not one of `TRAFFIC_KINDS`. */
+  readonly isTraffic?: true;
 }
 
 export interface DecodedOnce {
@@ -37,24 +39,35 @@ export interface DecodedOnce {
   readonly bytes: Buffer;
   readonly resultBytes?: number;
   readonly request?: Buffer;
+  readonly isTraffic?: true;
 }
 
 /** These numbers are stored on disk, so never reuse one. */
-const OnceFlag = { resultBytes: 1, request: 2 } as const;
+const OnceFlag = { resultBytes: 1, request: 2, isTraffic: 4 } as const;
 
-/** Encoded as `| field key | field command | [flag 1: u64 result bytes] | [flag 2: request hash] |`. */
+/** The commands of producers and workers, which can arrive fast enough to fill a pool of keys within seconds. */
+const TRAFFIC_KINDS: ReadonlySet<PlainCommand['kind']> = new Set([
+  'publish',
+  'publish-flow',
+  'pop',
+  'receive',
+  'settle',
+]);
+
+/** Encoded as `| field key | field command | [flag 1: u64 result bytes] | [flag 2: request hash] |`. Flag 4 has no field. */
 export const ONCE: CommandDefinition<Once, DecodedOnce> = {
   kind: 'once',
   number: 15,
   effect: 'grows',
-  feature({ command, resultBytes, request }) {
+  feature({ command, resultBytes, request, isTraffic }) {
+    if (isTraffic) return newerFeature(PLAIN_COMMANDS.feature(command), 'trafficKeys');
     const own = resultBytes === undefined ? 'base' : 'boundedResults';
     return newerFeature(
       PLAIN_COMMANDS.feature(command),
       request === undefined ? own : 'repeatedResponses',
     );
   },
-  encode({ key, command, resultBytes, request }) {
+  encode({ key, command, resultBytes, request, isTraffic }) {
     const bytes = PLAIN_COMMANDS.get(command.kind).encode(command);
     assert(
       request === undefined || request.length === REQUEST_HASH_BYTES,
@@ -62,7 +75,8 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
     );
     const flags =
       (resultBytes === undefined ? 0 : OnceFlag.resultBytes) |
-      (request === undefined ? 0 : OnceFlag.request);
+      (request === undefined ? 0 : OnceFlag.request) |
+      (isTraffic ? OnceFlag.isTraffic : 0);
     return encodeAs(ONCE.number, flags, (to) => {
       to.field(key).field(bytes);
       if (resultBytes !== undefined) to.u64(resultBytes);
@@ -72,7 +86,7 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
   read(from, flags) {
     const [key, bytes] = [from.textWithin(1, KEY_BYTES_MAX), from.field()];
     const command = PLAIN_COMMANDS.decode(bytes);
-    if (flags >= 2 * OnceFlag.request || command === undefined) from.fail();
+    if (flags >= 2 * OnceFlag.isTraffic || command === undefined) from.fail();
     return {
       kind: 'once',
       key,
@@ -80,6 +94,7 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
       bytes,
       ...((flags & OnceFlag.resultBytes) !== 0 && { resultBytes: from.u64() }),
       ...((flags & OnceFlag.request) !== 0 && { request: from.view(REQUEST_HASH_BYTES) }),
+      ...((flags & OnceFlag.isTraffic) !== 0 && { isTraffic: true }),
     };
   },
   apply: applyOnce,
@@ -98,8 +113,10 @@ function* applyOnce(state: QueueState, once: DecodedOnce): Sliced<QueueResult> {
   const stored = encodeResult(result);
   const isCounted = has(state, 'boundedResults') && hasLargeResult(command);
   const size = isCounted ? Math.max(stored.length, RESULT_BYTES_MIN) : undefined;
-  requests.remember({ key, command: bytes, request, result: stored, at, bytes: size });
-  if (size !== undefined) requests.dropResults(resultBytes, size, state.budget);
+  const isTraffic = once.isTraffic ?? TRAFFIC_KINDS.has(command.kind);
+  const pool = isTraffic && has(state, 'trafficKeys') ? requests.traffic : requests.main;
+  pool.remember({ key, command: bytes, request, result: stored, at, bytes: size });
+  if (size !== undefined) pool.dropResults(resultBytes, size, state.budget);
   return result;
 }
 
@@ -117,6 +134,7 @@ export function findRequest({ requests, at }: QueueState, key: string): StoredRe
   const { result } = record;
   return {
     at: record.at,
+    isTraffic: poolOf(record.order) === 'traffic',
     resultFor: (request) =>
       result.length > 0 && isSameRequest(record, request) ? decodeStored(key, result) : undefined,
   };

@@ -34,6 +34,13 @@ export function planIdSkip(wallMs: number, random: number): IdSkip {
   };
 }
 
+/**
+ * Returns the wall-clock time of the last restore or forced new cluster, which is the inverse of `planIdSkip`. Each
+ * later topic adds 2 µs. Without a recovery, the result is at the start of 2025.
+ */
+export const inferRecoveryTime = ({ topicsCreated }: QueueState): number =>
+  FLOOR_START_MS + topicsCreated / IDS_PER_MS;
+
 export const ID_SKIP = struct<IdSkip>({
   floor: u64Within(0, FLOOR_MAX),
   gap: u64Within(0, GAP_MAX),

@@ -92,9 +92,12 @@ export function continueOnce(
   command: PlainCommand,
 ): Once {
   const digest = createHash('sha256').update(first.key).digest('base64url');
+  const stored = queue.request?.(first.key);
   // The time separates this request from an earlier one whose key has just expired.
-  const key = `${digest}\n${queue.request?.(first.key)?.at}\n${part}`;
-  return { ...first, key, request: ANY_REQUEST, command };
+  const key = `${digest}\n${stored?.at}\n${part}`;
+  // In the pool of the first key, this key is evicted later than the first one, and evicts no key of the other pool.
+  const pool = stored?.isTraffic === true && ({ isTraffic: true } as const);
+  return { ...first, key, request: ANY_REQUEST, command, ...pool };
 }
 
 const isSettling = (result: QueueResult): result is SettlingResult => 'settled' in result;

@@ -2,7 +2,12 @@ import { REQUEST_MS } from '../limits.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import { BITMAP_MESSAGES } from '../state/dedup/dedup-messages.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
-import type { RequestOrder, RequestRecord } from '../state/dedup/requests.ts';
+import {
+  ORDER_BASES,
+  type RequestOrder,
+  type RequestRecord,
+  poolOf,
+} from '../state/dedup/requests.ts';
 import type { TrackedJob } from '../state/keys/key-holds.ts';
 import { type StoreMeta, decodeMeta } from '../state/persistence/meta-record.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
@@ -142,7 +147,7 @@ class StoreWalk {
   readonly #producerOrders = new Set<number>();
   #lastNumber = 0;
   #tokens = 0;
-  #requests = 0;
+  readonly #requests = { main: 0, traffic: 0 };
   #schedules = 0;
 
   constructor(reader: StoreReader, meta: StoreMeta, report: Mutable<StoreReport>) {
@@ -227,10 +232,12 @@ class StoreWalk {
   }
 
   finish(): void {
-    const { count } = this.#meta.requests;
     const { tokens = 0 } = this.#meta.access ?? {};
-    const found = this.#requests;
-    ensure(found === count, `expected ${count} idempotent requests but found ${found}`);
+    for (const pool of ['main', 'traffic'] as const) {
+      const { count } = this.#meta.requests[pool];
+      const found = this.#requests[pool];
+      ensure(found === count, `expected ${count} idempotent requests but found ${found}`);
+    }
     ensure(this.#tokens === tokens, `expected ${tokens} client tokens but found ${this.#tokens}`);
     const { schedules } = this.#meta;
     ensure(
@@ -299,14 +306,19 @@ class StoreWalk {
    * later.
    */
   #takeRequestOrder(order: number, { key, at, bytes }: RequestOrder): void {
-    const { total, count } = this.#meta.requests;
-    this.#requests += 1;
-    const wanted = total - count + this.#requests;
+    const pool = poolOf(order);
+    const { total, count } = this.#meta.requests[pool];
+    this.#requests[pool] += 1;
+    const wanted = ORDER_BASES[pool] + total - count + this.#requests[pool];
     ensure(order === wanted, `expected position ${wanted} in the request order but found ${order}`);
     const stored = this.#find('request', nameText(key))?.value;
+    // The other pool may have reused a free key, and then forgotten it first.
+    const isFree = bytes === 0 || this.#meta.at >= at + REQUEST_MS;
+    if (stored === undefined && isFree && this.#meta.requests.traffic.total > 0) return;
     ensure(stored !== undefined, `the stored result of the request "${key}" is missing`);
     const isLast = stored.order === order && stored.at === at;
-    const isUsedAgain = stored.order > order && (bytes === 0 || stored.at >= at + REQUEST_MS);
+    const isLater = stored.order > order || poolOf(stored.order) !== pool;
+    const isUsedAgain = isLater && (bytes === 0 || stored.at >= at + REQUEST_MS);
     ensure(isLast || isUsedAgain, `the stored result of the request "${key}" is the wrong one`);
   }
 

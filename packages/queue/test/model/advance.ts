@@ -211,11 +211,11 @@ const refills = ({ topics, at }: ReferenceState): number[] =>
     .flatMap(({ used, settings: { rate } }) => (used && rate ? [freeAt(used, rate, 1)] : []))
     .filter((time) => time > at);
 
-/** Returns the expiries of idempotency keys. Keys of the same age expire in arrival order. */
+/** Returns the expiries of idempotency keys. Keys of the same age expire in arrival order, but traffic last. */
 function requests(state: ReferenceState): Due[] {
   return state.requests.map((request, order) => ({
     at: request.at + REQUEST_MS,
-    topicNumber: 0,
+    topicNumber: Number(request.isTraffic),
     sequence: order,
     kind: 0,
     act: () => {

@@ -22,14 +22,26 @@ export function once(state: ReferenceState, given: Once, apply: () => QueueResul
     has(state, 'boundedResults') &&
     ['receive', 'pop', 'settle', 'store-response'].includes(command.kind);
   const bytes = counts ? Math.max(encodeResult(result).length, RESULT_BYTES_MIN) : 0;
-  const request = { key, command: text, request: hash, result, bytes, at };
-  state.requests = [...state.requests, request].slice(-REQUESTS_MAX);
-  if (counts) dropResults(state, resultBytes, bytes);
+  const isTraffic =
+    has(state, 'trafficKeys') &&
+    (given.isTraffic === true || /^(?:publish.*|pop|receive|settle)$/.test(command.kind));
+  state.requests = [
+    ...state.requests,
+    { key, command: text, request: hash, isTraffic, result, bytes, at },
+  ];
+  const rivals = () => state.requests.filter((each) => each.isTraffic === isTraffic);
+  const evicted = rivals().slice(0, -REQUESTS_MAX);
+  state.requests = state.requests.filter((each) => !evicted.includes(each));
+  if (counts) dropResults({ requests: rivals(), limits }, resultBytes, bytes);
   return result;
 }
 
 /** Drops the oldest results until the rest fit. The step limit applies only once the newest result has been paid for. */
-function dropResults({ requests, limits }: ReferenceState, bytesMax: number, newest: number): void {
+function dropResults(
+  { requests, limits }: Pick<ReferenceState, 'requests' | 'limits'>,
+  bytesMax: number,
+  newest: number,
+): void {
   const counted = requests.filter(({ bytes }) => bytes > 0);
   const total = counted.reduce((sum, { bytes }) => sum + bytes, 0);
   let freed = 0;

@@ -237,6 +237,8 @@ interface KnownRequest {
   readonly key: string;
   readonly command: string;
   readonly request: string | undefined;
+  /** Whether the key competes with those of publishes and workers instead of those of other calls. */
+  readonly isTraffic: boolean;
   /** The result, or `undefined` if it was dropped to free space. */
   result: QueueResult | undefined;
   /** The size that counts toward `BudgetLimits.resultBytes`. */

@@ -1,9 +1,19 @@
 import { expect, it } from '@jest/globals';
 import type { PlainCommand } from '@rrmq/queue/internal';
+import { INITIAL_BUDGET } from '../../src/limits.ts';
 import { type Script, describeRules, publishOf, receiveOf } from '../support/script.ts';
 
 const once = (t: Script, key: string, command: PlainCommand) =>
   t.run({ kind: 'once', key, command });
+
+const response = (text: string) =>
+  ({ kind: 'store-response', response: Buffer.from(text) }) as const;
+
+const ack: PlainCommand = {
+  kind: 'settle',
+  topic: 't',
+  settle: [{ action: 'ack', token: Buffer.alloc(28) }],
+};
 
 const publishA = publishOf('t', ['a']);
 
@@ -56,6 +66,40 @@ describeRules('a command under an idempotency key', (start) => {
     };
     const first = { ok: true, kind: 'response-stored', response: Buffer.from('first') };
     expect([store('first'), store('second')]).toEqual([first, first]);
+  });
+
+  it.each([
+    ['a receive', 25, { command: receiveOf() }, 'first'],
+    ['a settlement', 25, { command: ack }, 'first'],
+    ['a pop', 25, { command: { kind: 'pop', topic: 't' } }, 'first'],
+    ['the response of a publish', 25, { command: response('other'), isTraffic: true }, 'first'],
+    ['the response of another call', 25, { command: response('other') }, 'second'],
+    ['a receive', 24, { command: receiveOf() }, 'second'],
+  ] as const)(
+    'competes for space only within its pool: %s at version %i',
+    async (_, version, rival, kept) => {
+      const t = await start({}, version);
+      const store = (text: string) =>
+        t.run({ kind: 'once', key: 'i', request: Buffer.alloc(16), command: response(text) });
+      t.publish('a');
+      t.run({ kind: 'set-budget', limits: { ...INITIAL_BUDGET, resultBytes: 0 } });
+      store('first');
+      expect(t.run({ kind: 'once', key: 'j', ...rival })).toMatchObject({ ok: true });
+      expect(store('second')).toMatchObject({ response: Buffer.from(kept) });
+    },
+  );
+
+  it('shares its key and its expiry with the other pool', async () => {
+    const t = await start();
+    const purge = { kind: 'purge', topic: 't', state: 'all' } as const;
+    const { at } = t;
+    once(t, 'i', publishA);
+    expect(once(t, 'i', purge)).toEqual({ ok: false, code: 'key-reused' });
+    once(t.pass(10), 'j', purge);
+    expect(t.nextDue()).toBe(at + 300_000);
+    expect(t.pass(299_990).advance()).toBe(1);
+    expect(t.nextDue()).toBe(at + 300_010);
+    expect(once(t, 'i', purge)).toMatchObject({ ok: true });
   });
 
   it('remembers whether the topic had retention', async () => {

@@ -589,6 +589,15 @@ const version24: Row[] = [
   ),
 ];
 
+/** The flags of cluster version 25. Add rows but never change one. */
+const version25: Row[] = [
+  [
+    'once in the pool for traffic',
+    '01 0f 0400 01000000 6b 04000000 010e0000',
+    { kind: 'once', key: 'k', command: { kind: 'advance' }, isTraffic: true },
+  ],
+];
+
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {
   8: version8,
@@ -609,4 +618,5 @@ export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> =
   22: version22,
   23: version23,
   24: version24,
+  25: version25,
 };

@@ -14,6 +14,7 @@ import {
 import { StoreCorrupt, type StoreEntry, portionsOf } from '../../store/store-map.ts';
 import type { Store, StoreHost } from '../../store/store.ts';
 import { TokenPart } from '../client-tokens.ts';
+import { EMPTY_POOL, poolOf } from '../dedup/requests.ts';
 import { type QueueState, type StateOptions, emptyState, registerTopic } from '../queue-state.ts';
 import type { TopicRecord } from '../topics/topic-record.ts';
 import { type Topic, topicOf } from '../topics/topic.ts';
@@ -40,7 +41,7 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   if (value === undefined) {
     const [entry] = store.range(FIRST_KEY, END_KEY, { entries: 1, bytes: 0 });
     if (entry !== undefined) throw new StoreCorrupt('the store has data but no meta record');
-    return emptyState(store, source, { total: 0, count: 0 });
+    return emptyState(store, source, { main: EMPTY_POOL, traffic: EMPTY_POOL });
   }
   const meta = decodeMeta(value);
   const state = emptyState(store, source, meta.requests);
@@ -135,7 +136,7 @@ async function loadResultSizes({ requests }: QueueState, source: LoadSource): Pr
   const kind = RowKind.requestOrder;
   await eachOf(source, [Buffer.of(kind), Buffer.of(kind + 1)], (entry) => {
     const { key, value } = readRecord(entry, 'requestOrder');
-    requests.load(key.number, value);
+    requests[poolOf(key.number)].load(key.number, value);
   });
 }
 

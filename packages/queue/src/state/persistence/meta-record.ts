@@ -13,6 +13,7 @@ import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import type { RecordStreamState } from '../../store/snapshot-format.ts';
 import { StoreCorrupt, type StoreEntry, ensureSupported } from '../../store/store-map.ts';
 import { PAST_OFFSETS, type PastOffset } from '../../views/clock-offsets.ts';
+import { EMPTY_POOL, type PoolCounts, type RequestCounts } from '../dedup/requests.ts';
 import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
 import { COUNTING, type Counting, startCounting } from '../jobs/job-data.ts';
 
@@ -33,6 +34,7 @@ import { COUNTING, type Counting, startCounting } from '../jobs/job-data.ts';
  *    format 12 adds | u64 cancelled flows |
  *    format 13 adds | `PAST_OFFSETS` |
  *    format 17 adds | `COUNTING` |
+ *    format 25 adds | u64 total requests | u64 stored requests |, which count the pool `traffic`
  *
  * The format also determines which keys and values the store may contain, and an unknown format is rejected. The lowest
  * sufficient format is written, so that older releases can read the store whenever possible:
@@ -64,8 +66,7 @@ export interface StoreMeta {
   readonly publishes: number;
   /** Total time that the cluster has spent without a leader, in ms. */
   readonly gapMs: number;
-  /** The number of idempotent requests ever stored (`total`) and currently stored (`count`). */
-  readonly requests: { readonly total: number; readonly count: number };
+  readonly requests: RequestCounts;
   readonly secret: Buffer | undefined;
   /** The access control state, or `undefined` if no client tokens exist and tokens are not required. */
   readonly access: StoredAccess | undefined;
@@ -85,6 +86,8 @@ export const BUDGET_LIMITS = struct<BudgetLimits>({
   bytes: u32Within(1, Infinity),
   resultBytes: U64,
 });
+
+const POOL_COUNTS = struct<PoolCounts>({ total: U64, count: U64 });
 
 interface StoredClocks {
   /** See `QueueState`. */
@@ -117,7 +120,8 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
     to.u16(version >= UNRECORDED_VERSION_MAX ? version : earlier);
     to.u64(meta.index).u64(meta.at).u64(meta.hash).u64(meta.topicsCreated);
     to.u64(meta.slotsUsed).u64(meta.discardedThrough).u64(meta.publishes).u64(meta.gapMs);
-    to.u64(requests.total).u64(requests.count).field(secret);
+    POOL_COUNTS.write(to, requests.main);
+    to.field(secret);
     if (access !== undefined) {
       to.u8(access.required ? 1 : 0).u64(access.tokens);
       to.u64(access.lastOrder);
@@ -130,6 +134,7 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
     if (has(version, 'pastClockOffsets')) PAST_OFFSETS.write(to, clocks.pastOffsets);
     if (has(version, 'countedJobData'))
       COUNTING.write(to, meta.counting ?? startCounting(meta.at, meta.flows));
+    if (has(version, 'trafficKeys')) POOL_COUNTS.write(to, requests.traffic);
   });
 }
 
@@ -154,7 +159,7 @@ export function decodeMeta(value: Buffer): StoreMeta {
   const [index, at, hash, topicsCreated] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
   const [slotsUsed, discardedThrough, publishes] = [reader.u64(), reader.u64(), reader.u64()];
   const gapMs = reader.u64();
-  const requests = { total: reader.u64(), count: reader.u64() };
+  const main = POOL_COUNTS.read(reader);
   const bytes = reader.field();
   if (bytes.length !== 0 && bytes.length !== SECRET_BYTES) reader.fail();
   const access = format >= ACCESS_FORMAT ? readAccess(reader) : undefined;
@@ -169,7 +174,9 @@ export function decodeMeta(value: Buffer): StoreMeta {
   };
   const pastOffsets = has(version, 'pastClockOffsets') ? PAST_OFFSETS.read(reader) : [];
   const counting = has(version, 'countedJobData') && { counting: COUNTING.read(reader) };
+  const traffic = has(version, 'trafficKeys') ? POOL_COUNTS.read(reader) : EMPTY_POOL;
   ensureComplete(reader, META_KEY);
+  const requests = { main, traffic };
   const secret = bytes.length === 0 ? undefined : Buffer.from(bytes);
   const counters = { topicsCreated, slotsUsed, discardedThrough, publishes, schedules, flows };
   const clocks = { steppedMs, aheadMs, pastOffsets, hasRows };

@@ -1,6 +1,6 @@
 // Scripts for the former ways of measuring the work of an entry.
 import { defaultKeySettings } from '@rrmq/queue/internal';
-import type { Text } from '../script.ts';
+import { type Text, receiveOf } from '../script.ts';
 import { JOB } from '../step-updates.ts';
 import type { LogScript, RuleScript } from './script-recorder.ts';
 
@@ -47,6 +47,21 @@ function evictAfterOverflow(t: LogScript, runs: number, message: object): void {
 }
 
 export const BUDGET_SCRIPTS: readonly RuleScript[] = [
+  {
+    name: 'a receive that drops the stored response of another call',
+    version: 24,
+    play(t) {
+      const store = (text: string) => {
+        const command = { kind: 'store-response', response: Buffer.from(text) } as const;
+        t.run({ kind: 'once', key: 'call', request: Buffer.alloc(16), command });
+      };
+      t.create('t');
+      t.limitBudget({ resultBytes: 0 });
+      store('first');
+      t.run({ kind: 'once', key: 'worker', command: receiveOf() });
+      store('second');
+    },
+  },
   {
     name: 'a receive of keyed messages with large attributes',
     version: 3,
