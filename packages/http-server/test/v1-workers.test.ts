@@ -147,7 +147,8 @@ describe('GET /v1/workers', () => {
     ['<script>', '127.0.0.1'],
   ])('shows the forwarded address %s as %s', async (given, address) => {
     await using calls = await TopicCalls.start();
-    await calls.receive({}, { 'RRMQ-Hops': '1', 'RRMQ-Client': given });
+    const token = await bearerOf(calls.node, 'receive:orders');
+    await calls.receive({}, { ...token, 'RRMQ-Hops': '1', 'RRMQ-Client': given });
     expect(await workersOf(calls.node)).toMatchObject([{ name: address, address }]);
   });
 

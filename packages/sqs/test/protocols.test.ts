@@ -8,7 +8,7 @@ let node: TestNode;
 let url: string;
 
 beforeAll(async () => {
-  node = await startNode({ limits: { bodyBytesMax: BODY_BYTES_MAX } });
+  node = await startNode({ limits: { bodyBytesMax: BODY_BYTES_MAX }, requireTokens: false });
   url = `${node.url}/000000000000/orders`;
   await node.v1('PUT', '/topics/orders', {});
 });
