@@ -41,7 +41,7 @@ async function countSelected(t: JobCalls, problems: readonly ClusterProblem[] = 
   const counts: string[] = [];
   for (const { kind, action, jobs } of problems) {
     const { topic, state, ...filter } = jobs ?? {};
-    const body = { action, state, filter };
+    const body = { action, state, ...(Object.keys(filter).length > 0 && { filter }) };
     const { matched } = await t.ok('POST', `topics/${topic}/bulk?dryRun=true`, body);
     counts.push(`${kind} ${String(matched)}`);
   }

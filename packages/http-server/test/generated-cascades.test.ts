@@ -79,7 +79,8 @@ function bulk({ t, random, jobs }: World): Operation {
   const state = action === 'redrive' ? 'dead' : random.pick(states);
   const topic = random.chance(0.5) ? undefined : random.pick(TOPICS);
   const cause = state === 'dead' && random.chance(0.4) ? random.pick(REASONS) : undefined;
-  const filter = { cause, key: random.chance(0.4) ? random.pick(KEYS) : undefined };
+  const key = random.chance(0.4) ? random.pick(KEYS) : undefined;
+  const filter = (cause ?? key) === undefined ? undefined : { cause, key };
   const ids =
     topic && random.chance(0.2)
       ? jobs.filter((_, index) => index === 0 || random.chance(0.5)).map(({ id }) => id)

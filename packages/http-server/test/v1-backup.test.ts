@@ -166,7 +166,7 @@ describe('POST /v1/backup', () => {
       backupId: expect.any(String),
       text: expect.stringContaining('cluster c0ffee, index 42, saved at 20'),
     });
-    expect(commands[3]).toEqual({ kind: 'restore-chunk', number: 2, chunk: 'three' });
+    expect(commands[3]).toEqual({ kind: 'restore-chunk', number: 2, chunk: 'three', paused: true });
     expect(commands[4]).toEqual({
       kind: 'restore-end',
       skip: expect.anything(),

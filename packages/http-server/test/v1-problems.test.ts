@@ -58,7 +58,8 @@ const failAll = (t: JobCalls, topic = 'orders') => work(t, () => true, topic);
 async function follow(t: JobCalls, { action, jobs, topic }: ClusterProblem): Promise<void> {
   if (action === undefined) return;
   const { state, attribute, key, waitsFor, since } = jobs ?? {};
-  const filter = { attribute, key, waitsFor, since };
+  const fields = { attribute, key, waitsFor, since };
+  const filter = Object.values(fields).some((value) => value !== undefined) ? fields : undefined;
   if (action === 'run-now' || action === 'redrive')
     await t.ok('POST', `topics/${topic}/bulk`, { action, state, filter });
   else await t.ok('POST', `topics/${topic}/resume`, { [action.slice('resume-'.length)]: true });
