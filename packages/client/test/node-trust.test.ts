@@ -51,6 +51,17 @@ it.each([
   expect([trust.has('http://learned'), asked]).toEqual([isSame, ['http://given']]);
 });
 
+it('follows a gateway that removes the header to another cluster', async () => {
+  const trust = new NodeTrust(['http://given'], () => Promise.resolve());
+  trust.observeView('http://given', { foundingId: 'before', ready: true });
+  trust.observe(createProbeReply('http://learned', 'after'), true);
+  await trust.verify('http://learned', (url) => {
+    const body = { ...viewOf([url], 1, 1), foundingId: 'after' };
+    return Promise.resolve({ kind: 'success', value: { status: 200, url, body } });
+  });
+  expect(trust.has('http://learned')).toBe(true);
+});
+
 it('stops trusting a learned address whose status lacks the founding', () => {
   const urls = ['http://given', 'http://learned'];
   const trust = new NodeTrust(['http://given'], () => Promise.resolve());

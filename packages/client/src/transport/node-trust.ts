@@ -30,6 +30,8 @@ type AskView = (url: string) => Promise<AttemptResult<V1Success<'getCluster'>>>;
 
 interface Report {
   readonly founding: string;
+  /** Whether the node's header arrives. Behind a gateway that removes it, the report can be out of date. */
+  readonly hasHeader: boolean;
   /** Whether the node may still get a founding. A cluster that predates founding IDs never does. */
   readonly isPending: boolean;
 }
@@ -68,7 +70,8 @@ export class NodeTrust {
   /** Reads the founding from a response. */
   observe({ url, status, headers: fields }: RawReply, isProbe: boolean): void {
     const founding = fields[FOUNDING];
-    if (typeof founding === 'string') this.#note(url, { founding, isPending: founding === NONE });
+    if (typeof founding === 'string')
+      this.#note(url, { founding, hasHeader: true, isPending: founding === NONE });
     // Every node sends the header with its status, so the address now leads to something else.
     else if (isProbe && status === 200 && !this.isConfigured(url)) this.#reports.delete(url);
   }
@@ -77,6 +80,7 @@ export class NodeTrust {
   observeView(url: string, { foundingId, ready }: Pick<ClusterView, 'foundingId' | 'ready'>): void {
     this.#note(url, {
       founding: foundingId ?? NONE,
+      hasHeader: this.#reports.get(url)?.hasHeader === true,
       isPending: foundingId === undefined && !ready,
     });
   }
@@ -106,7 +110,8 @@ export class NodeTrust {
     const details = { code: 'unreachable', outcome: 'none', retryable: true, url } as const;
     const error = new RrmqError(text, details);
     const comparisons = this.#configured.map(async (each) => {
-      if (!this.#reports.has(each) || this.#isPending(each)) await this.#ask(each, askView);
+      const isCurrent = this.#reports.get(each)?.hasHeader === true && !this.#isPending(each);
+      if (!isCurrent) await this.#ask(each, askView);
       if (!this.has(url)) throw error;
     });
     await Promise.any(comparisons).catch(() => Promise.reject(error));
@@ -122,7 +127,7 @@ export class NodeTrust {
     if (asked.kind === 'failure' && (asked.error.retryable || asked.error.status === undefined))
       throw asked.error;
     if (asked.kind === 'success') this.observeView(url, asked.value.body);
-    else this.#note(url, { founding: NONE, isPending: false });
+    else this.#note(url, { founding: NONE, hasHeader: false, isPending: false });
   }
 
   #note(url: string, report: Report): void {
