@@ -88,7 +88,7 @@ describe('a node below the lowest served version', () => {
     'This node does not serve until it reaches cluster version 24. If "rrmq cluster status" shows a lower version, run "rrmq cluster finalize".';
 
   async function startAt21() {
-    const group = await TestGroup.start(21);
+    const group = await TestGroup.start(21, 24);
     const queue = group.machine;
     const serving = createServingGroup(group, queue, new NodeTimers());
     const node = await startNode({}, { group: serving, admin: group, queue });

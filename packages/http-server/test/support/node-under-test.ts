@@ -46,8 +46,12 @@ export async function startNode(
   const log = pino({ level: 'silent' });
   const queue = group.machine;
   const node = { version: 'test', clusterId: 'c0ffee', clusterEpoch: 1 };
+  // A serving group remembers that it has reached its version, but `replayOldLog` lowers the version again.
+  const timers = new NodeTimers();
+  const create = () => createServingGroup(group, queue, timers);
+  const serving = new Proxy(create(), { get: (_, name): unknown => Reflect.get(create(), name) });
   const server = createHttpServer({
-    group: createServingGroup(group, queue, new NodeTimers()),
+    group: serving,
     admin: group,
     queue,
     node,

@@ -119,9 +119,12 @@ export class TestGroup implements Group<QueueResult>, GroupAdmin {
     this.machine = new QueueMachine({ host: new MemoryStoreHost(), servedVersionMin });
   }
 
-  /** The group serves at `version`, so an old version stands in for a cluster that lacks the newest features. */
-  static async start(version = VERSION_MAX): Promise<TestGroup> {
-    const group = new TestGroup(Math.min(version, VERSION_MIN));
+  /** By default, the group serves at `version`, so an old version stands in for a cluster that lacks the newest features. */
+  static async start(
+    version = VERSION_MAX,
+    servedVersionMin = Math.min(version, VERSION_MIN),
+  ): Promise<TestGroup> {
+    const group = new TestGroup(servedVersionMin);
     await group.machine.open(1, group.log);
     group.#committed(encodeCommand({ kind: 'raise-version', version }));
     if (version < VERSION_MAX)
