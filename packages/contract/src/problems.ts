@@ -117,11 +117,6 @@ export const problemCodes = {
   'nothing-settled': none(409, true, 'Stream closed because its leases kept expiring'),
   /** Another restore is running or has replaced this one. */
   'restore-conflict': none(409, false, 'Another restore is in progress'),
-  /**
-   * The request repeats an attempt that the cluster may have forgotten, so it was not executed. Check whether that
-   * attempt took effect.
-   */
-  'request-forgotten': unknown(409, false, 'Outcome of the first attempt is unknown'),
   /** The request has `If-None-Match: *`, but the topic exists. */
   'topic-exists': none(412, false, 'Topic already exists'),
   /** The request has `If-None-Match: *`, but the schedule exists. */
@@ -170,6 +165,11 @@ export const problemCodes = {
   'check-failed': none(503, true, 'Cluster has a problem'),
   /** The command was proposed, but this node does not know whether it was committed. */
   'not-committed-in-time': unknown(504, true, 'Request was not committed in time'),
+  /**
+   * The request repeats an attempt that the cluster may have forgotten, so it was not executed. Check whether that
+   * attempt took effect.
+   */
+  'request-forgotten': unknown(504, false, 'Outcome of the first attempt is unknown'),
   /** The target did not become the leader in time. This node is still the leader, or a third node took over. */
   'transfer-timeout': unknown(504, true, 'Leadership transfer timed out'),
   /** Too few nodes have free disk space to accept commands that add data. */

@@ -12,7 +12,7 @@ import { attempt } from './support/trial.ts';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const KEY = { 'Idempotency-Key': 'k' };
-const FORGOTTEN = [409, 'request-forgotten'];
+const FORGOTTEN = [504, 'request-forgotten'];
 const PUBLISH: PlainCommand = {
   kind: 'publish',
   topic: 'events',
@@ -91,7 +91,7 @@ describe.each([VERSION_MIN, VERSION_MAX])('a retry with an age at version %i', (
     await forget(t.node.group);
     const { status, text } = await t.post('purge', {}, retry(ageMs));
     expect([status, json(text)]).toMatchObject([
-      409,
+      504,
       { code: 'request-forgotten', outcome: 'unknown' },
     ]);
     expect(readyIn(t)).toBe(1);
