@@ -20,7 +20,8 @@ describeStores('a server with an S3 store', S3_STORES, (store) => {
     using proxy = await new TestProxy(s3.url).listen();
     await using cluster = await TestCluster.plan(1);
     cluster.env = s3.env('writer', proxy.url);
-    const flags = ['--backup-to', location, '--backup-interval-ms', '300', '--backup-keep', '2'];
+    const rotation = ['--backup-keep', '2', '--backup-keep-days', '0'];
+    const flags = ['--backup-to', location, '--backup-interval-ms', '300', ...rotation];
     const node = cluster.spawn(0, flags);
     const listEvents = () =>
       node.log.map(({ event }) => String(event)).filter((event) => event.startsWith('backup-'));
