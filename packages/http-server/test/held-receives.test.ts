@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls } from './support/v1-topic-calls.ts';
+import { TopicCalls, bearerOf } from './support/v1-topic-calls.ts';
 
 const HOLD = 'Connection: rrmq-hold\r\n';
 
@@ -80,7 +80,8 @@ it.each([
   ['a proxy has passed the option on', `${HOLD}X-Forwarded-For: 192.0.2.7\r\n`],
 ])('a receive request gets no interim response if %s', async (_, head) => {
   await using calls = await TopicCalls.start();
-  using client = new Client(calls, head);
+  const { Authorization } = await bearerOf(calls.node, 'receive:orders');
+  using client = new Client(calls, `${head}Authorization: ${Authorization}\r\n`);
   client.receive({ waitMs: 1 });
   await client.waitFor(/"messages":\[]/);
   expect(client.statuses).toEqual([200]);

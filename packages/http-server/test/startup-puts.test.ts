@@ -35,7 +35,11 @@ describe('a put', () => {
     await using t = await TopicCalls.start();
     const bodies = [{ leaseMs: 7000 }, { maxFailures: 2 }, { concurrency: 4 }];
     await Promise.all(bodies.map(async (body) => t.node.call('PUT', '/v1/topics/new', body)));
-    expect(t.node.group.machine.topic('new')?.settings).toMatchObject(Object.assign({}, ...bodies));
+    expect(t.node.group.machine.topic('new')?.settings).toMatchObject({
+      leaseMs: 7000,
+      maxFailures: 2,
+      concurrency: 4,
+    });
   });
 
   it('moves a schedule to another topic only if it has If-Match', async () => {

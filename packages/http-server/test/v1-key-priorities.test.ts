@@ -33,7 +33,8 @@ describe('keys.byPriority', () => {
     await t.publish(JOBS[0] ?? {});
     const patch = (body: object) => t.node.call('PATCH', PATH + query, body);
     expect(await refusal(patch(OFF))).toEqual([409, 'keyed-backlog']);
-    expect(await refusal(t.node.call('PUT', PATH + query, {}))).toEqual([409, 'keyed-backlog']);
+    const reset = t.node.call('PUT', PATH + query, {}, { 'If-Match': '*' });
+    expect(await refusal(reset)).toEqual([409, 'keyed-backlog']);
     expect((await patch({ keys: { concurrency: 3 } })).status).toBe(200);
     await t.receive();
     expect((await patch(OFF)).status).toBe(200);

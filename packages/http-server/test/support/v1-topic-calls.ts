@@ -91,7 +91,10 @@ export class TopicCalls implements AsyncDisposable {
 }
 
 /** Creates a token with these scopes and returns its header. */
-export async function bearerOf(node: NodeUnderTest, ...scopes: string[]): Promise<object> {
+export async function bearerOf(
+  node: NodeUnderTest,
+  ...scopes: string[]
+): Promise<{ readonly Authorization: string }> {
   const { text } = await node.call('POST', '/v1/tokens', { name: 'test', scopes });
   return { Authorization: `Bearer ${String(json(text)['token'])}` };
 }
