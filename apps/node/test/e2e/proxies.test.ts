@@ -298,6 +298,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       await atEach(async ({ name, url, origin }) => {
         await direct.topics.create(`page-${name}`);
         await using tab = await DashboardTab.open(browser, `${url}/ui`, ADMIN_TOKEN);
+        await tab.follow('Cluster');
         await tab.sees(/leader/i);
         await tab.follow('Topics');
         await tab.follow(`page-${name}`);
