@@ -85,7 +85,7 @@ describe('/readyz?verbose', () => {
 
 describe('a node below the lowest served version', () => {
   const ADVICE =
-    'This node does not serve until it reaches cluster version 24. If "rrmq cluster status" shows a lower version, run "rrmq cluster finalize".';
+    'This node does not serve until it reaches cluster version 24. If "rrmq cluster status" shows a lower version, make this node the leader with "rrmq cluster transfer --to ID".';
 
   async function startAt21() {
     const group = await TestGroup.start(21, 24);
