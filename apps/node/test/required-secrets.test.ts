@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { requireSecrets } from '../src/peers/required-secrets.ts';
+import { requireSecrets } from '../src/settings/required-secrets.ts';
 
 /** A documentation address, which no machine has. The check never connects to it. */
 const REMOTE = '203.0.113.9';

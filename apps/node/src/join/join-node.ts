@@ -1,8 +1,8 @@
 import { type JoiningNode, NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { warnOfAnyAddress } from '../network/ports.ts';
-import { requireSecrets } from '../peers/required-secrets.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { requireSecrets } from '../settings/required-secrets.ts';
 import type { Secrets } from '../settings/secrets.ts';
 import { holdsLog } from '../storage/data-directory.ts';
 import {

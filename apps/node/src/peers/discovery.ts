@@ -17,6 +17,7 @@ import { listenForRemotePeers } from '../network/loopback-name.ts';
 import { addressesOf, advertised, isOfThisMachine, ownEntry } from '../network/own-address.ts';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
+import { requireSecrets } from '../settings/required-secrets.ts';
 import type { Secrets } from '../settings/secrets.ts';
 import type { Settings } from '../settings/settings.ts';
 import { holdsLog } from '../storage/data-directory.ts';
@@ -25,7 +26,6 @@ import { readJoined } from '../storage/joined-file.ts';
 import { WAITING_PATH, DiscoveryServer, waitingSchema } from './discovery-server.ts';
 import { type PeerTarget, queryPeer, urlOf } from './peer-query.ts';
 import { isMarkedRejected, markRejected, setAside } from './rejected-member.ts';
-import { requireSecrets } from './required-secrets.ts';
 import { readRejoin, readSuperseded, writeRejoin } from './superseded.ts';
 
 const POLL_MS = 250;

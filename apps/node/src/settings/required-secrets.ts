@@ -2,8 +2,8 @@
 import { isAnyAddress } from '../network/endpoints.ts';
 import { addressesOf, isOfThisMachine } from '../network/own-address.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
-import type { Secrets } from '../settings/secrets.ts';
-import { type SecretName, explainSecrets } from '../settings/settings.ts';
+import type { Secrets } from './secrets.ts';
+import { type SecretName, explainSecrets } from './settings.ts';
 
 const DESCRIPTIONS: Readonly<Record<SecretName, string>> = {
   clusterSecret: 'a cluster secret',
