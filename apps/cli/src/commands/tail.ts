@@ -1,14 +1,8 @@
-import type { StoredMessage, Topic } from '@rrmq/client';
+import type { StoredMessage } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { repeatedly, write } from '../io.ts';
-import {
-  type MessageRecord,
-  type MessageState,
-  countIn,
-  recordOf,
-  recordText,
-} from '../message-content.ts';
-import { messageStates } from '../names.computed.ts';
+import { type MessageRecord, recordOf, recordText } from '../message-content.ts';
+import { findNewestSequence } from '../sequences.ts';
 import type { Session } from '../session.ts';
 import { formatQuantity, parseDuration, parseInteger } from '../units.ts';
 
@@ -36,28 +30,39 @@ Examples:
 
 async function tail(session: Session, name: string, options: TailOptions): Promise<void> {
   const { io, client, output, call } = session;
+  const beforeRecent = await findNewestSequence(session, name, options.number);
   const first = await client.topics.get(name, call);
   let number = first.number;
-  // Sequence numbers have no gaps, so the publish count equals the latest sequence number.
-  let lastSeen = Math.max(0, first.stats.published - options.number);
+  /** How many of the published jobs were too old to show, have been shown or have been reported as skipped. */
+  let accounted = Math.max(0, first.stats.published - options.number);
+  /** The publish count at the previous poll. */
+  let published = accounted;
+  // The nth job has a sequence number of at least n, so the second bound excludes only jobs that are too old.
+  let after = Math.max(beforeRecent, accounted);
   const list = output.messages<MessageRecord<StoredMessage>>(recordText, headOf);
   await repeatedly(io, options.interval, async () => {
     const info = await client.topics.get(name, call);
-    if (info.number !== number) [number, lastSeen] = [info.number, 0]; // The topic was deleted and recreated.
-    const last = info.stats.published;
-    if (last === lastSeen) return;
-    const states: MessageState[] = [...messageStates];
-    if (countIn(info.stats, 'waiting') > 0) states.unshift('waiting');
-    const range = { after: lastSeen, last };
-    const found = await messagesBetween(session, client.topic(name), range, states);
-    for (const message of found) await list.add(recordOf(message));
-    const missed = last - lastSeen - found.length;
-    lastSeen = last;
-    if (missed > 0)
-      await write(
-        io.stderr,
-        `(Skipped ${formatQuantity(missed, 'job')} that had already left the topic.)\n`,
-      );
+    // The topic was deleted and recreated.
+    if (info.number !== number) [number, accounted, published, after] = [info.number, 0, 0, 0];
+    if (info.stats.published === published) return;
+    // A recovery has taken the topic back to an earlier state.
+    if (info.stats.published < published) accounted = info.stats.published;
+    published = info.stats.published;
+    // The bound is read after the count, so every counted job is within the bound or has left the topic.
+    const through = await findNewestSequence(session, name);
+    for await (const message of client.topic(name).peek({ ...call, state: 'all', after })) {
+      if (message.sequence > through) break;
+      await list.add(recordOf(message));
+      after = message.sequence;
+      accounted += 1;
+    }
+    const missed = published - accounted;
+    if (missed <= 0) return;
+    accounted = published;
+    await write(
+      io.stderr,
+      `(Skipped ${formatQuantity(missed, 'job')} that had already left the topic.)\n`,
+    );
   });
 }
 
@@ -65,24 +70,4 @@ async function tail(session: Session, name: string, options: TailOptions): Promi
 function headOf({ publishedAt, id, key }: MessageRecord<StoredMessage>): string {
   const time = new Date(publishedAt).toTimeString().slice(0, 8);
   return key === undefined ? `${time} ${id}` : `${time} ${id} ${key}`;
-}
-
-/**
- * Returns the messages in a range of sequence numbers, in order and without duplicates. Each message state needs a
- * separate query, so a message whose state changes between queries can be fetched twice.
- */
-async function messagesBetween(
-  { call }: Session,
-  topic: Topic,
-  { after, last }: { readonly after: number; readonly last: number },
-  states: readonly MessageState[],
-): Promise<StoredMessage[]> {
-  const found = new Map<number, StoredMessage>();
-  for (const state of states) {
-    for await (const message of topic.peek({ ...call, state, after })) {
-      if (message.sequence > last) break;
-      found.set(message.sequence, message);
-    }
-  }
-  return [...found.values()].toSorted((a, b) => a.sequence - b.sequence);
 }

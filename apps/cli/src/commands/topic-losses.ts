@@ -5,6 +5,7 @@
 import { RrmqError, type TopicInfo } from '@rrmq/client';
 import { describeCascade, sumCascades } from '@rrmq/contract/internal';
 import { countIn, formatMessages } from '../message-content.ts';
+import { findNewestSequence } from '../sequences.ts';
 import type { Session } from '../session.ts';
 import { formatBytes, formatDuration, formatInteger } from '../units.ts';
 
@@ -212,10 +213,8 @@ const SCAN_MESSAGES_MAX = 10_000;
 const SCAN_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Counts the live messages that have a TTL. Resolves to `undefined` if the topic is too large or cannot be read. */
-async function countExpiring(
-  { client, call }: Session,
-  topic: TopicInfo,
-): Promise<number | undefined> {
+async function countExpiring(session: Session, topic: TopicInfo): Promise<number | undefined> {
+  const { client, call } = session;
   const { name, stats } = topic;
   const isSmall =
     liveCount(topic) + stats.dead <= SCAN_MESSAGES_MAX &&
@@ -224,8 +223,9 @@ async function countExpiring(
   if (!isSmall) return undefined;
   let count = 0;
   try {
+    const through = await findNewestSequence(session, name);
     for await (const message of client.topic(name).peek({ ...call, state: 'all' })) {
-      if (message.sequence > stats.published) break;
+      if (message.sequence > through) break;
       if (message.state !== 'dead' && message.expiresAt) count += 1;
     }
   } catch (error) {

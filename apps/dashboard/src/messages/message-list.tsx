@@ -70,6 +70,8 @@ export function MessageList({ topic, query }: Props) {
   const { messages, cursor, isSearching, error } = found;
   const filter = filterOf(query);
   const isInPublishOrder = filter.state !== 'completed' && orderOf(query) === 'oldest';
+  // Sequence numbers jump ahead after a restore. Beyond that jump, a cursor does not say how many jobs precede it.
+  const isProgressKnown = isInPublishOrder && Number(cursor) <= stats.published;
   // The list does not reflect a search that was typed but not submitted, so it is unclear which messages the user means.
   const isAmbiguous = isSearchEdited && ids.length === 0;
   return (
@@ -88,7 +90,7 @@ export function MessageList({ topic, query }: Props) {
         <div class="toolbar">
           <progress
             aria-label="Search progress"
-            {...(isInPublishOrder && { max: stats.published, value: Number(cursor) })}
+            {...(isProgressKnown && { max: stats.published, value: Number(cursor) })}
           />
           <button onClick={found.stop}>Stop searching</button>
         </div>

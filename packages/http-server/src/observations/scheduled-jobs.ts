@@ -106,9 +106,9 @@ export class ScheduledJobs {
   #hasOnlyAcks(name: string, { topicNumber, sequence }: JobId): boolean {
     const stats = this.#queue.stats(name);
     if (stats === undefined || this.#queue.topic(name)?.number !== topicNumber) return false;
-    const { acked, ready, leased, delayed, waiting = 0, dead } = stats;
-    const last = this.#queue.lastSequence(name);
-    return sequence <= last && last === acked + ready + leased + delayed + waiting + dead;
+    const { published, acked, ready, leased, delayed, waiting = 0, dead } = stats;
+    if (sequence > this.#queue.lastSequence(name)) return false;
+    return published === acked + ready + leased + delayed + waiting + dead;
   }
 }
 

@@ -1,6 +1,7 @@
 // Reads which jobs of a topic the cluster still has, for `rrmq backup missing`. Only their IDs stay
 // in memory.
 import { RrmqError, type StoredMessage, type TopicInfo } from '@rrmq/client';
+import { findNewestSequence } from '../../sequences.ts';
 import type { Session } from '../../session.ts';
 import { Progress, counting } from '../../terminal/progress.ts';
 import { warn } from '../../terminal/text.ts';
@@ -69,16 +70,15 @@ export async function readCurrentJobs(session: Session, saved: TopicInfo): Promi
 }
 
 /** Yields the completed jobs last, so that a job that completes in the meantime is not overlooked. */
-async function* listJobs({ client, call }: Session, name: string): AsyncGenerator<StoredMessage> {
-  const readLatest = async (): Promise<number> =>
-    (await client.topics.get(name, call)).stats.published;
+async function* listJobs(session: Session, name: string): AsyncGenerator<StoredMessage> {
+  const { client, call } = session;
   // The bound ends the list even if producers outpace it. It moves once, because a job that is
   // redriven in the meantime gets a new sequence number.
-  let through = await readLatest();
+  let through = await findNewestSequence(session, name);
   let hasMoved = false;
   for await (const job of client.topic(name).peek({ ...call, state: 'all' })) {
     if (job.sequence > through && !hasMoved) {
-      through = await readLatest();
+      through = Math.max(await findNewestSequence(session, name), job.sequence);
       hasMoved = true;
     }
     if (job.sequence > through) break;

@@ -133,8 +133,9 @@ function estimateProgress(
   through: number,
 ): number {
   if (next === undefined) return 1;
-  // A recovery skips sequences, so the scan does not start at 0.
+  // A recovery skips sequences. Positions before the gap count from the start, and later ones count from the end.
   const span = Math.max(Math.min(queue.stats(topic)?.published ?? through, through), 1);
+  if (next <= span) return next / span;
   if (next <= through) return Math.max(span - (through - next), 0) / span;
   // The cursor of completed messages is not a sequence. They are scanned backward in time.
   const { time } = queue;
