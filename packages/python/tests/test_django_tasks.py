@@ -479,8 +479,23 @@ def test_a_unique_call_from_before_the_commit_finds_the_job_that_holds_its_id(ap
     with transaction.atomic("orders"):
         second = app.tasks.archive.enqueue(7)
         stored = second.id
-    assert second.id == stored == app.tasks.archive.get_result(stored).id
+    assert second.id == first.id == app.tasks.archive.get_result(stored).id
     assert app.backend.get_topic().message(stored).id == app.backend.get_topic().message(first.id).id
+
+
+def test_a_committed_unique_call_never_gets_the_result_of_a_later_call(
+    app: App, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    app.configure(ENQUEUE_ON_COMMIT=True, TOPIC={"dedup": 0.001})
+    monkeypatch.setattr(app.tasks.echo.func, "_rrmq_options", {"dedup_id": "a/b" * 20}, raising=False)
+    app.start()
+    results = []
+    for user in ("ada", "bob"):
+        with transaction.atomic("orders"):
+            result = app.tasks.echo.enqueue(user)
+        results.append(reach(result))
+    assert [app.backend.get_result(each.id).args for each in results] == [["ada"], ["bob"]]
+    assert all(len(each.id) < 64 and "/" not in each.id for each in results)
 
 
 @pytest.mark.parametrize("waits", [False, True])

@@ -74,8 +74,9 @@ class Backend(BaseTaskBackend):
     - `TOPIC` has the settings of a new topic. A worker logs a warning if an existing topic differs.
     - `WORKER` has the options of each queue's worker. A hook or a middleware can be a dotted path.
     - `ENQUEUE_ON_COMMIT` makes `enqueue` wait for the open transactions, as `enqueue_on_commit` does. The
-      result's ID is valid at once, and never changes. For a task with a `dedup_id`, it finds the newest call.
-      In a topic with `dedup_strict`, it works only during the deduplication window.
+      result's ID is valid at once. For a task with a `dedup_id`, that ID contains the unique ID and finds the
+      newest call, until the commit replaces it with an ID that finds only this call's job. In a topic with
+      `dedup_strict`, an ID from before the commit works only during the deduplication window.
     - `DATABASE` is the alias of the only database whose commit `ENQUEUE_ON_COMMIT` and `enqueue_on_commit`
       wait for. By default, they wait for every open transaction.
     - `UNKNOWN_TASK_TIMEOUT` is how long after its enqueue a task waits for a worker that knows it, without
@@ -158,8 +159,10 @@ class Backend(BaseTaskBackend):
                 continue
             if not (task := find_task(message.name or "")):
                 raise TaskResultDoesNotExist(f"Job {result_id} is for the unknown task {message.name!r}.")
+            # A unique ID can pass to a newer job, so a refresh must not follow it.
+            id = own_id if parsed.location.startswith("dedup:") else result_id
             try:
-                return to_result(parse_call(task, message.body, self.alias, queue), result_id, message)
+                return to_result(parse_call(task, message.body, self.alias, queue), id, message)
             except (ValueError, InvalidTask) as error:
                 raise TaskResultDoesNotExist(f"Job {result_id} is not a valid call of a task.") from error
         raise refusal or TaskResultDoesNotExist(result_id)
@@ -281,12 +284,10 @@ class Backend(BaseTaskBackend):
         [receipt] = self._with_topic(call, lambda topic: run_blocking(topic._publish([encoded], replies)))
         published_at = replies[0].get("publishedAt")
         enqueued_at = parse_timestamp(published_at) if published_at else datetime.now(timezone.utc)
-        if result is None:
-            id = read_result_id(
-                receipt.id, message.options.get("dedup_id"), message.options.get("attributes") or {}
-            )
-            result = create_result(call, id, None)
-        update(result, enqueued_at=enqueued_at)
+        options = message.options
+        id = read_result_id(receipt.id, options.get("dedup_id"), options.get("attributes") or {})
+        result = result or create_result(call, id, None)
+        update(result, id=id, enqueued_at=enqueued_at)
         if receipt.replaced or not receipt.duplicate:
             task_enqueued.send(type(self), task_result=result)
         return result

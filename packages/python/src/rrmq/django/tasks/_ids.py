@@ -69,10 +69,6 @@ def _sign(location: str, key: str) -> str:
     return salted_hmac("rrmq.django.tasks.result", location, key, algorithm="sha256").hexdigest()[:32]
 
 
-def _store_secret(message: Message[Json], secret: str) -> None:
-    message.options["attributes"] = {**(message.options.get("attributes") or {}), SECRET_ATTRIBUTE: secret}
-
-
 def parse_result_id(id: object) -> ResultId | None:
     match = _FORM.fullmatch(id) if isinstance(id, str) else None
     if not match or len(match[1].encode()) > len("dedup:") + KEY_BYTES_MAX:
@@ -83,24 +79,21 @@ def parse_result_id(id: object) -> ResultId | None:
 def add_secret(message: Message[Json]) -> None:
     """Prepares a message whose result gets its ID after the publish."""
     if message.options.get("dedup_id") is None:
-        _store_secret(message, secrets.token_hex(16))
+        attributes = message.options.get("attributes") or {}
+        message.options["attributes"] = {**attributes, SECRET_ATTRIBUTE: secrets.token_hex(16)}
 
 
 def assign_early_id(message: Message[Json]) -> str:
-    """Prepares a message that waits for a commit, and returns the ID of its result."""
+    """Prepares a message that waits for a commit, and returns the ID that its result has until then."""
     if (unique_id := message.options.get("dedup_id")) is None:
         id = message.options["dedup_id"] = str(ResultId(_COMMIT, secrets.token_hex(16)))
         return id
     location = f"dedup:{unique_id}"
-    secret = _sign(location, _list_keys()[0])
-    _store_secret(message, secret)
-    return str(ResultId(location, secret))
+    return str(ResultId(location, _sign(location, _list_keys()[0])))
 
 
 def read_result_id(job_id: str, dedup_id: str | None, attributes: Mapping[str, str]) -> str:
-    """Returns the ID that `enqueue` has returned for a job."""
+    """Returns the ID of a job's result."""
     if (early := parse_result_id(dedup_id)) and early.location == _COMMIT:
         return str(early)
-    if (secret := attributes.get(SECRET_ATTRIBUTE)) is None:
-        return str(ResultId(job_id, _sign(job_id, _list_keys()[0])))
-    return str(ResultId(job_id if dedup_id is None else f"dedup:{dedup_id}", secret))
+    return str(ResultId(job_id, attributes.get(SECRET_ATTRIBUTE) or _sign(job_id, _list_keys()[0])))
