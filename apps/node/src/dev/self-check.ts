@@ -70,8 +70,9 @@ async function call(
   request: CheckRequest,
 ): Promise<ResponseBody> {
   for (;;) {
-    const { answer, why } = await attempt(leaderUrl(), request);
+    const { answer, why, needsToken } = await attempt(leaderUrl(), request);
     if (answer !== undefined) return answer;
+    if (needsToken) throw closedFailure();
     if (performance.now() > giveUpAtMs) {
       throw checkFailure(`${request.method} ${request.path} failed: ${why}`);
     }
@@ -84,7 +85,7 @@ async function call(
 async function attempt(
   url: string | undefined,
   { method, path, body }: CheckRequest,
-): Promise<{ answer?: ResponseBody; why: string }> {
+): Promise<{ answer?: ResponseBody; why: string; needsToken?: boolean }> {
   if (url === undefined) return { why: 'the cluster has no leader' };
   try {
     const response = await fetch(url + path, {
@@ -99,11 +100,19 @@ async function attempt(
         ? answer['code'] === 'unknown-topic'
         : parseErrorHeader(errorHeader)?.code === 'topic-exists';
     if (response.ok || isRepeated) return { answer, why: '' };
-    return { why: errorHeader ?? `status ${response.status}` };
+    return { why: errorHeader ?? `status ${response.status}`, needsToken: response.status === 401 };
   } catch (error) {
     const cause = error instanceof Error ? (error.cause ?? error) : error;
     return { why: String(cause) };
   }
+}
+
+function closedFailure(): NodeFailure {
+  const message =
+    'The data of this cluster requires a token from every client, for example because it was restored from the backup of such a server.';
+  const hint =
+    'To serve it without tokens, set RRMQ_REQUIRE_TOKENS=false and run this command again.';
+  return new NodeFailure(message, ExitCode.usage, hint);
 }
 
 function checkFailure(why: string): NodeFailure {

@@ -9,6 +9,7 @@ import { freePortRow } from '@rrmq/test-support/free-ports';
 import { Program, THIS_RELEASE } from '@rrmq/test-support/program';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { until } from '@rrmq/test-support/until';
+import { checkCluster } from '../../src/dev/self-check.ts';
 
 const run = promisify(execFile);
 
@@ -181,6 +182,17 @@ describe('rrmq-node dev', () => {
     await using dev = await startDev(folder, port, ['--nodes', '1'], env);
     expect((await fetch(`http://127.0.0.1:${port}/v1/tokens`)).status).toBe(200);
     expect(dev.stdout).toMatch(/^Applying .*RRMQ_REQUIRE_TOKENS/);
+  });
+
+  it('names the remedy if the nodes require a token', async () => {
+    using folder = new TempFolder();
+    const port = await freePortRow(2, 1);
+    const args = ['--peers', `127.0.0.1:${port}:${port + 1}`, '--data-dir', folder.path];
+    await using node = new Program(args, { env: { RRMQ_ADMIN_TOKEN: 'a'.repeat(32) } });
+    await expect(checkCluster(() => `http://127.0.0.1:${port}`)).rejects.toMatchObject({
+      hint: expect.stringContaining('RRMQ_REQUIRE_TOKENS=false'),
+    });
+    expect(node.isRunning).toBe(true);
   });
 
   it('rejects an invalid node count', async () => {
