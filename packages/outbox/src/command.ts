@@ -20,7 +20,7 @@ Options:
   --print-sql                Print the SQL that creates or upgrades the table, and exit
   -h, --help                 Show help
 
-Set RRMQ_TOKEN if the cluster requires a token.`;
+Set RRMQ_TOKEN or RRMQ_ADMIN_TOKEN if the cluster requires a token.`;
 
 function printError(error: unknown): void {
   // Node.js reports one error for each address of a host, under an empty message.
@@ -60,7 +60,10 @@ async function main(): Promise<void> {
   if (!database)
     throw new Error('The database URL is missing. Pass --database-url or set DATABASE_URL.');
   if (values.status) return printStatus(database, schema);
-  await using client = connect(url, { token: process.env['RRMQ_TOKEN'] || undefined });
+  await using client = connect(url, {
+    token: process.env['RRMQ_TOKEN'] || undefined,
+    adminToken: process.env['RRMQ_ADMIN_TOKEN'] || undefined,
+  });
   const relay = await startRelay({
     client,
     database,
