@@ -247,7 +247,7 @@ const hints: Hints = {
   'too-many-tokens':
     'Find unused tokens with `rrmq token ls`, and revoke them with `rrmq token rm`.',
   'admin-token-required':
-    "Run the command on the node's machine as the user who runs the node. Alternatively, start the nodes with an admin token and pass that token with --token-file.",
+    "Run the command on the leader's machine as the user who runs the node. Alternatively, start the nodes with an admin token and pass that token with --token-file.",
   'unknown-member': 'Run `rrmq cluster status` to list the member IDs.',
   'address-taken': 'Run `rrmq cluster status` to see which member has this address.',
   'change-in-progress':

@@ -51,7 +51,7 @@ async function startServer(directory: string) {
   };
 }
 
-it('delivers a scheduled job from a server that an application has assembled', async () => {
+it('delivers scheduled and delayed jobs from a server that an application has assembled', async () => {
   using folder = new TempFolder();
   await using server = await startServer(folder.path);
   await server.call('PUT', '/topics/orders', {});
@@ -59,5 +59,11 @@ it('delivers a scheduled job from a server that an application has assembled', a
   await server.call('PUT', '/schedules/greeting', schedule);
   expect(await server.call('POST', '/topics/orders/receive', { waitMs: 10_000 })).toMatchObject({
     messages: [{ body: 'hello' }],
+  });
+  await server.call('DELETE', '/schedules/greeting', {});
+  await server.call('PUT', '/topics/reminders', { delayMs: 100 });
+  await server.call('POST', '/topics/reminders/messages', { messages: [{ body: 'later' }] });
+  expect(await server.call('POST', '/topics/reminders/receive', { waitMs: 10_000 })).toMatchObject({
+    messages: [{ body: 'later' }],
   });
 });

@@ -33,11 +33,11 @@ function accessError(code: ProblemCode, detail: string): ErrorReply {
 }
 
 const REMEDIES =
-  'Send a token in the header "Authorization: Bearer <token>". To serve everyone without a token instead, start the nodes with --no-require-tokens.';
+  'Send a token in the header "Authorization: Bearer <token>". To serve everyone without a token instead, start the nodes with --no-require-tokens or RRMQ_REQUIRE_TOKENS=false.';
 const MISSING = accessError('unauthorized', `This request requires a token. ${REMEDIES}`);
 const MISSING_REMOTE = accessError(
   'unauthorized',
-  `This request requires a token, because it comes from another machine or through a proxy. ${REMEDIES}`,
+  `This request requires a token, because it comes through a proxy, or from another machine than that of this node or its leader. ${REMEDIES}`,
 );
 const MISSING_ADMIN = accessError(
   'unauthorized',
@@ -57,7 +57,7 @@ const EXPIRED = accessError(
 );
 const REMOTE = accessError(
   'admin-token-required',
-  "This node has no admin token, so admin requests without a token must come from the node's own machine. Send the request from that machine, or start the nodes with --admin-token-file.",
+  "This node has no admin token, so admin requests without a token must come from the leader's machine. Send the request from that machine, or start the nodes with --admin-token-file.",
 );
 const INDIRECT = accessError(
   'admin-token-required',
@@ -203,7 +203,8 @@ export class AccessGuard {
     if (found === undefined) return this.#authorizeAnonymous(request, access, fullAccess);
     if (found === UNKNOWN_TOKEN && this.#isUnusedAdminToken(authorization)) {
       const verdict = this.#authorizeAnonymous(request, access, fullAccess);
-      if (verdict === UNIDENTIFIED || !(verdict instanceof ErrorReply)) return verdict;
+      if (!(verdict instanceof ErrorReply) || verdict.code === 'admin-token-required')
+        return verdict;
     }
     if (found instanceof ErrorReply || found.may(access, topic)) return found;
     return forbidden(access, topic);

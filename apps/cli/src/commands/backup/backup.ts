@@ -127,7 +127,7 @@ function warnOfTokens(io: Io, { restored, nowRequired }: NonNullable<Restored['t
   if (nowRequired) {
     warn(
       io,
-      'The cluster now requires a token for every request, as it did when the backup was saved.',
+      'The cluster now requires a token for every request, as it did when the backup was saved. To serve clients without a token, as `rrmq dev` usually does, restart it with RRMQ_REQUIRE_TOKENS=false.',
     );
   }
 }
