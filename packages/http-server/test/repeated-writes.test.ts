@@ -193,6 +193,21 @@ describe('a repeated write', () => {
     expect([deletion.status, json(purge.text)['outcome']]).toEqual([404, 'none']);
   });
 
+  it.each(Object.entries(KEYED))(
+    'reports a known outcome if the leader failed before it stored the response: %s',
+    async (name, requests) => {
+      await using t = await TopicCalls.start();
+      await populate(t);
+      for (const each of requests.slice(0, -1)) await t.node.call(...each);
+      const [method = '', path = '', body] = requests.at(-1) ?? [];
+      t.node.group.behaviour = 'lose-track';
+      await t.node.call(method, path, body, KEY);
+      t.node.group.behaviour = 'commit';
+      const { status } = await t.node.call(method, path, body, KEY);
+      expect(status < 300 ? 'success' : status).toBe(name === 'unsubscribe' ? 404 : 'success');
+    },
+  );
+
   it('has no effect if the leader failed before it stored the response', async () => {
     await using t = await TopicCalls.start();
     t.node.group.behaviour = 'lose-track';
