@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { planIdSkip } from '@rrmq/queue/internal';
 import { elements, startNode } from './support/test-node.ts';
 import { TestQueue } from './support/test-queue.ts';
 
@@ -26,6 +27,21 @@ describe('a retry with the same invocation ID', () => {
     const before = [await queue.attributes(), await queue.call('ListQueueTags')];
     expect(await send()).toBe(200);
     expect([await queue.attributes(), await queue.call('ListQueueTags')]).toEqual(before);
+  });
+
+  it('is refused if a restore may have lost the first attempt', async () => {
+    await using node = await startNode();
+    const queue = await TestQueue.create(node);
+    const purge = async (id: string, attempt: number) => {
+      const head = { 'amz-sdk-invocation-id': id, 'amz-sdk-request': `attempt=${attempt}; max=3` };
+      return (await node.json('PurgeQueue', { QueueUrl: queue.url }, head)).status;
+    };
+    expect(await purge('never-arrived', 2)).toBe(200);
+    await node.propose({ kind: 'skip-ids', skip: planIdSkip(node.queue.time, 0) });
+    await queue.send('new');
+    expect(await purge('before-the-restore', 2)).toBe(503);
+    expect(await queue.attributes()).toMatchObject({ ApproximateNumberOfMessages: '1' });
+    expect([await purge('new', 1), await purge('new', 2)]).toEqual([200, 200]);
   });
 
   it('does not bring back a queue, a topic or a subscription that was deleted since', async () => {

@@ -1,11 +1,13 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { V1_TIMEOUT_MS } from '@rrmq/contract';
+import { REPEAT_AGE_MS_MAX } from '@rrmq/contract/internal';
 import type { Command, Delivery, QueueResult, QueueView, Refused } from '@rrmq/queue';
 import type { LeasedNow, PlainCommand, ReceiveRequest } from '@rrmq/queue/internal';
 import type { AccessGuard } from '../access/guard.ts';
 import type { Grant } from '../access/tokens.ts';
 import { explainTimeout, receiveError } from '../calls/consuming/receive.ts';
-import type { NodeInfo, Scheme } from '../node/serving-node.ts';
+import { type NodeInfo, type Scheme, logTimeOf } from '../node/serving-node.ts';
 import { type ErrorReply, type Reply, lengthOf } from '../replies/reply.ts';
 import type { Call } from '../request/call.ts';
 import { findFirstReply, storeOnlyReply, storeReply } from '../request/first-responses.ts';
@@ -13,6 +15,8 @@ import { leadershipMoved } from '../request/leader-errors.ts';
 import { confirm, propose, retrySoon, withIdempotencyKey } from '../request/proposals.ts';
 import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
 import { findResult } from '../request/repeats.ts';
+import { toStoredKey } from '../request/request-hash.ts';
+import { FORGOTTEN } from '../request/retry-age.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;
@@ -132,6 +136,25 @@ export class AwsCall {
     await this.confirm();
     await this.#unlessAnswered();
     return findResult(call) !== undefined;
+  }
+
+  /**
+   * Returns an error if the SDK has marked this attempt as a retry, and the cluster may have forgotten
+   * the first one. The AWS SDKs send no age, so the retry counts as being as old as any other can be.
+   */
+  checkRetry(): ErrorReply | undefined {
+    const call = this.#call;
+    const attempt = /\battempt=(\d+)/.exec(String(this.request.headers['amz-sdk-request']))?.[1];
+    if (call.idempotencyKey === undefined || !(Number(attempt) > 1)) return undefined;
+    const now = logTimeOf(call.node);
+    const isForgotten = call.node.queue.mayHaveForgotten({
+      key: toStoredKey(call, call.idempotencyKey),
+      isTraffic: false,
+      sentAt: now - REPEAT_AGE_MS_MAX,
+      now,
+      appliedBy: now + V1_TIMEOUT_MS,
+    });
+    return isForgotten ? FORGOTTEN : undefined;
   }
 
   /** Whether this attempt has stored a command under the request's idempotency key. */

@@ -12,7 +12,7 @@ const PRODUCER_ID = headers.producerId.toLowerCase();
 /** Allows for the retry's time on the network, and for log time that runs slightly fast. */
 const SLACK_MS = 5000;
 
-const FORGOTTEN = new ErrorReply(
+export const FORGOTTEN = new ErrorReply(
   'request-forgotten',
   'The cluster no longer knows whether the first attempt of this request took effect, so it did not run the request again. Check the current state before you send a new request.',
 );
