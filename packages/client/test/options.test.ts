@@ -154,6 +154,15 @@ describe('a destructive call', () => {
     }
   });
 
+  it.each(['purge', 'redrive', 'deleteJobs'] as const)(
+    'refuses a misspelled filter of %s that is undefined',
+    async (rule) => {
+      const options = { signal: AbortSignal.abort(), olderThan: undefined };
+      const error = await errorOf(SELECTING[rule](fixture().connect(), options));
+      expect(error.message).toContain('has no option "olderThan"');
+    },
+  );
+
   it('refuses an undefined value inside a filter', async () => {
     const onRequest = jest.fn();
     const client = fixture().connect({ onRequest });

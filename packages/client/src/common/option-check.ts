@@ -246,7 +246,8 @@ function checkUnknown(method: string, options: object, name: string, rules: Opti
   // A delivery or a peeked message can be published again as it is, although it has more fields.
   if (!isStrict && 'sequence' in options && 'publishedAt' in options) return;
   // A misspelled filter is a mistake even while it has no value.
-  if (value === undefined && !(isStrict && rules.known['search'])) return;
+  if (value === undefined && !(rules.policy === 'selection' || (isStrict && rules.known['search'])))
+    return;
   const problem = `${method} has no option ${JSON.stringify(name)}.`;
   // The unknown field of a message without a body is probably its data.
   const isData = rules.known['body'] && !isStrict && Reflect.get(options, 'body') === undefined;
