@@ -53,7 +53,7 @@ invalid, nothing is changed.
 The command asks for confirmation before it deletes a topic, or changes a
 setting that deletes stored jobs, such as a lower retention. With --prune,
 each YAML file must end with the line "...", which shows that the file is not
-truncated. --prune keeps the schedules of periodic tasks, which workers store.
+truncated. --prune keeps the schedules and the topics of periodic tasks.
 
 The output has the status, action, kind, name and source of each change. JSON
 output adds the settings "before" and "after". A dry run exits with code 0 even

@@ -40,7 +40,12 @@ export function settingsToSend(before: Resource | undefined, after: Fields): Fie
 /** Lists the differences between a file and a cluster. The order of the file does not affect the result. */
 export function differences(wanted: Resources, current: Resources, prune: boolean): Change[] {
   const changes: Change[] = [];
-  const copyTargets = new Set<string>();
+  // The topics that workers have set up for their hooks and periodic tasks.
+  const spared = new Set(
+    ofKind(current, 'schedule')
+      .filter(({ isPeriodic }) => isPeriodic)
+      .map(({ fields }) => topicLabel(String(fields['topic']))),
+  );
   for (const [label, { fields: after, ...identity }] of wanted) {
     let before = current.get(label);
     const target = before?.info?.settings.copyDeadTo?.topic;
@@ -48,12 +53,12 @@ export function differences(wanted: Resources, current: Resources, prune: boolea
     if (before !== undefined && target !== undefined && after['copyDeadTo'] === undefined) {
       const { copyDeadTo: _kept, ...fields } = before.fields;
       before = { ...before, fields };
-      copyTargets.add(topicLabel(target));
+      spared.add(topicLabel(target));
     }
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
   for (const [label, before] of prune ? current : []) {
-    if (wanted.has(label) || !isDeclarable(before) || copyTargets.has(label)) continue;
+    if (wanted.has(label) || !isDeclarable(before) || spared.has(label)) continue;
     changes.push({ ...before, before, after: undefined });
   }
   return changes.toSorted((a, b) => byCodeUnit(labelOf(a), labelOf(b)));
