@@ -186,7 +186,7 @@ describe('rrmq-node dev', () => {
 
   it('names the remedy if the nodes require a token', async () => {
     using folder = new TempFolder();
-    const port = await freePortRow(2, 1);
+    const port = await freePortRow(1, 1);
     const args = ['--peers', `127.0.0.1:${port}:${port + 1}`, '--data-dir', folder.path];
     await using node = new Program(args, { env: { RRMQ_ADMIN_TOKEN: 'a'.repeat(32) } });
     await expect(checkCluster(() => `http://127.0.0.1:${port}`)).rejects.toMatchObject({
