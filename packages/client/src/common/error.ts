@@ -171,7 +171,7 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
     'In the SDK, use client.topics.ensure(name, settings) to keep the topic as it is, or client.topics.update(name, changes) to change it.',
   'version-mismatch': 'In the SDK, read the resource again and pass the result as ifMatch.',
   'schedule-exists':
-    "In the SDK, choose another name, or pass { ifMatch: '*' } to replace the existing schedule.",
+    "In the SDK, choose another name, or replace the existing schedule with one call that passes { ifMatch: '*' }.",
   'topic-full': 'In the SDK, change limits with client.topics.update(name, { limits }).',
   'message-too-large': 'In the SDK, change limits with client.topics.update(name, { limits }).',
   'no-retention':
