@@ -57,6 +57,11 @@ export function differences(wanted: Resources, current: Resources, prune: boolea
     }
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
+  // A spared topic keeps its settings, so it still needs the topics that get its dead letters.
+  for (const label of spared) {
+    const topic = wanted.has(label) ? undefined : current.get(label);
+    for (const [, target] of topic ? referencesOf(topic) : []) spared.add(topicLabel(target));
+  }
   for (const [label, before] of prune ? current : []) {
     if (wanted.has(label) || !isDeclarable(before) || spared.has(label)) continue;
     changes.push({ ...before, before, after: undefined });
