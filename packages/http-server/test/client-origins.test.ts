@@ -98,6 +98,8 @@ describe('a node without an admin token', () => {
     expect(await probe(node, { authorization: 'Bearer rrmq_a_b' })).toEqual([401]);
     disguise(node, REMOTE);
     expect(await probe(node, foreign)).toEqual([401]);
+    const admin = await node.call('GET', '/v1/tokens', undefined, foreign);
+    expect(admin.status).toBe(403);
   });
 
   it.each([
