@@ -4,6 +4,7 @@ import importlib
 import os
 import subprocess
 import sys
+import unittest
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
@@ -24,7 +25,7 @@ from django.core.management import CommandError, call_command
 from django.db import connections, transaction
 from django.tasks import signals, task, task_backends
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist, TaskResultMismatch
-from django.test import override_settings
+from django.test import TestCase, override_settings
 from postgres import start_postgres
 
 import rrmq
@@ -435,6 +436,31 @@ def test_scoped_tokens_need_no_manage_scope_once_the_topic_exists(app: App, clus
     assert reach(result).status == "SUCCESSFUL"
 
 
+@pytest.mark.parametrize(
+    ("given", "count"), [({}, 0), ({"ENQUEUE_ON_COMMIT": True}, 0), ({"ENQUEUE_ON_COMMIT": False}, 1)]
+)
+def test_a_rollback_drops_a_call_by_default(app: App, given: Any, count: int) -> None:
+    app.configure(**given)
+    with transaction.atomic("orders"):
+        app.tasks.echo.enqueue()
+        transaction.set_rollback(True, "orders")
+    assert app.backend.get_topic().count() == count
+
+
+def test_a_test_case_publishes_only_the_calls_that_it_captures(app: App) -> None:
+    class Case(TestCase):
+        databases = {"orders"}  # noqa: RUF012
+
+        def runTest(self) -> None:
+            app.tasks.echo.enqueue("dropped")
+            with self.captureOnCommitCallbacks(using="orders", execute=True):
+                app.tasks.echo.enqueue("captured")
+
+    outcome = unittest.TestSuite([Case()]).run(unittest.TestResult())
+    assert outcome.errors == outcome.failures == []
+    assert [each.body["args"] for each in app.backend.get_topic().peek()] == [["captured"]]
+
+
 def test_only_committed_calls_are_enqueued_as_they_were(app: App) -> None:
     with suppress(ZeroDivisionError), transaction.atomic("orders"):
         enqueue_on_commit(app.tasks.echo, "rolled back")
@@ -450,7 +476,7 @@ def test_only_committed_calls_are_enqueued_as_they_were(app: App) -> None:
 
 @pytest.mark.parametrize("queues", [("default",), ()])
 def test_a_result_from_before_the_commit_keeps_its_id(app: App, cluster: Cluster, queues: Any) -> None:
-    app.configure(queues, ENQUEUE_ON_COMMIT=True)
+    app.configure(queues)
     seen = app.record_signals()
     with transaction.atomic("orders"):
         result = app.tasks.flaky.enqueue(1)
@@ -464,7 +490,7 @@ def test_a_result_from_before_the_commit_keeps_its_id(app: App, cluster: Cluster
 
 
 def test_a_result_from_before_the_commit_follows_a_redrive(app: App, cluster: Cluster) -> None:
-    app.configure(ENQUEUE_ON_COMMIT=True, TOPIC={"dedup": 0.001})
+    app.configure(TOPIC={"dedup": 0.001})
     with transaction.atomic("orders"):
         result = app.tasks.fail_once.enqueue()
     app.start()
@@ -474,7 +500,6 @@ def test_a_result_from_before_the_commit_follows_a_redrive(app: App, cluster: Cl
 
 
 def test_a_unique_call_from_before_the_commit_finds_the_job_that_holds_its_id(app: App) -> None:
-    app.configure(ENQUEUE_ON_COMMIT=True)
     first = app.tasks.archive.enqueue(7)
     with transaction.atomic("orders"):
         second = app.tasks.archive.enqueue(7)
@@ -486,7 +511,7 @@ def test_a_unique_call_from_before_the_commit_finds_the_job_that_holds_its_id(ap
 def test_a_committed_unique_call_never_gets_the_result_of_a_later_call(
     app: App, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    app.configure(ENQUEUE_ON_COMMIT=True, TOPIC={"dedup": 0.001})
+    app.configure(TOPIC={"dedup": 0.001})
     monkeypatch.setattr(app.tasks.echo.func, "_rrmq_options", {"dedup_id": "a/b" * 20}, raising=False)
     app.start()
     results = []
@@ -572,7 +597,7 @@ def test_a_call_waits_only_for_a_named_database(app: App, how: str, rolled_back:
 
 
 def test_an_unknown_database_is_refused(app: App) -> None:
-    app.configure(ENQUEUE_ON_COMMIT=True, DATABASE="order")
+    app.configure(DATABASE="order")
     assert "alias of a database" in app.backend.check()[0].msg
     with pytest.raises(ValueError, match="alias of a database"):
         app.tasks.echo.enqueue()
@@ -582,7 +607,6 @@ def test_several_transactions_and_a_manual_one_cause_a_warning(
     app: App, caplog: pytest.LogCaptureFixture
 ) -> None:
     _warn_once.cache_clear()
-    app.configure(ENQUEUE_ON_COMMIT=True)
     with transaction.atomic("audit"), transaction.atomic("orders"):
         app.tasks.echo.enqueue()
         app.tasks.echo.enqueue()

@@ -73,12 +73,13 @@ class Backend(BaseTaskBackend):
       for any other.
     - `TOPIC` has the settings of a new topic. A worker logs a warning if an existing topic differs.
     - `WORKER` has the options of each queue's worker. A hook or a middleware can be a dotted path.
-    - `ENQUEUE_ON_COMMIT` makes `enqueue` wait for the open transactions, as `enqueue_on_commit` does. The
+    - `ENQUEUE_ON_COMMIT` is true by default, so `enqueue` waits for the open transactions to commit. The
       result's ID is valid at once. For a task with a `dedup_id`, that ID contains the unique ID and finds the
       newest call, until the commit replaces it with an ID that finds only this call's job. In a topic with
-      `dedup_strict`, an ID from before the commit works only during the deduplication window.
-    - `DATABASE` is the alias of the only database whose commit `ENQUEUE_ON_COMMIT` and `enqueue_on_commit`
-      wait for. By default, they wait for every open transaction.
+      `dedup_strict`, an ID from before the commit works only during the deduplication window. With `False`,
+      `enqueue` publishes at once, even if the transaction is later rolled back.
+    - `DATABASE` is the alias of the only database whose commit `enqueue` and `enqueue_on_commit` wait for.
+      By default, they wait for every open transaction.
     - `UNKNOWN_TASK_TIMEOUT` is how long after its enqueue a task waits for a worker that knows it, without
       counting an attempt. The default is 900 seconds.
 
@@ -113,7 +114,7 @@ class Backend(BaseTaskBackend):
     ) -> "TaskResult[P, T]":
         self.validate_task(task)
         call = Call(task, round_trip(args), round_trip(kwargs))
-        if self.options.get("ENQUEUE_ON_COMMIT"):
+        if self.options.get("ENQUEUE_ON_COMMIT", True):
             database = self.options.get("DATABASE")
             if database is not None:
                 check_database(database)
@@ -243,7 +244,7 @@ class Backend(BaseTaskBackend):
             encode_settings(self._topic_settings)
             if not isinstance(self._prefix, str):
                 raise TypeError("TOPIC_PREFIX must be a string.")
-            if not isinstance(self.options.get("ENQUEUE_ON_COMMIT", False), bool):
+            if not isinstance(self.options.get("ENQUEUE_ON_COMMIT", True), bool):
                 raise TypeError("ENQUEUE_ON_COMMIT must be True or False. Name a database in DATABASE.")
             if self.options.get("DATABASE") is not None:
                 check_database(self.options["DATABASE"])
