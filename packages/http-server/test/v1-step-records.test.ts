@@ -36,6 +36,39 @@ describe('a step', () => {
     expect(refusal).toMatchObject({ code: 'member-outdated' });
   });
 
+  it('shows that it is strict, unless the upgrade is not finalized', async () => {
+    const steps = [{ ...RUN, after: 0, strict: true }];
+    await using t = await JobCalls.start();
+    await t.record(await leaseNew(t), steps);
+    expect(await listSteps(t)).toMatchObject({ steps: [{ strict: true }] });
+    await using older = await JobCalls.start({}, {}, FEATURES.strictSteps - 1);
+    await older.record(await leaseNew(older), steps);
+    expect(await listSteps(older)).toMatchObject({
+      steps: [expect.not.objectContaining({ strict: true })],
+    });
+  });
+
+  it('shows its guard, which needs a newer cluster', async () => {
+    const steps = [{ ...TOTAL, guarded: 'removed' }];
+    await using t = await JobCalls.start();
+    await t.record(await leaseNew(t), steps);
+    expect(await listSteps(t)).toMatchObject({ steps });
+    await using older = await JobCalls.start({}, {}, FEATURES.strictSteps - 1);
+    const refusal = await older.record(await leaseNew(older), steps);
+    expect(refusal).toMatchObject({ code: 'member-outdated' });
+  });
+
+  it('is reopened only after the failure that has exhausted it', async () => {
+    await using t = await JobCalls.start();
+    const token = await leaseNew(t);
+    const failure = { ...TOTAL, error: { message: 'no' }, attempt: 2 };
+    await t.record(token, [{ ...failure, exhausted: true }]);
+    await t.record(token, [{ ...failure, attempt: 1, reopen: true }]);
+    expect(await listSteps(t)).toMatchObject({ steps: [{ phase: 'exhausted' }] });
+    await t.record(token, [{ ...failure, reopen: true }]);
+    expect(await listSteps(t)).toMatchObject({ steps: [{ phase: 'failed', failures: 2 }] });
+  });
+
   it('shows that it is closed, which needs a newer cluster', async () => {
     const steps = [{ ...SIGNAL, closed: true }];
     await using t = await JobCalls.start();

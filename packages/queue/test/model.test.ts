@@ -24,6 +24,7 @@ import { somePrioritySteps } from './support/some-priorities.ts';
 import { someCompetingRequests } from './support/some-requests.ts';
 import { someRetriedHistories, someRetriedSteps } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
+import { someStrictSteps } from './support/some-strict-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
 import {
@@ -165,6 +166,7 @@ describe('the machine', () => {
       'any history with idempotent requests that compete for space',
       someCompetingRequests.map((steps) => [RAISE, ...steps]),
     ],
+    ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',
       fc.oneof(

@@ -36,6 +36,7 @@ const phases = [
   'caught',
 ] as const;
 const differences = ['added', 'removed', 'moved'] as const;
+const guards = ['added', 'removed'] as const;
 const durationMs = wholeNumber(0, DELAY_MS_MAX).exactOptional();
 const text = z.string('must be a string');
 export const onlyTrue = z.literal(true, 'must be true').exactOptional();
@@ -60,16 +61,30 @@ const WITHIN = 'Name of the step whose function made this call.';
 
 const BEHIND = 'the handler made this call while it had yet to repeat calls of an earlier run.';
 
+const STRICT = 'the handler refuses calls that differ from the recorded steps.';
+const GUARDED =
+  'Lets a handler without this step ignore it (`added`), or says that the step is a placeholder for a call that the handler has skipped (`removed`).';
+
 const CALL_RANK = `The rank of the last result that the handler had received at this call. Without \`rank\`, it is \`after\` times ${RANKS_PER_ORDER}.`;
 const RESULT_RANK = `The position at which the handler receives the result. By default, it is \`order\` times ${RANKS_PER_ORDER}.`;
 const rankValue = wholeNumber(0, COUNT_MAX * RANKS_PER_ORDER);
 
 /** The optional fields that every kind of step accepts. */
-const SHARED_FIELDS = ['after', 'within', 'behind', 'rank'];
+const SHARED_FIELDS = ['after', 'within', 'behind', 'rank', 'strict', 'guarded'];
 
 /** The other optional fields that each kind of step accepts. */
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
-  run: ['result', 'error', 'caught', 'runMs', 'started', 'attempt', 'retryInMs', 'exhausted'],
+  run: [
+    'result',
+    'error',
+    'caught',
+    'runMs',
+    'started',
+    'attempt',
+    'retryInMs',
+    'exhausted',
+    'reopen',
+  ],
   call: ['message', 'error', 'caught'],
   signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
   sleep: ['sleepMs', 'closed'],
@@ -103,6 +118,11 @@ export const stepUpdateSchema = strictObject({
     onlyTrue,
     `Says that ${BEHIND} A step keeps it from the record that gives it its \`after\`.`,
   ],
+  strict: [
+    onlyTrue,
+    `Says that ${STRICT} A step gets it like \`behind\`. It is dropped until the cluster has version 25.`,
+  ],
+  guarded: [oneOf(guards).exactOptional(), `${GUARDED} A step gets it like \`behind\`.`],
   rank: [
     strictObject({
       call: [rankValue, CALL_RANK],
@@ -138,6 +158,10 @@ export const stepUpdateSchema = strictObject({
     'Backoff after the `error`. When it ends, the step becomes `due`.',
   ],
   exhausted: [onlyTrue, 'Marks the `error` as the last one that the retry policy allows.'],
+  reopen: [
+    onlyTrue,
+    'Makes an `exhausted` function `failed`, so that it runs again, if `attempt` is its latest failure. The `error` is not counted.',
+  ],
   runMs: [durationMs, 'How long a `run` took.'],
   message: [
     strictObject({ topic: targetTopicField, ...requestFields('child') })
@@ -176,6 +200,12 @@ export const stepUpdateSchema = strictObject({
     reject('started', 'cannot be combined with result or error');
   for (const field of ['caught', 'attempt', 'retryInMs', 'exhausted'])
     if (field in fields && !('error' in fields)) reject(field, 'requires error');
+  const isOutcome = 'retryInMs' in fields || 'exhausted' in fields || fields.caught === true;
+  if ('reopen' in fields && (isOutcome || !('attempt' in fields)))
+    reject(
+      'reopen',
+      'requires attempt, and cannot be combined with retryInMs, exhausted or caught',
+    );
   if ('retryInMs' in fields && ('exhausted' in fields || fields.caught === true))
     reject('retryInMs', 'cannot be combined with exhausted or caught');
 });
@@ -193,6 +223,8 @@ export const jobStepSchema = object({
   after: [integer.exactOptional(), AFTER],
   within: [anyString.exactOptional(), WITHIN],
   behind: [onlyTrue, `Present if ${BEHIND}`],
+  strict: [onlyTrue, `Present if ${STRICT}`],
+  guarded: [z.enum(guards).exactOptional(), GUARDED],
   rank: [
     object({
       call: [integer, CALL_RANK],

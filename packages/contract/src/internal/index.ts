@@ -150,7 +150,7 @@ export {
   singleLineJson,
 } from '../json-source.ts';
 export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../lease-token.ts';
-export { RANKS_PER_ORDER, reducedBatchSize } from '../limits.ts';
+export { CONFLICT_STEP_PREFIX, RANKS_PER_ORDER, reducedBatchSize } from '../limits.ts';
 export {
   type OptionContext,
   type OptionIn,

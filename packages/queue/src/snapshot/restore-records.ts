@@ -451,6 +451,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.reservedUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      if ((value?.durable?.strict ?? value?.durable?.guarded) !== undefined) return 'strictSteps';
       if (value?.durable?.closedAfter !== undefined) return 'closedWaits';
       if (value?.durable?.rank !== undefined) return 'stepRanks';
       if (value?.durable !== undefined && hasExtras(value.durable)) return 'stepDifferences';

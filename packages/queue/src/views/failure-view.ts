@@ -53,7 +53,18 @@ export interface RecentDeaths {
   readonly examples: readonly Death[];
 }
 
+/** The same as in `@rrmq/contract`. */
+export const CONFLICT_STEP_PREFIX = 'rrmq:conflict:';
+
+/** The latest report that a worker's handler does not match the steps of a job. */
+export interface StepConflict extends FailedAttempt {
+  /** Log time of the first such report that this node has seen. */
+  readonly since: number;
+}
+
 export interface TopicFailures {
+  /** The latest jobs with an unresolved conflict, oldest first. They may have ended since. */
+  readonly conflicts: readonly StepConflict[];
   /** The scopes whose last attempts include failures of at least `FAILED_JOBS_MIN` jobs. */
   readonly attempts: readonly RecentAttempts[];
   /** All expired leases, and those that followed another one of the same job. */

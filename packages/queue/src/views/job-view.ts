@@ -133,6 +133,9 @@ export interface StepRank {
   readonly result?: number;
 }
 
+export const STEP_GUARDS = ['added', 'removed'] as const;
+export type StepGuard = (typeof STEP_GUARDS)[number];
+
 /** The fields that only the steps of a durable job have. Times are log times. */
 export interface DurableStep {
   readonly kind: StepKind;
@@ -153,6 +156,10 @@ export interface DurableStep {
   readonly within?: string;
   /** Set if the handler first made this call while it had yet to repeat calls of an earlier run. */
   readonly behind?: true;
+  /** Set if the handler that made this call refuses calls that differ from the recorded steps. */
+  readonly strict?: true;
+  /** Set if the handler has guarded this call as added, or has skipped it as removed. */
+  readonly guarded?: StepGuard;
   /** The latest place that a worker has given the step. */
   readonly rank?: StepRank;
   /** The latest difference that a worker has reported. */

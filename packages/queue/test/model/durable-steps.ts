@@ -286,8 +286,11 @@ export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: U
   const { phase, order } = durable;
   const deadline = durationMs === undefined ? undefined : state.at + durationMs;
   const isFirst = !known || phase === 'kept';
-  if (update.behind && (isFirst || (after !== undefined && durable.after === undefined)))
-    durable.behind = true;
+  if (isFirst || (after !== undefined && durable.after === undefined)) {
+    if (update.behind) durable.behind = true;
+    if (update.strict) durable.strict = true;
+    if (update.guarded) durable.guarded = update.guarded;
+  }
   if (phase === 'kept' && job.flow.job?.generation) durable.generation = job.flow.job.generation;
   if (after !== undefined) durable.after ??= after;
   if (within !== undefined) durable.within ??= within;

@@ -104,6 +104,11 @@ export function reportRun(
   ];
   const { topicNumber, sequence, failures: stored = 0 } = durable.failedIn ?? {};
   const counted = topicNumber === id.topicNumber && sequence === id.sequence ? stored : 0;
+  if (retry?.reopen && durable.phase !== 'pending') {
+    if (durable.phase === 'exhausted' && retry.attempt === counted)
+      [durable.phase, durable.error] = ['failed', failure?.error];
+    return;
+  }
   const isOnlyCatch = report === 'catch' && WITHOUT_RUN[durable.phase] !== undefined;
   const failures = retry?.attempt ?? (isOnlyCatch ? counted : counted + 1);
   const givesUp = retry?.exhausted && failures === counted && durable.phase !== 'exhausted';

@@ -29,6 +29,7 @@ import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import {
   type DurableStep,
   STEP_DIFFERENCES,
+  STEP_GUARDS,
   STEP_KINDS,
   STEP_PHASES,
   type StepAttempt,
@@ -107,7 +108,14 @@ const ATTEMPT = struct<StepAttempt>({
 
 type Extras = Pick<
   DurableRow,
-  'behind' | 'difference' | 'generation' | 'usagePercent' | 'rank' | 'closedAfter'
+  | 'behind'
+  | 'difference'
+  | 'generation'
+  | 'usagePercent'
+  | 'rank'
+  | 'closedAfter'
+  | 'strict'
+  | 'guarded'
 >;
 
 export const hasExtras = ({
@@ -117,8 +125,17 @@ export const hasExtras = ({
   usagePercent,
   rank,
   closedAfter,
+  strict,
+  guarded,
 }: Extras): boolean =>
-  (behind ?? difference ?? generation ?? usagePercent ?? rank ?? closedAfter) !== undefined;
+  (behind ??
+    difference ??
+    generation ??
+    usagePercent ??
+    rank ??
+    closedAfter ??
+    strict ??
+    guarded) !== undefined;
 
 /** The fields whose flags do not fit in those of `DETAILS`. */
 const EXTRAS = where(
@@ -129,6 +146,8 @@ const EXTRAS = where(
     usagePercent: optional(8, u32Within(1, 100)),
     rank: optional(16, STEP_RANK),
     closedAfter: optional(32, U64),
+    strict: optional(64, oneOf([true])),
+    guarded: optional(128, oneOf(STEP_GUARDS)),
   }),
   hasExtras,
 );

@@ -1,0 +1,48 @@
+// Applies the rule for jobs whose steps do not match their handler. See `docs/operate/problems.md`.
+import { messageId } from '@rrmq/queue';
+import type { TopicFailures } from '@rrmq/queue/internal';
+import { quote } from '../replies/error-text.ts';
+import { BRIEF_MS, type Examined, type Finding } from './finding.ts';
+import { shellWord } from './wording.ts';
+
+const ADVICE =
+  'Roll back the deploy that has changed the steps, or guard the change with job.guard(). The jobs then continue by themselves. After 24 hours, they become dead letters that a redrive continues.';
+
+/** Lists even a single job, because no retry helps it and it would otherwise die unnoticed. */
+export function findConflicts(
+  { node: { queue }, topic }: Examined,
+  { conflicts }: TopicFailures,
+): Finding | undefined {
+  const waiting = conflicts.filter(({ sequence }) => {
+    const job = queue.jobs.find({ topicNumber: topic.number, sequence });
+    if (job?.topic !== topic.name || job.peeked.message.sequence !== sequence) return false;
+    return job.peeked.state !== 'completed' && job.peeked.state !== 'dead';
+  });
+  const last = waiting.at(-1);
+  if (last === undefined) return undefined;
+  const id = messageId(topic.number, last.sequence);
+  const subject = waiting.length === 1 ? 'A job' : 'Jobs';
+  return {
+    fields: {
+      kind: 'jobs-failing',
+      severity: waiting.length === 1 ? 'warning' : 'critical',
+      summary: `${subject} in topic ${quote(topic.name)} cannot continue, because the handler does not repeat the recorded steps.`,
+      topic: topic.name,
+      advice: ADVICE,
+    },
+    details: {
+      topics: [topic.name],
+      fields: {
+        command: `rrmq show ${shellWord(topic.name)} ${id}`,
+        error: last.reason,
+        messageId: id,
+        jobs: { topic: topic.name, state: 'step-retrying' },
+      },
+    },
+    subject: 'Jobs with changed steps',
+    // The variants of the other findings of this kind are job names.
+    variant: 0,
+    since: Math.min(...waiting.map(({ since }) => since)),
+    graceMs: BRIEF_MS,
+  };
+}
