@@ -9,7 +9,11 @@ import { Life, type LifeEvent } from './support/life.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someLongHistories } from './support/some-completions.ts';
 import { someConditionalSteps } from './support/some-conditions.ts';
-import { someConversationHistories, someHeldKeyHistories } from './support/some-conversations.ts';
+import {
+  someConversationHistories,
+  someHeldKeyHistories,
+  someOrderedKeyHistories,
+} from './support/some-conversations.ts';
 import {
   someDurableHistories,
   someDurableSteps,
@@ -154,6 +158,10 @@ describe('the machine', () => {
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
     ['any history with jobs that emit output and read signal queues', someConversationHistories],
     ['any history with jobs that hold their keys', someHeldKeyHistories],
+    [
+      'any history with jobs that keep their keys during calls and retries',
+      someOrderedKeyHistories,
+    ],
     [
       'any history with unique follow-ups for a filtered subscriber',
       someFilteredFollowUps.map((steps) => [RAISE, ...steps]),

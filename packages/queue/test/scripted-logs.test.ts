@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import * as current from '@rrmq/queue';
 import { BUDGET_SCRIPTS } from './support/former-rules/budget-scripts.ts';
 import { FEATURE_SCRIPTS } from './support/former-rules/feature-scripts.ts';
+import { KEY_SCRIPTS } from './support/former-rules/key-scripts.ts';
 import { MESSAGE_SCRIPTS } from './support/former-rules/message-scripts.ts';
 import { RESTORE_SCRIPTS } from './support/former-rules/restore-scripts.ts';
 import { recordScript } from './support/former-rules/script-recorder.ts';
@@ -10,6 +11,7 @@ import { computeOutcome, readScriptedLogs, writeScriptedLog } from './support/sc
 
 const SCRIPTS = [
   ...BUDGET_SCRIPTS,
+  ...KEY_SCRIPTS,
   ...MESSAGE_SCRIPTS,
   ...RESTORE_SCRIPTS,
   ...STEP_SCRIPTS,

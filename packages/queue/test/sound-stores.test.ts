@@ -6,7 +6,11 @@ import { chunksOf, create, machineAfter, openMachine, restoreOf, run } from './s
 import { HistoryRun, firstStep, someHistoryStep } from './support/histories.ts';
 import { newMemory, runStep } from './support/history.ts';
 import { MachineTarget } from './support/machine-target.ts';
-import { someConversationHistories, someHeldKeyHistories } from './support/some-conversations.ts';
+import {
+  someConversationHistories,
+  someHeldKeyHistories,
+  someOrderedKeyHistories,
+} from './support/some-conversations.ts';
 import { someDurableHistories } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someMovingSteps } from './support/some-moves.ts';
@@ -40,6 +44,7 @@ describe('store verification', () => {
           someRetriedHistories,
           someConversationHistories,
           someHeldKeyHistories,
+          someOrderedKeyHistories,
         ),
         someFlushes,
         async (steps, flushes) => {

@@ -1,6 +1,7 @@
 import { FIELD, TEXT, U32, optional, struct, u32Within } from '../bytes/layout.ts';
-import { checkGrowth, hashChange, rewriteMessage } from '../lifecycle/edits.ts';
+import { checkGrowth, hashChange } from '../lifecycle/edits.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
+import { rewriteMessage } from '../lifecycle/transitions.ts';
 import { PRIORITY_MAX } from '../limits.ts';
 import { metaOf } from '../message/message.ts';
 import { noteChange } from '../observations/watchers.ts';

@@ -8,8 +8,8 @@ import {
   u64From,
   u64Within,
 } from '../bytes/layout.ts';
-import { checkGrowth, detach, reattach, rewriteMessage } from '../lifecycle/edits.ts';
-import { delayOf, waitOf } from '../lifecycle/transitions.ts';
+import { checkGrowth, detach, reattach } from '../lifecycle/edits.ts';
+import { delayOf, rewriteMessage, waitOf } from '../lifecycle/transitions.ts';
 import { DELAY_MS_MAX, PRIORITY_MAX, TTL_MS_MAX } from '../limits.ts';
 import { ATTRIBUTES } from '../message/attributes.ts';
 import { type Attributes, type Message, metaOf } from '../message/message.ts';
@@ -80,7 +80,9 @@ function change(state: QueueState, topic: Topic, command: ChangeMessage): QueueR
   recordUse(state, 'messageChanges');
   const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
   const retimed = row.delay?.waits ? waitOf(command) : delayOf(state, command);
-  reattach(state, topic, metaOf(after), { ...row, delay: isRetimed ? retimed : row.delay });
+  const delay = isRetimed ? retimed : row.delay;
+  const startsTtl = command.ttlMs === undefined ? row.delay?.startsTtl : undefined;
+  reattach(state, topic, metaOf(after), { ...row, delay: delay && { ...delay, startsTtl } });
   return { ok: true, kind: 'changed', created: false };
 }
 

@@ -4,7 +4,7 @@ import { BOOLEAN, u64From } from '../bytes/layout.ts';
 import { cancelMessage } from '../lifecycle/cancellation.ts';
 import { runFlowTasks } from '../lifecycle/steps/flow-tasks.ts';
 import { NEW_STEP, admitSteps, flowsOf } from '../lifecycle/steps/new-steps.ts';
-import { addMessage } from '../lifecycle/transitions.ts';
+import { addDependent, addMessage } from '../lifecycle/transitions.ts';
 import { FLOW_DEPENDENCIES_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { STEP_NAME, messagesFeature } from '../message/job-fields.ts';
@@ -159,7 +159,8 @@ function publishFlow(
   const dependents = dependentsOf(steps);
   const rows = placed.map(({ name, target, after, runAnyway, message }, position): StepRow => {
     const job = { ...message.job, step: { flow, position, name } };
-    addMessage(state, target, { ...message, job }, { waits: after.length > 0 });
+    if (after.length > 0) addDependent(state, target, { ...message, job });
+    else addMessage(state, target, { ...message, job });
     const { name: topic, number: topicNumber, lastSequence: sequence } = target;
     const graph = {
       after: Positions.of(after),

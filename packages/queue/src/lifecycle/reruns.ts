@@ -4,6 +4,7 @@ import { incomingOf } from '../message/incoming-message.ts';
 import { type JobId, withLinks } from '../message/job-fields.ts';
 import type { Lifetime, Message } from '../message/message.ts';
 import type { Attempt } from '../state/jobs/attempts.ts';
+import { hasBegun } from '../state/jobs/begun-jobs.ts';
 import { type JobMove, planHome } from '../state/jobs/home-topic.ts';
 import { NO_INDEX, identityOf } from '../state/jobs/job-index.ts';
 import type { PendingTiming } from '../state/messages/dead-letter-table.ts';
@@ -22,13 +23,16 @@ interface Rerun {
   readonly timing?: PendingTiming | undefined;
   /** Whether the job waits until its dead children have been redriven. */
   readonly waits?: boolean;
-  /** Defaults to the target's time to live, counted from now. */
+  /** Defaults to the target's time to live. */
   readonly lifetime?: Lifetime | undefined;
 }
 
 /** Adds the new message of a job to the end of `target`, without checking the limits of `target`. */
 export function addRerun(state: QueueState, topic: Topic, target: Topic, rerun: Rerun): void {
-  const { message, attempt, timing = { delayMs: 0 }, lifetime } = rerun;
+  const { message, attempt, timing = { delayMs: 0 } } = rerun;
+  const lifetime = hasBegun(state, attempt?.ownFlow)
+    ? { publishedAt: state.at, expiresAt: undefined }
+    : rerun.lifetime;
   const original = has(state, 'jobIdentity') ? identityOf(topic.number, message) : undefined;
   const { publishedAt = message.publishedAt } = message.job?.links ?? {};
   const kept = has(state, 'portableSteps') && { publishedAt };

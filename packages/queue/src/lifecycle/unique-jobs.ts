@@ -9,10 +9,10 @@ import type { Holder } from '../state/jobs/dedup-holders.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, liveCount, stateOf } from '../state/topics/topic.ts';
-import { detach, reattach, rewriteMessage } from './edits.ts';
+import { detach, reattach } from './edits.ts';
 import { saveFirstDelivery } from './extend-lease.ts';
 import { makeReadyAgain } from './retry.ts';
-import { delayOf, lifetimeOf, timingOf } from './transitions.ts';
+import { delayOf, lifetimeOf, rewriteMessage, timingOf } from './transitions.ts';
 
 /** Returns whether a message is a duplicate only if the holder has not started. */
 export const needsUnstarted = (holder: Holder, message: IncomingMessage): boolean =>

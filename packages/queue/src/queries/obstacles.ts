@@ -3,6 +3,7 @@ import { refusalOf } from '../lifecycle/capacity.ts';
 import { needsWorker } from '../observations/attempt-outcomes.ts';
 import { readable } from '../observations/write-only.ts';
 import { limitsOfKey } from '../settings/limit-settings.ts';
+import { hasBegun } from '../state/jobs/begun-jobs.ts';
 import { awaitsDependency, findBlockedTopics, isConsequence } from '../state/jobs/consequences.ts';
 import type { Read } from '../state/jobs/flows-view.ts';
 import { findRetryingStep, listOpenSteps, waitsFor } from '../state/jobs/open-steps.ts';
@@ -10,6 +11,7 @@ import { findRunNowSignals } from '../state/jobs/run-now-signals.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
 import { deliverableIn } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
+import type { DelayedRow } from '../state/timers.ts';
 import { type Topic, hasKeyedReady, liveCount } from '../state/topics/topic.ts';
 import type {
   BlockedKey,
@@ -33,6 +35,7 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
   };
   return {
     awaitsDependency: (peeked) => read(() => awaitsDependency(state, peeked)),
+    hasBegun: ({ ownFlow }) => read(() => hasBegun(state, ownFlow)),
     isConsequence: (letter) => read(() => isConsequence(state, letter)),
     blockedBy: (letter, seen) => read(() => findBlockedTopics(state, letter, seen)),
     openSteps: (peeked) => read(() => listOpenSteps(state, peeked)),
@@ -74,11 +77,14 @@ function sample(
   return sequences;
 }
 
-const sampleRetries = (topic: Topic): number[] =>
+const sampleDelayed = (topic: Topic, isWanted: (row: DelayedRow) => boolean): number[] =>
   sample(topic, (after) => topic.delayed.after(after)).filter((sequence) => {
     const row = topic.delayed.find(sequence);
-    return row !== undefined && row.waits !== true && (row.blocks || row.history.failures > 0);
+    return row !== undefined && isWanted(row);
   });
+
+const sampleRetries = (topic: Topic): number[] =>
+  sampleDelayed(topic, (row) => row.waits !== true && (row.blocks || row.history.failures > 0));
 
 const keyAt = ({ live }: Topic, sequence: number): string | undefined =>
   live.find(sequence)?.readHead().key;
@@ -112,7 +118,7 @@ function findLargestBlockedKey(topic: Topic): string | undefined {
 }
 
 function describeKey(topic: Topic, key: string | undefined): BlockedKey | undefined {
-  const { ready, leases, delayed, settings } = topic;
+  const { ready, leases, settings } = topic;
   const record = key === undefined ? undefined : ready.keys.find(key);
   if (key === undefined || record?.blocked !== true) return undefined;
   const limits = limitsOfKey(settings.keys, key);
@@ -131,8 +137,8 @@ function describeKey(topic: Topic, key: string | undefined): BlockedKey | undefi
       by: topic.keyRates.find(key)?.waits === true ? 'rate' : 'concurrency',
       holder: leased,
     };
-  const holder = sampleRetries(topic).find(
-    (each) => delayed.find(each)?.blocks === true && keyAt(topic, each) === key,
+  const holder = sampleDelayed(topic, ({ blocks }) => blocks).find(
+    (each) => keyAt(topic, each) === key,
   );
   return {
     ...fields,

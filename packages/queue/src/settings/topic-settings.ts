@@ -1,4 +1,4 @@
-import { FEATURES, type Feature, has, newerFeature } from '@rrmq/contract/features';
+import { FEATURES, type Feature, type Versioned, has, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
 import {
@@ -47,7 +47,7 @@ export interface TopicSettings {
     readonly maxMs: number;
     readonly jitter?: number;
   };
-  /** Default time to live of messages, from 1 to `TTL_MS_MAX`. If `undefined`, messages do not expire by default. */
+  /** Default time to live of messages, counted from when they are due, from 1 to `TTL_MS_MAX`. If `undefined`, messages do not expire by default. */
   readonly ttlMs: number | undefined;
   /** What happens to a message when its time to live expires. */
   readonly onExpiry: 'dead-letter' | 'discard';
@@ -63,6 +63,11 @@ export interface TopicSettings {
   readonly rate?: Rate;
   /** Per-key limits. Defaults to `defaultKeySettings`. */
   readonly keys?: KeySettings;
+  /**
+   * If set, a job holds a key with a concurrency of 1 while it waits for a child, unless `keys.byPriority` is set. This is
+   * not a part of `keys`, because most topics have it and must not pay for the state of limits.
+   */
+  readonly holdsKeysDuringCalls?: true;
   /**
    * If set, a message is removed from this topic as soon as it is copied to a subscriber. By default, the message stays
    * in this topic. `remove-all` also removes the messages that no subscriber takes.
@@ -190,7 +195,7 @@ export interface TopicLimits {
  */
 export type Overflow = 'reject' | 'drop-oldest' | 'dead-letter';
 
-/** The settings that a new topic gets by default. */
+/** The default settings that are valid in every cluster version. See also `newTopicSettings`. */
 export const defaultTopicSettings: TopicSettings = {
   leaseMs: 30_000,
   maxFailures: 10,
@@ -206,6 +211,12 @@ export const defaultTopicSettings: TopicSettings = {
     overflow: 'reject',
   },
 };
+
+/** Returns the settings that the APIs give a new topic by default. */
+export const newTopicSettings = (cluster: Versioned): TopicSettings =>
+  has(cluster, 'orderedKeys')
+    ? { ...defaultTopicSettings, holdsKeysDuringCalls: true }
+    : defaultTopicSettings;
 
 export const TOPIC_NAME = textWithin(1);
 
@@ -252,6 +263,7 @@ const OPTIONAL_SETTINGS = {
     feature: 'unattendedAlerts',
     get: (s) => s.alerts?.maxUnattendedMs !== undefined,
   },
+  holdsKeysDuringCalls: { bit: 24, feature: 'orderedKeys', get: (s) => s.holdsKeysDuringCalls },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -282,10 +294,13 @@ export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
 
 /**
  * Returns whether a topic with these settings keeps job counters. Every setting that is as new as
- * jobs turns them on, except for `alerts`, which must not slow a plain topic down.
+ * jobs turns them on, except for the two that must not slow a plain topic down.
  */
-export const hasJobSettings = ({ alerts: _alerts, ...settings }: TopicSettings): boolean =>
-  has(FEATURES[settingsFeature(settings)], 'jobs');
+export const hasJobSettings = ({
+  alerts: _alerts,
+  holdsKeysDuringCalls: _holds,
+  ...settings
+}: TopicSettings): boolean => has(FEATURES[settingsFeature(settings)], 'jobs');
 
 /**
  * Returns the setting that cannot be combined with `keys.byPriority`, if any. A hold promises that the later jobs of its
@@ -397,6 +412,7 @@ function readSettings(reader: ByteReader): TopicSettings {
         ...(isSet('keysByPriority') && { byPriority: true }),
       },
     }),
+    ...(isSet('holdsKeysDuringCalls') && { holdsKeysDuringCalls: true }),
     ...(isSet('onCopied') && { onCopied: 'remove' }),
     ...(isSet('retention') && { retention: RETENTION.read(reader) }),
     ...(isSet('jitter') && { backoff: { ...backoff, jitter: JITTER.read(reader) } }),

@@ -431,6 +431,9 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.revokedThrough !== undefined) return 'uniqueJobs';
       if (value.ownFlow !== undefined) return 'durableSteps';
       return value.firstDeliveredAt === undefined ? 'jobs' : 'firstDeliveryTimes';
+    case 'delayed':
+      if (value.startsTtl) return 'dueTtls';
+      return value.waits && value.blocks ? 'orderedKeys' : 'base';
     case 'key':
       if (value.holds !== undefined) return 'heldKeys';
       return value.batch ? 'batchRetries' : 'base';

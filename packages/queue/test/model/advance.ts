@@ -4,6 +4,7 @@ import { isWaiting, stepOfPurge, stepOfRedrive } from './background-tasks.ts';
 import { charge, expire, hasBudget, stepsLeft } from './budget.ts';
 import { enforceRetention, removalTime } from './completing.ts';
 import { deadRemovalTime, enforceDeadRetention } from './dead-letters.ts';
+import { endTtl } from './expiry.ts';
 import { runFlowTasks } from './flows.ts';
 import { countEarlierFlows } from './job-data.ts';
 import { reviewKey, stepOfReview } from './key-review.ts';
@@ -175,7 +176,7 @@ function delaysAndExpiries(
   if (status.state !== 'leased' && expiresAt !== undefined) {
     const act = (): void => {
       charge(state, topic, held);
-      expire(state, topic, held);
+      if (!endTtl(state, topic, held)) expire(state, topic, held);
       state.spent.bytes += message.body.length;
     };
     dues.push({ at: expiresAt, topicNumber: topic.number, sequence, kind: 2, act });

@@ -2,7 +2,7 @@ import type { ChangeLeased } from '../../src/commands/change-leased.ts';
 import type { ChangeMessage } from '../../src/commands/change.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
 import { openToken } from './durable-steps.ts';
-import { bytesOf } from './model-message.ts';
+import { blocksKey, bytesOf } from './model-message.ts';
 import { statusOf } from './new-messages.ts';
 import { leaseOf } from './settling.ts';
 import type { ReferenceState } from './state.ts';
@@ -26,7 +26,7 @@ export function changeMessage(
   const refusal = checkGrowth(topic, before.body, message.body);
   if (refusal !== undefined) return refusal;
 
-  const blocks = status.state === 'delayed' && status.blocks;
+  const blocks = blocksKey(held);
   const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
   const retimed =
     status.state === 'waiting' ? { ...status, delay: command } : statusOf(state, command);
@@ -35,7 +35,9 @@ export function changeMessage(
   // position.
   topic.move(held, { state: 'delayed', until: Infinity, byClock: false, waits: false, blocks });
   held.message = message;
-  if (next.state !== 'delayed') topic.move(held, next);
+  if (next.state === 'waiting' && ttlMs !== undefined)
+    topic.move(held, { ...next, startsTtl: false });
+  else if (next.state !== 'delayed') topic.move(held, next);
   else topic.move(held, { ...next, blocks, waits: next.byClock && next.until <= state.at });
   return { ok: true, kind: 'changed', created: false };
 }

@@ -1,6 +1,7 @@
 import { has } from '@rrmq/contract/features';
 import type { Message } from '../../src/message/message.ts';
 import { charge, expire, mayCopyMessage } from './budget.ts';
+import { endTtl } from './expiry.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -52,6 +53,7 @@ export function nextToDeliver(
   }
   if (has(state, 'entryBudget') && !mayCopyMessage(state)) return { isEmpty: true };
   charge(state, topic, held);
+  if (endTtl(state, topic, held)) return {};
   expire(state, topic, held);
   return { expiredBytes: held.message.body.length };
 }

@@ -8,6 +8,7 @@ import { type TokenParts, TokenSigner, tokenWords } from '../../src/message/leas
 import { type QueueResult, type Refused, messageId, refused } from '../../src/results/result.ts';
 import type { DurableStep } from '../../src/views/job-view.ts';
 import { charge } from './budget.ts';
+import { endTtl } from './expiry.ts';
 import {
   NEW_STEP,
   countAwaited,
@@ -16,7 +17,6 @@ import {
   giveOutcome,
   ownStepOf,
   setStatus,
-  suspensionOf,
 } from './flow-steps.ts';
 import { wake } from './flows.ts';
 import { createClaims } from './held-keys.ts';
@@ -37,6 +37,7 @@ import {
   reportRun,
   setClosed,
 } from './step-phases.ts';
+import { suspend } from './suspending.ts';
 import type { ReferenceTopic } from './topic.ts';
 import { deduplicate, findHolder } from './unique-jobs.ts';
 
@@ -136,12 +137,13 @@ export function recordSteps(
     const { durable } = findStep(job, key) ?? {};
     if (durable?.kind === key.kind && durable.phase !== 'kept') durable.difference = difference;
   }
+  endTtl(state, topic, held);
   const suspends = command.suspend === true && isCurrent && mustWait(job, steps);
   if (suspends && flow.job) {
     flow.job.isSuspended = true;
     saveFirstDelivery(state, { topic, held, lease });
     rememberSettlement(topic, held, 'release');
-    topic.move(held, suspensionOf(flow));
+    suspend(state, job, flow);
   }
   return recorded(job, steps, suspends);
 }

@@ -53,8 +53,13 @@ export const countSteps = ({ steps }: ModelFlow, ...statuses: ModelStep['status'
   steps.filter(({ status }) => statuses.includes(status)).length;
 
 /** Returns the status of the message of a suspended job. */
-export const suspensionOf = (flow: ModelFlow, delay: Delay = {}): MessageStatus => ({
+export const suspensionOf = (
+  flow: ModelFlow,
+  delay: Delay = {},
+  blocks = false,
+): MessageStatus => ({
   state: 'waiting',
+  blocks,
   delay,
   awaited: {
     get size() {

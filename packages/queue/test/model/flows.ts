@@ -5,6 +5,7 @@ import type { Signal } from '../../src/commands/signal.ts';
 import { FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
+import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
   NEW_STEP,
   cancelTask,
@@ -75,8 +76,16 @@ export function publishFlow(state: ReferenceState, command: PublishFlow): QueueR
     const { name, after } = step;
     const job = { ...message.job, step: { flow: number, position, name } };
     const awaited = new Set(after);
-    const waiting = { state: 'waiting', awaited, delay: delayIn(topic, message) } as const;
+    const usesTopicTtl = message.ttlMs === undefined && topic.settings.ttlMs !== undefined;
+    const startsTtl = usesTopicTtl && after.length > 0 && has(state, 'dueTtls');
+    const waiting = {
+      state: 'waiting',
+      awaited,
+      delay: delayIn(topic, message),
+      startsTtl,
+    } as const;
     const held = addNew(state, topic, { ...message, job }, after.length > 0 ? waiting : undefined);
+    if (startsTtl) setTtl(state, held, undefined);
     flow.steps.push({ ...step, ...NEW_STEP, topic, flow, held, awaited });
   }
   const messages = flow.steps.map(({ topic, held }) => ({
@@ -181,7 +190,9 @@ function notify(state: ReferenceState, { dependent, position, failure }: TaskOf<
   } else if (isWaiting) endWait(state, dependent);
   else if (exists && dependent.isSkipped) {
     const added = redriveStep(state, dependent);
-    if (has(state, 'jobIdentity'))
+    const isNew =
+      has(state, 'dueTtls') && (held.message.expiresAt === undefined || hasBegun(state, held));
+    if (has(state, 'jobIdentity') && !isNew)
       added.message = { ...added.message, expiresAt: held.message.expiresAt };
     state.spent.bytes += sizeOf(state, held);
   }
@@ -189,9 +200,12 @@ function notify(state: ReferenceState, { dependent, position, failure }: TaskOf<
 
 function endWait(state: ReferenceState, { topic, held }: ModelStep): void {
   if (held.status.state !== 'waiting' || !state.topics.includes(topic)) return;
-  const next = statusOf(state, held.status.delay);
-  if (next.state === 'ready') charge(state, topic, held);
-  topic.move(held, next);
+  const { delay, blocks = false, startsTtl } = held.status;
+  const next = statusOf(state, delay);
+  const ttlMs = startsTtl ? topicTtlOf(state, topic, delay) : undefined;
+  if (ttlMs !== undefined) setTtl(state, held, ttlMs);
+  if (next.state === 'ready' || ttlMs !== undefined) charge(state, topic, held);
+  topic.move(held, next.state === 'delayed' ? { ...next, blocks } : next);
 }
 
 /** Starts each `runAnyway` step that has no earlier step which is live or about to be redriven. */

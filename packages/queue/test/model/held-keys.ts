@@ -1,4 +1,4 @@
-// The rules of `keys.holdWhileWaiting`. See `docs/internals/queue-rules.md#rates-and-held-keys`.
+// The rules of held keys. See `docs/internals/queue-rules.md#rates-and-held-keys`.
 import { HELD_JOBS_MAX, KEY_CLAIMS_MAX } from '../../src/limits.ts';
 import type { TopicSettings } from '../../src/settings/topic-settings.ts';
 import { type ModelMessage, blocksKey } from './model-message.ts';
@@ -33,6 +33,13 @@ export interface Flows {
 const countPlaces = ({ settings }: Topic, key: Key): number | null =>
   key !== undefined && settings.keys?.holdWhileWaiting ? limitsOf(settings, key).concurrency : null;
 
+/** Returns whether a job holds its key only while it waits for a child. */
+export function holdsDuringCalls({ settings }: Topic, key: Key): boolean {
+  if (key === undefined || settings.keys?.holdWhileWaiting || settings.keys?.byPriority)
+    return false;
+  return settings.holdsKeysDuringCalls === true && limitsOf(settings, key).concurrency === 1;
+}
+
 const listParentClaims = ({ flows }: Flows, { message }: ModelMessage): readonly Claim[] =>
   flows.get(message.job?.step?.flow ?? 0)?.claims ?? [];
 
@@ -42,7 +49,8 @@ export function createClaims(state: Flows, topic: Topic, held: ModelMessage, flo
   const inherited = listParentClaims(state, held).filter((claim) =>
     ['live', 'dead'].includes(claim.flow.steps[0]?.status ?? ''),
   );
-  const own = countPlaces(topic, key) === null ? [] : [{ flow, topic, key }];
+  const own =
+    countPlaces(topic, key) !== null || holdsDuringCalls(topic, key) ? [{ flow, topic, key }] : [];
   return [...inherited, ...own].slice(0, KEY_CLAIMS_MAX);
 }
 
@@ -89,8 +97,23 @@ export class HeldKeys {
   /** Takes, confirms or ends the hold of a job that records steps. */
   update(held: ModelMessage, flow: Flow): void {
     const { key } = held.message;
+    if (!holdsDuringCalls(this.#topic, key)) this.set(held, flow, countPlaces(this.#topic, key));
+  }
+
+  /** Returns the holders of a message's key. With `isPassing`, it omits those that do not keep the message waiting. */
+  listHolders(held: ModelMessage, isPassing: boolean): ModelMessage[] {
+    if (isPassing && this.#holding.has(held)) return [];
+    const ancestors = (isPassing && this.#ancestors.get(held)) || [];
+    return [...this.#holding].filter(
+      ({ message, ownFlow }) =>
+        message.key === held.message.key && !ancestors.some(({ number }) => number === ownFlow),
+    );
+  }
+
+  /** Lets a job hold its key, or ends its hold if `places` is `null`. */
+  set(held: ModelMessage, flow: Flow, places: number | null): void {
+    const { key } = held.message;
     if (!flow.claims?.some((claim) => claim.flow === flow && claim.topic === this.#topic)) return;
-    const places = countPlaces(this.#topic, key);
     if (places === null) return this.#release(key, [flow]);
     if (new Set([...this.tracked(key), held]).size > HELD_JOBS_MAX) return;
     this.#holding.add(held);

@@ -45,6 +45,10 @@ interface Waiting {
   readonly awaited: { readonly size: number };
   /** The delay that starts when the wait ends. */
   readonly delay: Delay;
+  /** Whether the message blocks its key, because one of its steps waits for a retry. */
+  readonly blocks?: boolean;
+  /** Whether the topic's time to live starts when the wait ends. */
+  readonly startsTtl?: boolean;
 }
 
 interface Delayed {
@@ -83,7 +87,7 @@ export const leaseEnd = (lease: Lease, gaps: number): number =>
 export const isDead = ({ status }: ModelMessage): boolean => status.state === 'dead';
 export const isLive = (held: ModelMessage): boolean => !isDead(held);
 export const blocksKey = ({ status }: ModelMessage): boolean =>
-  status.state === 'leased' || (status.state === 'delayed' && status.blocks);
+  status.state === 'leased' || ('blocks' in status && status.blocks === true);
 export const bytesOf = (held: readonly ModelMessage[]): number =>
   held.reduce((sum, { message }) => sum + message.body.length, 0);
 

@@ -22,6 +22,7 @@ import {
 import type { ProducerStep } from '../../src/state/dedup/producers.ts';
 import type { Subscription } from '../../src/views/queue-view.ts';
 import { charge, deadLetter, discard, hasBudget, mayCopyMessage, typedSizeOf } from './budget.ts';
+import { ttlOf } from './expiry.ts';
 import { type ModelMessage, bytesOf } from './model-message.ts';
 import { contentOf, delayIn, statusOf } from './new-messages.ts';
 import { noteReached } from './scheduled-jobs.ts';
@@ -431,7 +432,7 @@ export function addNew(
   status = statusOf(state, delayIn(topic, message)),
 ): ModelMessage {
   const [{ at }, { dedupId }] = [state, message];
-  const ttlMs = message.ttlMs ?? topic.settings.ttlMs;
+  const ttlMs = ttlOf(state, topic, message);
   const content = contentOf(without(message, 'onDuplicate'), { publishedAt: at, ttlMs });
   if (message.job?.dedupUntil !== undefined) return topic.add(content, status);
   const held = topic.add(

@@ -4,6 +4,7 @@ import type { Redrive } from '../../src/commands/redrive.ts';
 import { type JobFields, isParked, withLinks } from '../../src/message/job-fields.ts';
 import { type Refused, refused } from '../../src/results/result.ts';
 import { charge } from './budget.ts';
+import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
   hasDeadChildren,
   ownStepOf,
@@ -50,6 +51,9 @@ export function rerun(
   const first = has(state, 'portableSteps') && { publishedAt: held.message.publishedAt };
   const job = original ? withLinks(fields, { ...first, ...fields?.links, original }) : fields;
   const added = to.addAgain({ ...held.message, job }, state.at, ageMs, statusAfter(state, held));
+  if (hasBegun(state, held)) setTtl(state, added, undefined);
+  else if (held.status.state === 'dead')
+    setTtl(state, added, topicTtlOf(state, to, held.status.unserved));
   noteReached(state, to, job?.links?.schedule);
   if (original && held.progress) [added.progress, to.usesJobs] = [held.progress, true];
   if (held.ownFlow !== undefined) added.ownFlow = held.ownFlow;

@@ -8,6 +8,7 @@ import { TOKEN_BYTES, TokenSigner, tokenWords } from '../../src/message/lease-to
 import type { Settled } from '../../src/results/result.ts';
 import { charge, deadLetter, expire, mayCopyMessage, mustStop } from './budget.ts';
 import { complete } from './completing.ts';
+import { hasBegun } from './expiry.ts';
 import { reviewInUse } from './key-review.ts';
 import {
   type HeldInTopic,
@@ -304,7 +305,8 @@ export function note(held: ModelMessage, event: FailureEvent): void {
 }
 
 function requeue(state: ReferenceState, { topic, held }: HeldInTopic, status: MessageStatus): void {
-  if ((held.message.expiresAt ?? Infinity) > state.at) topic.move(held, status);
+  if ((held.message.expiresAt ?? Infinity) > state.at || hasBegun(state, held))
+    topic.move(held, status);
   else if (mayCopyMessage(state)) expire(state, topic, held);
   else topic.move(held, { state: 'ready' });
   if (held.status.state === 'delayed' && held.status.blocks)

@@ -4,6 +4,7 @@ import { bufferOf } from '../../src/bytes/byte-writer.ts';
 import type { JobFields } from '../../src/message/job-fields.ts';
 import type { NewMessage } from '../../src/message/message.ts';
 import type { CapacityRefusal, Repeated } from '../../src/results/result.ts';
+import { ttlOf } from './expiry.ts';
 import { saveFirstDelivery } from './lease-starts.ts';
 import { type ModelMessage, bytesOf, originalOf } from './model-message.ts';
 import { contentOf, delayIn, statusOf } from './new-messages.ts';
@@ -242,7 +243,7 @@ function replace(
   by: NewMessage,
 ): void {
   const { sequence, publishedAt, dedupId } = held.message;
-  const ttlMs = by.ttlMs ?? topic.settings.ttlMs;
+  const ttlMs = ttlOf(state, topic, by);
   const job = replacedFields(held.message, by);
   const content = contentOf(by, { publishedAt: state.at, ttlMs });
   // Take the message out of the round-robin order, and unblock its key.

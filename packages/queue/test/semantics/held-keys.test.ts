@@ -117,7 +117,6 @@ describeRules('a key with holdWhileWaiting', (start) => {
   it.each<[string, (t: Script) => unknown]>([
     ['cancelled', (t) => t.run({ kind: 'remove', ...JOB, sequences: [1], state: 'all' })],
     ['purged', (t) => t.run({ kind: 'purge', topic: 't', state: 'waiting' })],
-    ['expired', (t) => [change(t, { ttlMs: 1 }), t.pass(1).advance()]],
     ['rejected', (t) => [signal(t), t.receive(), t.reject('job')]],
     ['popped', (t) => [signal(t), t.pop()]],
   ])('is freed when its job is %s', async (_, end) => {

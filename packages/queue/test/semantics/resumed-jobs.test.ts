@@ -86,7 +86,14 @@ describeRules('a suspended job', (start) => {
       () => undefined,
     ],
     ['its topic is paused', {}, (t) => t.run({ kind: 'pause-topic', topic: 't', receiving: true })],
-    ['it has expired', { ttlMs: 1000 }, (t) => t.pass(1000)],
+    [
+      'its time to live has passed',
+      {},
+      (t) => [
+        t.run({ kind: 'change-message', topic: 't', topicNumber: 1, sequence: 1, ttlMs: 1000 }),
+        t.pass(1000),
+      ],
+    ],
   ])('only becomes ready if %s', async (_, settings, act) => {
     const { t, resume } = await suspended(settings);
     act(t);

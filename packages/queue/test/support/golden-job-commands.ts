@@ -591,6 +591,9 @@ const version24: Row[] = [
 
 /** The flags of cluster version 25. Add rows but never change one. */
 const version25: Row[] = [
+  createWith('keys that are held during calls', `00000001 30750000 0a000000 ${DEFAULTS}`, {
+    holdsKeysDuringCalls: true,
+  }),
   [
     'once in the pool for traffic',
     '01 0f 0400 01000000 6b 04000000 010e0000',

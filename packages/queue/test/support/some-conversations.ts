@@ -232,6 +232,11 @@ const someHoldingSettings: fc.Arbitrary<TopicSettings> = fc
     keys: { rate: null, exceptions: [], ...settings.keys, concurrency, holdWhileWaiting: true },
   }));
 
+/** The settings of a new topic, whose jobs hold their keys only during child calls. */
+const someCallingSettings: fc.Arbitrary<TopicSettings> = fc
+  .tuple(someSettings, fc.constantFrom(undefined, undefined, 1500, 30_000))
+  .map(([settings, ttlMs]) => ({ ...settings, ttlMs, holdsKeysDuringCalls: true }));
+
 const someWaitingStep: fc.Arbitrary<StepUpdate> = fc.oneof(
   {
     weight: 3,
@@ -244,16 +249,26 @@ const someWaitingStep: fc.Arbitrary<StepUpdate> = fc.oneof(
   fc.record({ kind: is('sleep'), name: is('sleep'), durationMs: someMs }),
 );
 
-function someKeyedWork(topic: string): fc.Arbitrary<Act[]> {
+const someWaitOrRetry: fc.Arbitrary<StepUpdate> = fc.oneof(
+  { weight: 4, arbitrary: someWaitingStep },
+  fc.record({ kind: is('signal'), name: is('signal') }),
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: is('run'),
+      name: someFunction,
+      failure: fc.constant({ error: '{}', reason: 'failed', isCaught: false }),
+      retry: fc.record({ inMs: someMs }),
+    }),
+  },
+);
+
+function someKeyedWork(topic: string, steps = someWaitingStep): fc.Arbitrary<Act[]> {
   const someReceive = joined(
     fc.record({ max: fc.constantFrom(1, 1, 3) }),
     onceIn(4, fc.record({ sameKey: YES, retryInBatch: YES }, { requiredKeys: ['sameKey'] })),
   ).map((take): Act => ({ kind: 'receive', take: { ...take, topic, settle: [] } }));
-  const someWait = recordingOf(
-    topic,
-    someWaitingStep,
-    fc.record({ suspend: YES }, { requiredKeys: [] }),
-  );
+  const someWait = recordingOf(topic, steps, fc.record({ suspend: YES }, { requiredKeys: [] }));
   return fc.oneof(
     { weight: 5, arbitrary: someKeyed.map((message) => [publish(topic, message)]) },
     { weight: 5, arbitrary: fc.tuple(someReceive, someWait) },
@@ -297,6 +312,17 @@ export const someHeldKeys: fc.Arbitrary<Step[]> = withTopics(
   someHoldingSettings,
 );
 
+export const someOrderedKeys: fc.Arbitrary<Step[]> = withTopics(
+  fc.oneof(
+    { weight: 20, arbitrary: someKeyedWork('t', someWaitOrRetry) },
+    { weight: 6, arbitrary: someKeyedWork('u', someWaitOrRetry) },
+    { weight: 3, arbitrary: someDurableActs },
+    someKeyChange.map((command) => [run(command)]),
+  ),
+  70,
+  fc.oneof({ weight: 5, arbitrary: someCallingSettings }, someHoldingSettings, someSettings),
+);
+
 const atNewest = (histories: fc.Arbitrary<Step[]>): fc.Arbitrary<Step[]> =>
   fc.oneof(
     { weight: 2, arbitrary: histories.map((steps) => [RAISE, ...steps]) },
@@ -308,3 +334,4 @@ export const someConversationHistories = fc.oneof(
   someConversations,
 );
 export const someHeldKeyHistories = atNewest(someHeldKeys);
+export const someOrderedKeyHistories = atNewest(someOrderedKeys);

@@ -26,6 +26,12 @@ export const failed = (kind: 'run' | 'call', name: string, isCaught: boolean): S
   failure: { error: '{}', reason: 'failed', isCaught },
 });
 
+/** Reports a failed try of a function, which runs again after a backoff. */
+export const retried = (name: string, inMs: number): StepUpdate => ({
+  ...failed('run', name, false),
+  retry: { inMs },
+});
+
 export const signal = (t: Script, payload = '1', name = 'ok', sequence = 1) =>
   t.run({ kind: 'signal', ...JOB, sequence, name, payload: Buffer.from(payload) });
 

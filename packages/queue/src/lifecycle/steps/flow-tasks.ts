@@ -84,12 +84,10 @@ function notify(state: QueueState, id: StepId, step: StepRow, { failure, isLate 
   if (letter === undefined) return;
   // No operator has redriven this step, so it keeps its expiry time. Its topic admitted it when the flow was published.
   const lifetime = { publishedAt: state.at, expiresAt: letter.message.expiresAt };
-  republishDeadLetter(
-    state,
-    topic,
-    topic,
-    has(state, 'jobIdentity') ? { ...letter, lifetime } : letter,
-  );
+  // The step has not been due yet, so the topic's time to live starts only now.
+  const startsTtl = lifetime.expiresAt === undefined && has(state, 'dueTtls');
+  const keepsExpiry = has(state, 'jobIdentity') && !startsTtl;
+  republishDeadLetter(state, topic, topic, keepsExpiry ? { ...letter, lifetime } : letter);
   chargeMessage(state, topic, letter.message);
   state.budget.former?.countRead(sizeOf(state, letter.message));
 }

@@ -2,7 +2,9 @@
 import type { FlowStep } from '../../views/job-view.ts';
 import type { PeekedMessage } from '../../views/queue-view.ts';
 import type { QueueState } from '../queue-state.ts';
+import { type FlowRow, type StepRow, pendingStepsOf } from './flow-rows.ts';
 import { stepOf } from './flows-view.ts';
+import type { Flows } from './flows.ts';
 import { translateTopic } from './home-topic.ts';
 
 /** A page can have 1,000 jobs of 2,000 steps each, so a list names and reads only this many steps of a job. */
@@ -68,4 +70,30 @@ export function waitsFor(state: QueueState, peeked: PeekedMessage, name: string)
     flows.findStep(flow, { kind: 'run', name, topic })?.id.position,
     flows.inbox(flow)?.queues.find((queue) => queue.name === name)?.wait,
   ].some((position = 0) => position > 0 && isOpen(stepOf(state, { flow, position })));
+}
+
+/** What a durable job waits for, apart from its sleeps. */
+interface Waits {
+  readonly children: StepRow[];
+  hasRetry: boolean;
+  hasSignal: boolean;
+  /** Number of steps that were read. */
+  reads: number;
+}
+
+/** Lists the waits of a live durable job. Like `findOpenSteps`, it reads the steps from both ends. */
+export function listWaits(flows: Flows, flow: number, row: FlowRow): Waits {
+  const waits: Waits = { children: [], hasRetry: false, hasSignal: false, reads: 0 };
+  const count = row.size - 1;
+  for (let left = pendingStepsOf(row); left > 0 && waits.reads < count; waits.reads += 1) {
+    const position = waits.reads % 2 === 0 ? count - waits.reads / 2 : (waits.reads + 1) / 2;
+    const step = flows.step({ flow, position });
+    const { kind, phase } = step?.durable ?? {};
+    if (step?.status !== 'live' || (kind === 'run' && phase !== 'retrying')) continue;
+    left -= 1;
+    if (kind === 'call') waits.children.push(step);
+    waits.hasRetry ||= kind === 'run';
+    waits.hasSignal ||= kind === 'signal';
+  }
+  return waits;
 }

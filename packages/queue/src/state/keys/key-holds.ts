@@ -66,6 +66,15 @@ export class KeyHolds {
     return this.#holds.size > 0;
   }
 
+  /** The flows of the jobs that hold the key, oldest first. */
+  get holders(): readonly number[] {
+    return [...this.#holds.keys()].toSorted((a, b) => a - b);
+  }
+
+  isHeldBy(flow: number): boolean {
+    return this.#holds.has(flow);
+  }
+
   /** The jobs in sequence order. */
   get jobs(): readonly TrackedJob[] {
     return [...this.#jobs.values()].toSorted((a, b) => a.sequence - b.sequence);

@@ -38,7 +38,7 @@ export interface KeyRecord {
   holders: number;
   /** The sequences of the holders, while they include a batch that was received with `Receive.retryInBatch`. */
   batch: readonly number[] | undefined;
-  /** The jobs that `keys.holdWhileWaiting` concerns, if there are any. */
+  /** The jobs that hold the key and their descendants, if there are any. */
   holds: KeyHolds | undefined;
   /** Whether the key has reached its concurrency limit or rate limit, or its holds admit none of its ready messages. */
   blocked: boolean;

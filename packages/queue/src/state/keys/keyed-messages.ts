@@ -226,9 +226,11 @@ export class KeyedMessages {
 
   /** Ends the holds of the jobs that own these flows. */
   endHolds(name: string, flows: readonly number[]): void {
-    const { jobs = [] } = this.#table.find(name)?.holds ?? {};
-    const ended = jobs.filter(({ holdsAs }) => holdsAs !== undefined && flows.includes(holdsAs));
-    if (ended.length === 0) return;
+    const { holds } = this.#table.find(name) ?? {};
+    if (holds === undefined || !flows.some((flow) => holds.isHeldBy(flow))) return;
+    const ended = holds.jobs.filter(
+      ({ holdsAs }) => holdsAs !== undefined && flows.includes(holdsAs),
+    );
     const key = this.#existing(name);
     for (const job of ended) {
       const kept = job.ancestors.length > 0 ? { ...job, holdsAs: undefined } : undefined;
