@@ -154,6 +154,14 @@ describe('an export followed by an import', () => {
     expect(messages).toMatchObject([{ state: 'ready' }]);
   });
 
+  it('keeps a delayed job that would expire before it is due', async () => {
+    const inHours = (hours: number) => new Date(Date.now() + hours * 3_600_000).toISOString();
+    const line = { body: 1, state: 'delayed', until: inHours(2), expiresAt: inHours(1) };
+    const { err, messages } = await importLines(JSON.stringify(line));
+    expect(err).toContain('would expire before it is due');
+    expect(messages).toMatchObject([{ state: 'delayed' }]);
+  });
+
   it('does not deliver an expired message, but revives a dead letter', async () => {
     const line = (state: string) =>
       `{"body":"${state}","state":"${state}","expiresAt":"2020-01-01T00:00:00Z"}\n`;

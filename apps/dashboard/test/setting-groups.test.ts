@@ -10,6 +10,7 @@ it('the settings dialog shows every setting that can be changed exactly once', (
     'keys.concurrency',
     'keys.rate',
     'keys.exceptions',
+    'keys.holdDuringCalls',
     'keys.holdWhileWaiting',
     'keys.byPriority',
   ];

@@ -90,8 +90,9 @@ export const MESSAGE_OPTIONS = {
     feature: 'base',
     header: 'ttlMs',
     flag: '--ttl <duration>',
-    help: "Time to live, e.g. 1d (default: the topic's TTL)",
-    description: "Time to live. Default: the topic's `ttlMs`.",
+    help: "Time to live including any delay, e.g. 1d (default: the topic's TTL)",
+    description:
+      "Time to live, counted from the publish. It must be longer than the delay. Default: the topic's `ttlMs`, which starts when the message is due.",
   },
   dedupId: {
     schema: shortText(KEY_BYTES_MAX),
@@ -183,7 +184,7 @@ export const MESSAGE_OPTIONS = {
     flag: '--on-duplicate <action>',
     help: 'What to do if the deduplication ID is taken; "replace" changes the job that has the ID, and needs --dedup-until started (default: drop)',
     description:
-      'With `replace`, the message replaces the content, options and delay of the job that has its `dedupId`, which keeps its ID. Requires `dedupUntil: "started"`. Default: `drop`.',
+      'With `replace`, the message replaces the content, options and delay of the job that has its `dedupId`, which keeps its ID. Requires `dedupUntil: "started"`, and makes `key` default to the `dedupId`. Default: `drop`.',
   },
 } as const satisfies Record<string, Definition>;
 

@@ -27,7 +27,7 @@ type Values =
       readonly bounds: readonly [min: number, max?: number];
     }
   | { readonly kind: 'choice'; readonly choices: Readonly<Record<string, string>> }
-  | { readonly kind: 'switch'; readonly default: false }
+  | { readonly kind: 'switch'; readonly default: boolean }
   | { readonly kind: 'fraction' | 'topic' | 'rate' | 'exceptions' | 'tags' };
 
 /** The CLI's option for a setting. The CLI appends the default to `help`, unless the default is `null` or an object. */
@@ -37,7 +37,7 @@ interface Definition {
   readonly default: number | string | boolean | object | null;
   /** Whether a number can be `null`, for no limit, although that is not its default. */
   readonly isNullable?: true;
-  /** The feature that a cluster needs for any value other than the default. */
+  /** The feature that a cluster needs for any value other than the default, or to turn a switch on. */
   readonly feature: Feature;
   /** The values that need a newer feature. */
   readonly valueFeatures?: Readonly<Record<string, Feature>>;
@@ -131,9 +131,9 @@ export const TOPIC_SETTINGS = {
     feature: 'base',
     label: 'Time to live',
     flag: '--ttl',
-    help: 'Time to live for jobs, e.g. 7d (default: none)',
+    help: 'Time to live for jobs from when they are due, e.g. 7d (default: none)',
     description:
-      'Time to live for messages that do not set their own. With `null`, those messages never expire.',
+      'Time to live for messages that do not set their own, counted from when they are due. With `null`, those messages never expire.',
   },
   onExpiry: {
     kind: 'choice',
@@ -303,13 +303,23 @@ export const TOPIC_SETTINGS = {
     help: 'Maximum delivery rate per key, e.g. 5/min or 1/10s (default: no limit)',
     description: 'Delivery rate limit per key, or `null` for no limit.',
   },
+  'keys.holdDuringCalls': {
+    kind: 'switch',
+    default: true,
+    feature: 'orderedKeys',
+    label: 'Hold the key while a job calls a child',
+    flag: '--key-hold-during-calls',
+    help: 'Keep a key with a concurrency of 1 blocked while its durable job waits for a child',
+    description:
+      'Whether a durable job keeps a key with a concurrency of 1 while it waits for a child. It has no effect with `byPriority`. A response omits it while it is on, and a `PUT` that omits it keeps the current value.',
+  },
   'keys.holdWhileWaiting': {
     kind: 'switch',
     default: false,
     feature: 'heldKeys',
     label: 'Hold the key while a job waits',
     flag: '--key-hold-while-waiting',
-    help: 'Keep a key blocked while its durable job waits for a signal, a sleep or a child',
+    help: 'Keep a key blocked until its durable job ends, even during sleeps and signal waits',
     description:
       'Whether a durable job counts toward the concurrency of its key until it ends, even while it waits. Its own descendants with that key can still run.',
   },

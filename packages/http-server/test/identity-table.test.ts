@@ -73,7 +73,7 @@ const OPERATIONS: Readonly<Record<string, (t: JobCalls) => Promise<unknown>>> = 
   },
   Cancel: (t) => t.ok('DELETE', JOB),
   Purge: (t) => t.ok('POST', 'topics/orders/purge', {}),
-  Expiry: (t) => t.advance(TTL_MS),
+  Expiry: (t) => t.advance(HOUR_MS + TTL_MS),
   async 'Removal by `deadRetention`'(t) {
     await t.ok('PATCH', 'topics/orders', { deadRetention: { maxMessages: 0 } });
     await rejectAll(t);
@@ -188,14 +188,10 @@ const neverRuns: Check = async (t, operate) => {
 /** The job starts with a delay of one hour. */
 const TIMING_CHECKS: Readonly<Record<string, Check>> = {
   async "Keeps a delay that was not served, and gets the target's TTL"(t, operate) {
-    const until = timeIn(t, HOUR_MS);
+    const times = { until: timeIn(t, HOUR_MS), expiresAt: timeIn(t, HOUR_MS + TARGET_TTL_MS) };
     await t.advance(1000);
     await operate();
-    expect(await t.get(MOVED)).toMatchObject({
-      state: 'delayed',
-      until,
-      expiresAt: timeIn(t, TARGET_TTL_MS),
-    });
+    expect(await t.get(MOVED)).toMatchObject({ state: 'delayed', ...times });
   },
   async 'The copy is ready at once'(t, operate) {
     await t.advance(HOUR_MS);
@@ -211,7 +207,7 @@ const TIMING_CHECKS: Readonly<Record<string, Check>> = {
     });
   },
   async 'Unchanged, unless you set it'(t, operate) {
-    const times = { until: timeIn(t, HOUR_MS), expiresAt: timeIn(t, TTL_MS) };
+    const times = { until: timeIn(t, HOUR_MS), expiresAt: timeIn(t, HOUR_MS + TTL_MS) };
     await t.advance(1000);
     await operate();
     expect(await t.get(JOB)).toMatchObject(times);
@@ -225,7 +221,7 @@ const TIMING_CHECKS: Readonly<Record<string, Check>> = {
     expect([state, expiresAt]).toEqual(['ready', undefined]);
   },
   async 'Keeps its TTL'(t, operate) {
-    const expiresAt = timeIn(t, TTL_MS);
+    const expiresAt = timeIn(t, HOUR_MS + TTL_MS);
     await t.advance(HOUR_MS);
     await operate();
     expect(await t.get(JOB)).toMatchObject({ state: 'ready', expiresAt });
@@ -238,7 +234,7 @@ const TIMING_CHECKS: Readonly<Record<string, Check>> = {
   'The job never runs': neverRuns,
   'The job does not run': neverRuns,
   async 'Keeps its times'(t, operate) {
-    const times = { until: timeIn(t, HOUR_MS), expiresAt: timeIn(t, TTL_MS) };
+    const times = { until: timeIn(t, HOUR_MS), expiresAt: timeIn(t, HOUR_MS + TTL_MS) };
     const wakesAtMs = t.node.group.nowMs + SLEEP.sleepMs;
     await t.publish();
     await t.record(await t.lease(), [SLEEP], { suspend: true });
@@ -350,10 +346,9 @@ const RESULT_CHECKS: Readonly<Record<string, Check>> = {
     await operate();
     await expectStepsDeleted(t);
   },
-  async 'Kept while there is a dead letter'(t, operate, operation) {
+  async 'A job with a completed step does not expire'(t, operate, operation) {
     await keepsSteps(t, operate, operation);
-    await t.ok('POST', 'topics/orders/purge', { state: 'dead' });
-    await expectStepsDeleted(t);
+    expect(await t.state(JOB)).toBe('ready');
   },
 };
 

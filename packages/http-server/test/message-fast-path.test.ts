@@ -25,7 +25,7 @@ const message = fc.record(
     key: mostly(text),
     dedupId: mostly(text),
     priority: mostly(fc.integer({ min: -1, max: 10 })),
-    delayMs: mostly(fc.nat()),
+    delayMs: mostly(fc.oneof({ weight: 9, arbitrary: fc.nat(9) }, fc.nat())),
     ttlMs: mostly(fc.nat()),
     maxFailures: mostly(fc.constantFrom(1, 1000, 1001, null, 'unlimited')),
     backoff: mostly(
@@ -85,7 +85,7 @@ describe('messages on the fast path', () => {
         );
         expect(fast.map(withText)).toEqual(bySchema.map(withText));
       }),
-      { numRuns: 800, seed: 1 },
+      { numRuns: 1600, seed: 1 },
     );
     expect(taken).toBeGreaterThan(50);
   });

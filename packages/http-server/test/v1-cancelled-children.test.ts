@@ -10,8 +10,8 @@ const callsTo = (topic: string) =>
   }));
 
 /** Starts a job with children in `mails` and grandchildren in `failed`. An entry can cancel only two of them. */
-async function startFamily(settings?: object) {
-  const t = await JobCalls.start(settings);
+async function startFamily() {
+  const t = await JobCalls.start();
   await t.publish();
   await t.record(await t.lease(), callsTo('mails'), { suspend: true });
   await t.ok('POST', 'topics/mails/steps', {
@@ -39,10 +39,16 @@ describe('the descendants of a removed job', () => {
       expect(await t.get(`topics/${topic}`)).toMatchObject({ stats: { discarded: { purged: 5 } } });
   });
 
-  it('are not delivered while the cancellation after an expiry continues', async () => {
-    await using t = await startFamily({ ttlMs: 1000, onExpiry: 'discard' });
+  it('are not delivered while their cancellation continues in the background', async () => {
+    await using t = await startFamily();
     const { machine } = t.node.group;
-    await t.advance(1000);
+    await t.node.group.run({
+      kind: 'remove',
+      topic: 'orders',
+      topicNumber: 1,
+      sequences: [1],
+      state: 'all',
+    });
     const received = t.receive('failed');
     await until(() => t.node.server.waitingReceives > 0);
     expect(machine.stats('failed')?.ready).toBe(5);

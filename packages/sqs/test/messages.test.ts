@@ -114,6 +114,19 @@ describe('a message', () => {
     expect(bodies(await queue.receive())).toEqual(['default']);
   });
 
+  it.each([
+    [{ DelaySeconds: '90' }, {}],
+    [{}, { DelaySeconds: 90 }],
+  ])(
+    'is retained from when it was sent, even with a delay (%j, %j)',
+    async (attributes, fields) => {
+      const queue = await create({ MessageRetentionPeriod: '60', ...attributes });
+      await queue.send('late', fields);
+      await node.advance(90_000);
+      expect(bodies(await queue.receive())).toEqual([]);
+    },
+  );
+
   it('ends a long poll that uses the wait time of the queue', async () => {
     const queue = await create({ ReceiveMessageWaitTimeSeconds: '20' });
     const received = queue.receive();

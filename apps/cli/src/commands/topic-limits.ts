@@ -17,6 +17,7 @@ export interface LimitOptions {
   readonly keyConcurrency?: Given<number>;
   readonly keyRate?: Given<Omit<Rate, 'burst'>>;
   readonly keyBurst?: Given<number>;
+  readonly keyHoldDuringCalls?: 'on' | 'off';
   readonly keyHoldWhileWaiting?: 'on' | 'off';
   readonly keyByPriority?: 'on' | 'off';
   readonly forKey?: readonly string[];
@@ -77,6 +78,7 @@ function buildKeysPatch(options: LimitOptions, before: Settings['keys'] | undefi
   return {
     ...(forKey.length === 0 && limitsAfter(before?.rate)),
     ...defined({
+      holdDuringCalls: buildSwitchPatch(options.keyHoldDuringCalls),
       holdWhileWaiting: buildSwitchPatch(options.keyHoldWhileWaiting),
       byPriority: buildSwitchPatch(options.keyByPriority),
     }),
@@ -90,8 +92,11 @@ const buildSwitchPatch = (given: 'on' | 'off' | undefined): boolean | undefined 
 function checkExceptions(options: LimitOptions, before: Settings['keys'] | undefined): void {
   const { keyConcurrency, keyRate, keyBurst, forKey = [], removeException = [] } = options;
   if (forKey.length === 0) return;
-  if ((options.keyHoldWhileWaiting ?? options.keyByPriority) !== undefined) {
-    const flag = options.keyByPriority ? '--key-by-priority' : '--key-hold-while-waiting';
+  const flag =
+    (options.keyByPriority && '--key-by-priority') ??
+    (options.keyHoldWhileWaiting && '--key-hold-while-waiting') ??
+    (options.keyHoldDuringCalls && '--key-hold-during-calls');
+  if (flag !== undefined) {
     throw usageFailure(
       `${flag} applies to all keys, so it cannot be used with --for-key.`,
       'Set it in a separate command.',

@@ -63,6 +63,8 @@ function parseRetention([min, max]: readonly [number, number]): Parser {
 /** A threshold of `null` turns its rule off, and an omitted one has its default. */
 const isThreshold = (path: SettingPath): boolean => path.startsWith('alerts.');
 
+const isOnByDefault = (path: SettingPath): boolean => TOPIC_SETTINGS[path].default === true;
+
 const isKeyword = (value: unknown): boolean => value === 'none' || value === 'default';
 
 /** Lets the keywords pass as text, because Commander would replace a `null` from a parser with an empty string. */
@@ -113,7 +115,7 @@ function addOption(command: RrmqCommand, setting: TopicSetting): RrmqCommand {
 
 function describeDefault({ kind, default: value }: TopicSetting): string {
   if (typeof value === 'object') return '';
-  if (kind === 'switch') return ' (default: off)';
+  if (kind === 'switch') return ` (default: ${value ? 'on' : 'off'})`;
   return ` (default: ${kind === 'duration' && value === 0 ? 'none' : formatValue(kind, value)})`;
 }
 
@@ -202,12 +204,14 @@ function describeSetting({ path, kind, flag }: TopicSetting, settings: Settings)
     ]);
   }
   const name = flag.slice(2).replaceAll('-', ' ').replace('dead letter', 'dead-letter');
-  return [[name, formatValue(kind, readSetting(settings, path))]];
+  const value = readSetting(settings, path);
+  return [[name, isOnByDefault(path) && value === false ? 'off' : formatValue(kind, value)]];
 }
 
 function readSetting(settings: Settings, path: SettingPath): unknown {
   const value = fieldAt(settings, path);
-  return value === undefined && isThreshold(path) ? TOPIC_SETTINGS[path].default : value;
+  const isOmittedDefault = value === undefined && (isThreshold(path) || isOnByDefault(path));
+  return isOmittedDefault ? TOPIC_SETTINGS[path].default : value;
 }
 
 /** The settings that every topic shows. The others follow them, and only if they differ from their defaults. */

@@ -27,9 +27,13 @@ export function LimitFields({ settings, onEdit }: Props) {
         <small class="muted">
           Jobs with the same key stay in order only if the concurrency is 1.
         </small>
-        {(['holdWhileWaiting', 'byPriority'] as const).map((name) => (
+        {(['holdDuringCalls', 'holdWhileWaiting', 'byPriority'] as const).map((name) => (
           <label key={name} class="check">
-            <input type="checkbox" name={`keys.${name}`} defaultChecked={keys[name] === true} />{' '}
+            <input
+              type="checkbox"
+              name={`keys.${name}`}
+              defaultChecked={keys[name] ?? TOPIC_SETTINGS[`keys.${name}`].default}
+            />{' '}
             {TOPIC_SETTINGS[`keys.${name}`].label}
           </label>
         ))}
@@ -234,6 +238,7 @@ function readLimitPair(form: FormData, prefix: string) {
 /** Reads the settings entered in `LimitFields` from the form. */
 export function readLimits(form: FormData, { keys }: TopicSettingsBody): object {
   if (keys === undefined) return {};
+  const holdsDuringCalls = form.has('keys.holdDuringCalls');
   const known = Object.entries(keys.exceptions);
   const exceptions = new Map<string, object>();
   for (const row of form.getAll('exception').map(Number)) {
@@ -249,6 +254,11 @@ export function readLimits(form: FormData, { keys }: TopicSettingsBody): object 
     keys: {
       ...keys,
       ...readLimitPair(form, 'keys'),
+      // The topic keeps this setting if the request omits it.
+      holdDuringCalls:
+        holdsDuringCalls === (keys.holdDuringCalls ?? true)
+          ? keys.holdDuringCalls
+          : holdsDuringCalls,
       holdWhileWaiting: form.has('keys.holdWhileWaiting') || undefined,
       byPriority: form.has('keys.byPriority') || undefined,
       exceptions: Object.fromEntries(exceptions),

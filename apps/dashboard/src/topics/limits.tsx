@@ -27,6 +27,11 @@ function describeRate(rate: LimitPair['rate']): string {
 export const describeLimits = ({ concurrency, rate }: LimitPair): string =>
   `${describeConcurrency(concurrency)}, ${describeRate(rate)}`;
 
+function describeHold({ holdWhileWaiting, holdDuringCalls }: KeySettings): string {
+  if (holdWhileWaiting) return ', held while a job waits';
+  return holdDuringCalls === false ? ', freed while a job calls a child' : '';
+}
+
 /**
  * Returns descriptions of the topic's limits, the default per-key limits and each per-key exception, indexed by display
  * label.
@@ -41,7 +46,7 @@ function descriptionsByLabel(settings: TopicSettingsBody): Map<string, string> {
     ['Topic', describeLimits(settings)],
     [
       'Per key',
-      `${describeLimits(keys)}${keys.holdWhileWaiting ? ', held while a job waits' : ''}${keys.byPriority ? ', by priority' : ''}`,
+      `${describeLimits(keys)}${describeHold(keys)}${keys.byPriority ? ', by priority' : ''}`,
     ],
     ...exceptions,
   ]);

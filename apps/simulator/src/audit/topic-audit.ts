@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import type { Delivery, Message, TopicSettings } from '@rrmq/queue';
 import {
   type ChangeMessage,
@@ -171,7 +172,11 @@ export class TopicAudit {
     const before = dedupId === undefined ? undefined : this.#byDedupId.get(dedupId);
     if (before !== undefined) this.#requireDedupExpired(before, now);
     const notBefore = delayMs === undefined ? (message.deliverAt ?? 0) : at + delayMs;
-    const expiresAt = ttlMs === undefined ? undefined : at + ttlMs;
+    const dueAt =
+      message.deliverAt === undefined ? notBefore : message.deliverAt + now.view.aheadMs;
+    const startsWhenDue = message.ttlMs === undefined && has(now.view, 'dueTtls');
+    const expiresAt =
+      ttlMs === undefined ? undefined : Math.max(at, startsWhenDue ? dueAt : at) + ttlMs;
     const rememberedUntil = at + this.settings.dedupMs;
     const fields = { sequence, body, key, priority, expiresAt, attributes: message.attributes };
     const tracked = this.#track({ ...fields, dedupId, rememberedUntil, notBefore });

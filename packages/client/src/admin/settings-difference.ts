@@ -4,12 +4,16 @@ const OFF = new Set<unknown>([undefined, null, false, 'unlimited', Infinity]);
 /** The settings that a response omits if they are 0. */
 const OFF_AT_ZERO = new Set(['delayMs', 'backoff.jitter']);
 
+/** The switch that a response omits while it is on. */
+const ON_IF_OMITTED = 'keys.holdDuringCalls';
+
 /** Describes each setting that `defined` states and `actual` does not have. Other settings are the operator's choice. */
 export function listDifferences(defined: object, actual: unknown, prefix = ''): string[] {
   return Object.entries(defined).flatMap(([name, wanted]: [string, unknown]) => {
     const path = prefix + name;
     // The names of tags can contain dots, so the path is only for display.
-    const found: unknown = Reflect.get(Object(actual), name);
+    const shown: unknown = Reflect.get(Object(actual), name);
+    const found = path === ON_IF_OMITTED ? (shown ?? true) : shown;
     if (typeof wanted === 'object' && wanted !== null)
       return listDifferences(wanted, found, `${path}.`);
     const isOff = OFF.has(found) && (OFF.has(wanted) || (wanted === 0 && OFF_AT_ZERO.has(path)));

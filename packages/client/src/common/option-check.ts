@@ -81,7 +81,7 @@ const ADVICE: readonly (readonly [names: string, option: string, advice: string]
   [
     'debounce jobKey',
     'dedupUntil',
-    "Pass the ID as dedupId and key with dedupUntil: 'started' and onDuplicate: 'replace'. Set the quiet period with delayMs.",
+    "Pass the ID as dedupId with dedupUntil: 'started' and onDuplicate: 'replace'. Set the quiet period with delayMs.",
   ],
   [
     'singletonKey',

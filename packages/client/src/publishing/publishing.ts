@@ -179,8 +179,8 @@ export class Publishing {
 
 /** Returns the keys by which a message keeps its place in the call order. The last replacement of a job must win. */
 function orderingKeysOf({ key, dedupId, onDuplicate }: MessageFields): readonly string[] {
-  const keys = key === undefined ? NO_KEYS : [key];
-  return onDuplicate === 'replace' ? [...keys, `\0${dedupId}`] : keys;
+  if (onDuplicate === 'replace' && dedupId !== undefined) return [key ?? dedupId, `\0${dedupId}`];
+  return key === undefined ? NO_KEYS : [key];
 }
 
 export function withTraceContext<Fields extends MessageFields>(

@@ -57,8 +57,8 @@ async function work(topic: Topic, fails = false, options: HandleOptions = {}): P
 
 describe('the advice for an option of another queue', () => {
   const FINISHED = "dedupId with dedupUntil: 'finished'";
-  const DEBOUNCE = "dedupId and key with dedupUntil: 'started' and onDuplicate: 'replace'";
-  const latest = { dedupId: 'a', key: 'a', dedupUntil: 'started', onDuplicate: 'replace' } as const;
+  const DEBOUNCE = "dedupId with dedupUntil: 'started' and onDuplicate: 'replace'";
+  const latest = { dedupId: 'a', dedupUntil: 'started', onDuplicate: 'replace' } as const;
 
   it.each<[string, string, PublishOptions, number[]]>([
     ['jobId', FINISHED, { dedupId: 'a', dedupUntil: 'finished' }, [1]],

@@ -63,7 +63,7 @@ const RULES = {
   queues: 'Appended signals are received once and in order, until a wait times out.',
   'large-results': 'The result of a step, a child or a job can have 1 MiB.',
   'held-keys':
-    'With `keys.holdWhileWaiting`, a waiting job blocks its key for all jobs but its own children.',
+    'A job keeps its key during step retries and child calls, and during other waits with `keys.holdWhileWaiting`.',
   context: 'Every handler and hook starts in the async context in which its worker was started.',
   'permanent-errors': 'A permanent error stops one consumer, and nothing else in its process.',
   outdated:

@@ -185,7 +185,7 @@ export const publishingEndpoints = {
     summary: 'Publishes one message or a batch of messages. A batch is published atomically.',
     notes: `Send a single message object, or \`{"messages":[…]}\` for a batch. Returns 201 if any message was added, or 200 if all of them were duplicates. To retry safely, use one of the following: a \`dedupId\` on each message, an \`Idempotency-Key\` header, or the \`Producer-*\` headers.
 
-**Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`, and set a \`key\` so that the latest body runs last. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too. A topic with subscribers rejects \`replace\`, because their copies cannot be replaced. It also rejects \`dedupUntil\` if \`onCopied\` removes the job, or if an earlier job holds the ID because the topic has never had a consumer. In these cases, a follow-up message of an ack is added as a new job instead.
+**Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`. The \`key\` then defaults to the \`dedupId\`, so that the latest body runs last. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too. A topic with subscribers rejects \`replace\`, because their copies cannot be replaced. It also rejects \`dedupUntil\` if \`onCopied\` removes the job, or if an earlier job holds the ID because the topic has never had a consumer. In these cases, a follow-up message of an ack is added as a new job instead.
 
 **Raw body.** A request body of any type other than JSON or NDJSON is published as one message.
 
@@ -306,12 +306,17 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
   },
 } as const satisfies Record<string, V1Endpoint>;
 
+/** Explains why a time to live is too short. The text continues a sentence that starts with the name of the option. */
+export const describeShortTtl = (delayMs: number): string =>
+  `must be longer than the delay of ${delayMs} ms, or the job would expire before it is due. A job's own time to live includes its delay`;
+
 function findFieldConflict(message: {
   readonly body?: unknown;
   readonly bodyBase64?: string;
   readonly contentType?: string;
   readonly delayMs?: number;
   readonly deliverAt?: string;
+  readonly ttlMs?: number | null;
   readonly dedupId?: string;
 }): readonly [field: string, text: string] | undefined {
   const { bodyBase64, contentType, delayMs, deliverAt } = message;
@@ -325,6 +330,8 @@ function findFieldConflict(message: {
       `must be ${JSON_TYPE} when body is set (use bodyBase64 for other content)`,
     ];
   }
+  if (delayMs !== undefined && (message.ttlMs ?? Infinity) <= delayMs)
+    return ['ttlMs', describeShortTtl(delayMs)];
   const conflict = findDedupConflict(message);
   if (conflict !== undefined || delayMs === undefined || deliverAt === undefined) return conflict;
   return ['deliverAt', 'cannot be combined with delayMs'];

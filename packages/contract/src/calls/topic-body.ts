@@ -112,7 +112,7 @@ export const topicSettingsSchema = object({
   keys: [
     object({
       ...responseLimits,
-      ...settingFields('keys.holdWhileWaiting', 'keys.byPriority'),
+      ...settingFields('keys.holdDuringCalls', 'keys.holdWhileWaiting', 'keys.byPriority'),
       exceptions: byName(z.object(responseLimits).exactPartial(), Infinity, Infinity),
     }),
     KEYS,
@@ -159,7 +159,7 @@ export const putTopicBodySchema = partialObject({
   keys: [
     partialObject({
       ...keyLimitFields,
-      ...settingFields('keys.holdWhileWaiting', 'keys.byPriority'),
+      ...settingFields('keys.holdDuringCalls', 'keys.holdWhileWaiting', 'keys.byPriority'),
       exceptions: customField(
         'keys.exceptions',
         byName(partialObject(keyLimitFields), KEY_EXCEPTIONS_MAX, KEY_BYTES_MAX),

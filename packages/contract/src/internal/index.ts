@@ -64,6 +64,7 @@ export {
   partlyPublishedSchema,
   publishManySchema,
   publishedSchema,
+  describeShortTtl,
 } from '../calls/publishing.ts';
 export {
   type DeliveryBody,

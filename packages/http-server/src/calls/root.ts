@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { type Role, headers } from '@rrmq/contract';
 import type { Message, QueueResult, QueueView, Refused } from '@rrmq/queue';
-import type { ProducerStep } from '@rrmq/queue/internal';
+import { type ProducerStep, newTopicSettings } from '@rrmq/queue/internal';
 import type { RoleName } from '@rrmq/raft';
 import { assert } from '@rrmq/raft/internal';
 import { JSON_TYPE } from '../json/content.ts';
@@ -43,7 +43,9 @@ export const rootCalls: RootHandlers = {
   createTopic(call, { topic }) {
     const { queue } = call.node;
     const create = () =>
-      propose(call, { kind: 'create-topic', topic }, (result) => done(call, result, topic));
+      propose(call, { kind: 'create-topic', topic, settings: newTopicSettings(queue) }, (result) =>
+        done(call, result, topic),
+      );
     if (!queue.has(topic)) return create();
     return confirm(call, () => (queue.has(topic) ? topicExists(topic) : create()));
   },

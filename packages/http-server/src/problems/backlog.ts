@@ -151,16 +151,23 @@ export function explainKey(
       summary: `${name} is reserved for an unfinished durable job, which holds back ${backlog}.`,
       advice: 'Check what that job is waiting for, or cancel it.',
       command: `rrmq show ${shellWord(subject.topic.name)} ${fields.messageId ?? '<id>'}`,
-      setting: 'keys.holdWhileWaiting',
+      setting: subject.topic.settings.keys?.holdWhileWaiting
+        ? 'keys.holdWhileWaiting'
+        : 'keys.holdDuringCalls',
       ...fields,
     };
   }
   if (by === 'retry') {
+    const isStep =
+      holder !== undefined &&
+      subject.call.node.queue.message(subject.topic.name, holder)?.state === 'waiting';
     return {
       cause: 'blocked-key',
       summary: `${name} is waiting to retry a failed job, which holds back ${backlog}.`,
       advice: 'Retry the failed job now, or cancel it.',
-      command: runNowCommand(subject, fields.messageId),
+      command: isStep
+        ? `rrmq jobs run-now ${shellWord(subject.topic.name)} ${fields.messageId ?? '<id>'} --state step-retrying`
+        : runNowCommand(subject, fields.messageId),
       setting: 'backoff.maxMs',
       ...fields,
     };

@@ -135,8 +135,10 @@ def delay(side: RrmqSide) -> object:
 @row("Skip a task that is late")
 def expire(side: RrmqSide) -> object:
     tasks = side.open("expire")
+    receipts = [tasks.publish(each, name="record", ttl=each) for each in (0.5, 600)]
+    # A ttl below the delay is refused, so a late worker stands in for Celery's countdown.
+    time.sleep(1)
     seen = record(tasks)
-    receipts = [tasks.publish(each, name="record", delay=1, ttl=each) for each in (0.5, 600)]
     get(tasks, receipts[1])
     assert side.cluster.stats(tasks.name)["dead"] == 0
     return seen

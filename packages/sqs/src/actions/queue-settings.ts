@@ -1,6 +1,11 @@
 // Maps queue attributes to topic settings. An attribute without a native setting is stored in a tag.
-import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
-import { IN_FLIGHT_MAX, LEASE_MS_MIN, defaultKeySettings } from '@rrmq/queue/internal';
+import { type QueueView, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import {
+  IN_FLIGHT_MAX,
+  LEASE_MS_MIN,
+  defaultKeySettings,
+  newTopicSettings,
+} from '@rrmq/queue/internal';
 import { type AwsError, awsError, shown } from '../errors.ts';
 import {
   DELAY_SECONDS_MAX,
@@ -202,8 +207,8 @@ export function withAttributes(queue: Queue, given: ReadonlyMap<string, string>)
 }
 
 /** Returns the settings of a new queue without attributes. */
-export const defaultSettingsOf = (name: string): TopicSettings => ({
-  ...defaultTopicSettings,
+export const defaultSettingsOf = (name: string, cluster: QueueView): TopicSettings => ({
+  ...newTopicSettings(cluster),
   maxFailures: Infinity,
   ttlMs: RETENTION_SECONDS_DEFAULT * 1000,
   onExpiry: 'discard',

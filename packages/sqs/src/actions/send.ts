@@ -118,6 +118,14 @@ function prepare(
     message.dedupId = isPerGroup ? sha256(`${key} ${dedupId}`) : dedupId;
   } else if (id !== undefined) throw wrongQueueType('MessageDeduplicationId', id);
   else if (delay !== undefined) message.delayMs = delay * 1000;
+  // The retention period of SQS includes the delay, as only a message's own time to live does. Copies would inherit it.
+  const isDelayed = (message.delayMs ?? settings.delayMs ?? 0) > 0;
+  if (
+    isDelayed &&
+    settings.ttlMs !== undefined &&
+    !context.queue.subscriptions(name)?.subscribers.length
+  )
+    message.ttlMs = settings.ttlMs;
   return { given, message };
 }
 

@@ -1,5 +1,6 @@
 // The actions that manage SNS topics, their attributes and their tags.
-import { type TopicSettings, type TopicView, defaultTopicSettings } from '@rrmq/queue';
+import type { TopicSettings, TopicView } from '@rrmq/queue';
+import { newTopicSettings } from '@rrmq/queue/internal';
 import { type Action, action, actionWithoutResult } from '../action.ts';
 import { findFalseProtection } from '../actions/protections.ts';
 import { currentQueue, isFifo } from '../actions/queue-lookup.ts';
@@ -100,7 +101,11 @@ export const createTopic: Action = action({
       );
     }
     const given = [...Attributes].filter(([attribute]) => attribute !== 'FifoTopic');
-    const base = { ...defaultTopicSettings, dedupMs: DEDUP_MS, dedupStrict: true } as const;
+    const base = {
+      ...newTopicSettings(context.queue),
+      dedupMs: DEDUP_MS,
+      dedupStrict: true,
+    } as const;
     const forwarding = withAttributes(
       { name, settings: { ...base, onCopied: 'remove-all' } },
       given,

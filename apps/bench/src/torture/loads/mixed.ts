@@ -191,7 +191,8 @@ function fieldsOf(number: number, producers: number): MessageFields {
   if (key !== undefined) return { key: `k-${key}`, ...(kind < 10 ? { priority: draw % 10 } : {}) };
   if (kind < 40) return { priority: draw % 10 };
   if (kind < 55) return { delayMs: 100 + (draw % 2900) };
-  if (kind < 60) return { ttlMs: 200 + (draw % 1800), delayMs: mix(number + 3) % 3000 };
+  const delayMs = mix(number + 3) % 3000;
+  if (kind < 60) return { ttlMs: delayMs + 1 + (draw % 500), delayMs };
   return {};
 }
 

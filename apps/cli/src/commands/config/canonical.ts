@@ -18,7 +18,10 @@ const BINARY_TYPE = 'application/octet-stream';
 
 /** The server's defaults. A setting that is missing here is still exported and applied, even with its default value. */
 const DEFAULTS: Readonly<Record<Kind, Fields>> = {
-  topic: buildSettings((setting) => setting.default),
+  // The cluster keeps this switch if a file omits it, so a file that turns it on must send it.
+  topic: buildSettings((setting) =>
+    setting.path === 'keys.holdDuringCalls' ? undefined : setting.default,
+  ),
   subscription: { filter: {}, whenFull: 'refuse', recordSource: false, keepIfMissing: false },
   schedule: {
     timeZone: 'UTC',

@@ -1,5 +1,6 @@
 import type { Cascading } from '@rrmq/client';
-import { byCodeUnit } from './canonical.ts';
+import { fieldAt } from '@rrmq/contract/internal';
+import { byCodeUnit, topicFields } from './canonical.ts';
 import {
   type Fields,
   type Identity,
@@ -7,6 +8,7 @@ import {
   type Resource,
   type Resources,
   isDeclarable,
+  isFields,
   isSame,
   labelOf,
   ofKind,
@@ -55,6 +57,8 @@ export function differences(wanted: Resources, current: Resources, prune: boolea
       before = { ...before, fields };
       spared.add(topicLabel(target));
     }
+    if (before?.info !== undefined)
+      before = { ...before, fields: withComparableHold(before.fields, after) };
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
   // A spared topic keeps its settings, so it still needs the topics that get its dead letters.
@@ -67,6 +71,17 @@ export function differences(wanted: Resources, current: Resources, prune: boolea
     changes.push({ ...before, before, after: undefined });
   }
   return changes.toSorted((a, b) => byCodeUnit(labelOf(a), labelOf(b)));
+}
+
+/**
+ * Gives the fields of an existing topic `keys.holdDuringCalls` only if the file has it. The cluster keeps a value that
+ * the file omits, and a response omits the setting while it is on.
+ */
+function withComparableHold({ keys: stored, ...fields }: Fields, after: Fields): Fields {
+  const { holdDuringCalls = true, ...others } = isFields(stored) ? stored : {};
+  const isDeclared = fieldAt(after, 'keys.holdDuringCalls') !== undefined;
+  const keys = isDeclared ? { ...others, holdDuringCalls } : others;
+  return topicFields({ ...fields, keys });
 }
 
 /**

@@ -152,7 +152,7 @@ After Ctrl-C, the command waits briefly for the request in flight to finish.
 Examples:
   $ rrmq publish orders '{"id":1}' '{"id":2}'
   $ rrmq publish orders --key customer-7 --delay 5m -a source=shop '{"id":3}'
-  $ rrmq publish search --name reindex --dedup-id page-7 --key page-7 \\
+  $ rrmq publish search --name reindex --dedup-id page-7 \\
       --dedup-until started --on-duplicate replace --delay 30s \\
       '{"page":7}'    # debounce
   $ rrmq publish orders < order.json

@@ -55,8 +55,11 @@ export function fastParseMessage(message: unknown): NewMessage | undefined {
   for (const name in message) {
     if (name !== 'body' && !copyField(draft, name, message[name])) return undefined;
   }
-  return draft;
+  return expiresTooEarly(draft) ? undefined : draft;
 }
+
+const expiresTooEarly = ({ ttlMs, delayMs = 0 }: Draft): boolean =>
+  ttlMs !== undefined && ttlMs <= delayMs;
 
 /** Parses a message whose body follows the JSON, at offset `start` of the trailing bodies. */
 function parseTrailing(
@@ -72,6 +75,7 @@ function parseTrailing(
     const isRead = name === 'bodyBytes' || name === 'contentType';
     if (!isRead && !copyField(draft, name, message[name])) return undefined;
   }
+  if (expiresTooEarly(draft)) return undefined;
   if (contentType !== JSON_TYPE) return draft;
   return size > 0 && stripBom(body) === body && (json?.has(start) ?? isJson(body))
     ? draft

@@ -1,4 +1,4 @@
-import { DELAY_MS_MAX, headers } from '@rrmq/contract';
+import { headers } from '@rrmq/contract';
 import {
   type NewMessageBody,
   contentTypeSchema,
@@ -27,6 +27,7 @@ import {
   withHeaderFields,
 } from './header-fields.ts';
 import { fastParseMessage, fastParseMessages } from './message-fast-path.ts';
+import { checkTiming } from './message-timing.ts';
 
 /** Parses the body of a publish request, which is either JSON messages or the raw bytes of one message. */
 export function parseMessages(
@@ -37,10 +38,22 @@ export function parseMessages(
   const fields = parseHeaderFields(call, topic);
   if (fields instanceof ErrorReply) return fields;
   const messages = parseContent(content);
-  if (fields === undefined || messages instanceof ErrorReply) return messages;
+  if (messages instanceof ErrorReply) return messages;
+  if (fields === undefined)
+    return messages.some(lacksDebounceKey) ? messages.map(withDebounceKey) : messages;
   if (fields.dedupId !== undefined && messages.length > 1) return SHARED_DEDUP_ID;
-  return collect(messages.map((message) => withHeaderFields(message, fields)));
+  const merged = collect(messages.map((message) => withHeaderFields(message, fields)));
+  return merged instanceof ErrorReply ? merged : merged.map(withDebounceKey);
 }
+
+const lacksDebounceKey = ({ job, key }: NewMessage): boolean =>
+  job?.onDuplicate === 'replace' && key === undefined;
+
+/** Makes the dedup ID the default key of a debounced message, so that an old version never runs after a newer one. */
+export const withDebounceKey = (message: NewMessage): NewMessage =>
+  lacksDebounceKey(message) && message.dedupId !== undefined
+    ? { ...message, key: message.dedupId }
+    : message;
 
 function parseContent(content: Content): readonly NewMessage[] | ErrorReply {
   if (content.kind === 'raw') return collect([parseRaw(content.bytes, content.contentType)]);
@@ -127,11 +140,12 @@ export function newMessage(
 export function parseMessagesAt(
   node: ServingNode,
   given: readonly NewMessageBody[],
+  topicAt: (position: number) => string | undefined,
   list: string,
 ): readonly NewMessage[] | ErrorReply {
   const messages = collect(given.map((each, at) => newMessage(each, `${list}.${at}.`)));
   if (messages instanceof ErrorReply) return messages;
-  return checkDeliverAt(node, messages, list) ?? messages;
+  return checkTiming(node, messages, topicAt, list) ?? messages.map(withDebounceKey);
 }
 
 /** Parses a publish request whose body is the body of one message. */
@@ -141,28 +155,6 @@ function parseRaw(body: Buffer, contentType: string): NewMessage | ErrorReply {
   return invalidParameter(
     'The Content-Type header must be a media type of at most 256 characters.',
   );
-}
-
-/** Allowed clock skew between clients and nodes. */
-const CLOCK_SLACK_MS = 60_000;
-
-/**
- * Returns an error if a message's `deliverAt` is too far in the future. Only the leader checks this, because only the
- * leader knows the current log time. `list` is the location of the messages in the request body, if they are a list.
- */
-export function checkDeliverAt(
-  { group, queue }: ServingNode,
-  messages: readonly NewMessage[],
-  list?: string,
-): ErrorReply | undefined {
-  if (messages.every(({ deliverAt }) => deliverAt === undefined)) return undefined;
-  const now = group.logTime();
-  if (now === undefined) return undefined;
-  const latest = now - queue.aheadMs + DELAY_MS_MAX + CLOCK_SLACK_MS;
-  const index = messages.findIndex(({ deliverAt = 0 }) => deliverAt > latest);
-  if (index === -1) return undefined;
-  const field = list === undefined ? 'deliverAt' : `${list}.${index}.deliverAt`;
-  return invalidField(field, `must be at most ${DELAY_MS_MAX} ms in the future.`);
 }
 
 /**

@@ -37,7 +37,8 @@ import {
   parseHeaderFields,
   withHeaderFields,
 } from './header-fields.ts';
-import { checkDeliverAt, parseMessage, withTraceContext } from './new-messages.ts';
+import { checkTiming } from './message-timing.ts';
+import { parseMessage, withDebounceKey, withTraceContext } from './new-messages.ts';
 
 /** Number of bytes read ahead while a batch is being committed. This also bounds the size of the next batch. */
 const READ_AHEAD_BYTES = 1_048_576;
@@ -203,8 +204,9 @@ class LineUpload {
       message.job &&
       (checkFeature(node, messagesFeature([message])) ??
         checkUniqueJobs(node, this.#input.topic, [message]));
-    if (message.deliverAt === undefined) return refusal ?? message;
-    return refusal ?? checkDeliverAt(node, [message]) ?? message;
+    return (
+      refusal ?? checkTiming(node, [message], () => this.#input.topic) ?? withDebounceKey(message)
+    );
   }
 
   /** Publishes a batch. Retries transient errors, including backpressure when the store cannot keep up. */

@@ -12,7 +12,8 @@ import { propose, withIdempotencyKey, withTopic } from '../../request/proposals.
 import { commandError } from '../../request/queue-errors.ts';
 import { findResult, withFirstResponse } from '../../request/repeats.ts';
 import { checkUniqueJobs, withBlocked } from './fan-out.ts';
-import { checkDeliverAt, isList, parseMessages, withTraceContext } from './new-messages.ts';
+import { checkTiming } from './message-timing.ts';
+import { isList, parseMessages, withTraceContext } from './new-messages.ts';
 import { publishLines } from './publish-lines.ts';
 
 const DEDUP_CONFLICT = invalidParameter(
@@ -28,12 +29,14 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   const producer = parseProducer(call);
   if (producer instanceof ErrorReply) return producer;
   const messages = withTraceContext(call, parsed);
-  const deliverAtError = checkDeliverAt(
+  const timingError = checkTiming(
     call.node,
     messages,
+    () => topic,
     body.kind === 'json' && isList(body.value) ? 'messages' : undefined,
   );
-  if (deliverAtError !== undefined) return deliverAtError;
+  // The topic's delay may have changed since the first attempt of a repeated request.
+  if (timingError !== undefined && findResult(call) === undefined) return timingError;
   if (producer !== undefined && messages.some(({ dedupId }) => dedupId !== undefined))
     return DEDUP_CONFLICT;
   const { queue } = call.node;

@@ -1,9 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Versioned } from '@rrmq/contract/features';
 import { type PutTopicBody, type RateBody, defaultBurst } from '@rrmq/contract/internal';
 import type { TopicSettings } from '@rrmq/queue';
-import { type KeySettings, type Rate, defaultKeySettings } from '@rrmq/queue/internal';
+import {
+  type KeySettings,
+  type Rate,
+  defaultKeySettings,
+  newTopicSettings,
+} from '@rrmq/queue/internal';
 
-type Names = 'concurrency' | 'rate' | 'keys' | 'onCopied';
+type Names = 'concurrency' | 'rate' | 'keys' | 'holdsKeysDuringCalls' | 'onCopied';
 
 /** Converts the topic-wide and per-key limits to their JSON form. `showRate` formats each rate. */
 export function limitsBody<Shown>(settings: TopicSettings, showRate: (rate: Rate) => Shown) {
@@ -23,6 +29,7 @@ export function limitsBody<Shown>(settings: TopicSettings, showRate: (rate: Rate
       concurrency: keys.concurrency,
       rate: show(keys.rate),
       exceptions: Object.fromEntries(exceptions),
+      ...(!settings.holdsKeysDuringCalls && { holdDuringCalls: false }),
       ...(keys.holdWhileWaiting && { holdWhileWaiting: true }),
       ...(keys.byPriority && { byPriority: true }),
     },
@@ -35,13 +42,15 @@ export const withoutDefaultBurst = ({ burst, ...rate }: Rate): RateBody =>
   burst === defaultBurst(rate) ? rate : { ...rate, burst };
 
 /** Reads the limits from a request body. Defaults are omitted, so that equal settings are stored alike. */
-export function parseLimits(body: PutTopicBody): Pick<TopicSettings, Names> {
+export function parseLimits(body: PutTopicBody, cluster: Versioned): Pick<TopicSettings, Names> {
   const { concurrency = null, rate = null, onCopied = 'keep' } = body;
   const keys = parseKeyLimits(body.keys ?? {});
+  const { holdDuringCalls = newTopicSettings(cluster).holdsKeysDuringCalls } = body.keys ?? {};
   return {
     ...(concurrency !== null && { concurrency }),
     ...(rate !== null && { rate: parseRate(rate) }),
     ...(!isDeepStrictEqual(keys, defaultKeySettings) && { keys }),
+    ...(holdDuringCalls === true && { holdsKeysDuringCalls: true }),
     ...(onCopied !== 'keep' && { onCopied }),
   };
 }

@@ -79,6 +79,7 @@ class TopicSettings(TypedDict, total=False):
     key_concurrency: int | Literal["unlimited"] | None
     key_rate: Rate | None
     key_exceptions: Mapping[str, KeyLimits] | None
+    key_hold_during_calls: bool | None
     key_hold_while_waiting: bool | None
     key_by_priority: bool | None
     on_copied: Literal["keep", "remove", "remove-all"] | None
@@ -171,6 +172,7 @@ _FIELDS: Fields = {
         "keys.exceptions",
         lambda keys: {key: to_request(keys[key], _KEY_FIELDS) for key in keys},
     ),
+    "key_hold_during_calls": ("keys.holdDuringCalls", None),
     "key_hold_while_waiting": ("keys.holdWhileWaiting", None),
     "key_by_priority": ("keys.byPriority", None),
     "on_copied": ("onCopied", None),
@@ -221,6 +223,9 @@ def _list_differences(defined: Json, actual: object, prefix: str = "") -> Iterat
     """Describes each setting that `defined` states and `actual` does not have."""
     for name, wanted in defined.items():
         path, found = prefix + name, actual.get(name) if isinstance(actual, Mapping) else None
+        if path == "keys.holdDuringCalls" and found is None:
+            # A response omits this switch while it is on.
+            found = True
         is_off = _is_off(found) and (
             _is_off(wanted) or (wanted == 0 and path in ("delayMs", "backoff.jitter"))
         )

@@ -112,6 +112,8 @@ def _find_problem(fields: Json, body: bytes) -> str | None:
         return 'on_duplicate="replace" needs dedup_until="started"'
     if "delayMs" in fields and "deliverAt" in fields:
         return "delay and deliver_at cannot be combined"
+    if "ttlMs" in fields and fields["ttlMs"] <= fields.get("delayMs", 0):
+        return "ttl must be longer than delay, or the job would expire before it is due"
     if fields.get("initialMs", 0) > fields.get("maxMs", DELAY_MS_MAX):
         return "backoff_initial must not exceed backoff_max"
     if "body" in fields and fields.get("contentType", JSON_TYPE) != JSON_TYPE:

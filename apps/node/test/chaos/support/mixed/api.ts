@@ -170,8 +170,12 @@ export class Api {
         detail = '',
       } = problemSchema.safeParse(body).data ?? {};
       // Other actors can add subscribers at any time, and a topic with subscribers may refuse unique jobs.
+      // They can also change the delay of a topic or a job, or let a job begin, which decides whether a TTL is valid.
+      const hasBadTtl = /expire before it is due|^ttlMs cannot be set/.test(detail);
       const isValid =
-        mayBeInvalid === undefined && !/^dedupUntil (?:has no effect|would keep)/.test(detail);
+        mayBeInvalid === undefined &&
+        !hasBadTtl &&
+        !/^dedupUntil (?:has no effect|would keep)/.test(detail);
       if (status === 500) violate('no response is a 500');
       else if (status === 400 && isValid) violate('valid requests are accepted');
       else if (!problemCodesOf(name).some((each) => each === code))

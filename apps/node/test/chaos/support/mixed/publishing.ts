@@ -29,12 +29,13 @@ export function someOptions(actor: Actor, { tag }: Job): object {
   const { random } = actor;
   const fan = actor.maybe(0.2, { fan: random.pick(['red', 'blue']) });
   const name = actor.maybe(0.2, { name: random.pick(['welcome', 'reset']) });
+  const delay = actor.maybe(0.15, { delayMs: random.pick([-5, 0, 0.5, 200, 1_000]) });
   if (fan !== undefined) actor.era.ledger.allowCopies(tag);
   return {
     ...actor.maybe(0.5, { key: random.pick(KEYS) }),
     ...actor.maybe(0.3, { priority: random.between(0, 8) }),
-    ...actor.maybe(0.15, { delayMs: random.pick([-5, 0, 0.5, 200, 1_000]) }),
-    ...actor.maybe(0.15, { ttlMs: random.pick([1, 300, 1_500, 86_400_000]) }),
+    ...delay,
+    ...actor.maybe(0.15, { ttlMs: (delay ? 1_000 : 0) + random.pick([1, 300, 1_500, 86_400_000]) }),
     ...actor.maybe(0.35, { maxFailures: random.pick([1, 1, 2, 'unlimited']) }),
     ...actor.maybe(0.15, { maxCrashes: random.between(1, 2) }),
     ...actor.maybe(0.1, { backoff: { initialMs: random.pick([0, 100]), maxMs: 500, jitter: 0.5 } }),
