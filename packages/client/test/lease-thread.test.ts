@@ -24,7 +24,7 @@ it('the lease thread extends through a follower on new connections while the lea
     ...table.shared,
     path: '/extend',
     leaseMs: 100,
-    extendForMs: Infinity,
+    blockedMsMax: Infinity,
   });
   await until(() => follower.seen.length >= 3);
   unwatch();

@@ -6,12 +6,7 @@ import { captureContext } from '../platform/runtime.ts';
 import { parsePolicy } from '../steps/step-policy.ts';
 import type { StepPolicy } from '../steps/step-types.ts';
 import type { Delivery } from './jobs/delivery.ts';
-import {
-  type ErrorReporter,
-  createLimitWarning,
-  createReporter,
-  warnOncePerError,
-} from './jobs/error-reporting.ts';
+import { type ErrorReporter, createReporter, warnOncePerError } from './jobs/error-reporting.ts';
 import type { LeaseThreadPort } from './leases/lease-thread.ts';
 import { Consumer, type MakePrefetcher } from './receiving/consumer.ts';
 import { Prefetcher } from './receiving/prefetcher.ts';
@@ -29,8 +24,8 @@ import type { Middleware } from './running/middleware.ts';
 /** The key of the process's consumers by `id`. A hot reload creates a new copy of this module, but keeps the globals. */
 const CONSUMERS_BY_ID = Symbol.for('rrmq.consumers-by-id.v1');
 
-/** Default for `extendForMs`. A handler that takes longer than an hour has probably hung. */
-const EXTEND_FOR_MS = 3_600_000;
+/** How long a blocked process keeps its leases by default. It cannot even be stopped gracefully, so its jobs must move on. */
+const BLOCKED_MS_MAX = 3_600_000;
 
 /** Defaults for `idleMs`. The clock of an embedded queue cannot advance while a job is leased. */
 const IDLE_MS = { cluster: 1000, embedded: 10 };
@@ -51,8 +46,9 @@ export interface ConsumeOptions<Body = unknown> {
    */
   readonly leaseMs?: number | undefined;
   /**
-   * How long to keep extending the lease of an unsettled message, in milliseconds. Default: 3,600,000 (one hour), or
-   * `jobTimeoutMs` if that is longer. `Infinity` removes the limit.
+   * How long to keep extending the lease of an unsettled message, in milliseconds. By default, the lease is extended
+   * until the message is settled, unless the event loop stays blocked for `jobTimeoutMs`, or else for an hour.
+   * `Infinity` also removes that hour.
    */
   readonly extendForMs?: number | undefined;
   /** Stops the consumer when aborted, like calling `stop()`. */
@@ -196,7 +192,6 @@ export function startHandlerConsumer<Body>(
   const maxSize = 'run' in work ? work.maxSize : 1;
   const concurrency = parseConcurrency(options.concurrency ?? 1, maxSize);
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
-  const extendForMs = options.extendForMs ?? Math.max(jobTimeoutMs ?? 0, EXTEND_FOR_MS);
   const reporter = createReporter(parts.topic, options);
   const runInContext = captureContext();
   const handling = {
@@ -232,7 +227,7 @@ export function startHandlerConsumer<Body>(
   };
   const consumer = startConsumer(
     parts,
-    { ...options, concurrency, extendForMs },
+    { ...options, concurrency },
     reporter,
     (makePrefetcher: MakePrefetcher<Body>) => new HandlerConsumer<Body>(makePrefetcher, handling),
   );
@@ -279,7 +274,7 @@ function startConsumer<Body, Made extends AsyncDisposable & { stop(): Promise<vo
   make: (makePrefetcher: MakePrefetcher<Body>) => Made,
 ): Made {
   const { topic, api, publishing, schema, consumers, thread } = parts;
-  const { prefetch, concurrency, leaseMs, extendForMs = EXTEND_FOR_MS, signal } = options;
+  const { prefetch, concurrency, leaseMs, extendForMs, jobTimeoutMs, signal } = options;
   if (prefetch !== undefined) wholeNumber('prefetch', prefetch, MESSAGES_PER_CALL_MAX, 0);
   if (leaseMs !== undefined) wholeNumber('leaseMs', leaseMs, LEASE_MS_MAX, LEASE_MS_MIN);
   const about = {
@@ -290,10 +285,10 @@ function startConsumer<Body, Made extends AsyncDisposable & { stop(): Promise<vo
     prefetch,
     concurrency,
     leaseMs,
-    extendForMs,
-    jobTimeoutMs: options.jobTimeoutMs,
+    extendForMs: extendForMs ?? Infinity,
+    blockedMsMax: extendForMs ?? Math.max(jobTimeoutMs ?? 0, BLOCKED_MS_MAX),
+    jobTimeoutMs,
     thread,
-    onNearLimit: createLimitWarning(topic, extendForMs, options.jobTimeoutMs),
     onReceiveError: reporter.receiveFailed,
     // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
     onError: (error: unknown, delivery: Delivery) =>

@@ -157,7 +157,7 @@ export const WORKERS: Scenarios<BullSide> = {
       return outlastLease(side);
     },
     rrmq(side) {
-      side.work({ concurrency: 2, leaseMs: LEASE_MS, extendForMs: Infinity });
+      side.work({ concurrency: 2, leaseMs: LEASE_MS });
       return outlastLease(side);
     },
   },

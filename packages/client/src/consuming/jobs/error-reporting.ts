@@ -67,21 +67,6 @@ export function warnOncePerError<Body>(warn: OnError<Body>): OnError<Body> {
   };
 }
 
-/** Returns a function that warns once of a job that is about to outlast `extendForMs`, unless its timeout comes first. */
-export function createLimitWarning(
-  topic: string,
-  extendForMs: number,
-  jobTimeoutMs = Infinity,
-): (delivery: Delivery) => void {
-  let isSilent = jobTimeoutMs <= extendForMs;
-  return ({ id }) => {
-    if (isSilent) return;
-    isSilent = true;
-    const text = `Job ${id} in topic ${JSON.stringify(topic)} is close to the limit of extendForMs (${extendForMs} ms). After that, its signal is aborted and it runs again. Increase extendForMs, or set jobTimeoutMs instead, to allow longer jobs.`;
-    emitWarning(text, 'RRMQ_LONG_JOB');
-  };
-}
-
 /** Emits the warning for a result, a progress value or output that could not be stored. */
 export function warnOfLostValue(topic: string, error: unknown, { id }: Delivery): void {
   const text = `The result, progress or output of job ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;

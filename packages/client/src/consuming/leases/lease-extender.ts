@@ -10,7 +10,6 @@ import {
   setInterval,
   setTimeout,
 } from '../../platform/timers.ts';
-import type { Delivery } from '../jobs/delivery.ts';
 import type { JobRecord, Lease } from '../jobs/job-record.ts';
 import type { SettleWaiter } from '../settling/settle-batch.ts';
 import type { Settler } from '../settling/settler.ts';
@@ -41,17 +40,12 @@ const LATE_SHARE = 0.2;
  */
 const RECALL_MIN = 64;
 
-/** The fraction of `extendForMs` after which a running job causes a warning. */
-const WARNING_SHARE = 0.8;
-
 /** The pause after a failed request to verify a lease, because the caller then asks again. */
 const VERIFY_PAUSE_MS = 200;
 
 export interface LeaseExtenderOptions {
   /** How long to keep extending the lease of a message that is being handled. */
   readonly extendForMs: number;
-  /** Called when a job has run for most of `extendForMs`. */
-  readonly onNearLimit: (job: Delivery) => void;
   readonly settler: Settler;
   /** Extends the leases of prefetched messages. */
   readonly prefetchSettler: Settler;
@@ -123,7 +117,7 @@ export class LeaseExtender {
     const heldMs = performance.now() - (record.lease?.sinceMs ?? Infinity);
     if (!this.drop(record) || !isHandled(record)) return;
     const error = settleError(code);
-    const text = `${error.reason} The job ran for longer than extendForMs (${extendForMs} ms), so the consumer stopped extending its lease. Increase extendForMs, or set jobTimeoutMs instead, to allow longer jobs.`;
+    const text = `${error.reason} The job ran for longer than extendForMs (${extendForMs} ms), so the consumer stopped extending its lease. Increase or remove extendForMs to allow longer jobs.`;
     onLost(
       code === 'lease-lost' && heldMs > extendForMs ? amended(error, text, {}) : error,
       record,
@@ -268,8 +262,6 @@ export class LeaseExtender {
       const held = holdersOf(lease);
       const waiting = held.filter((each) => !isHandled(each));
       this.#extendAll(waiting, now, prefetchSettler);
-      const overdue = now - lease.sinceMs > extendForMs * WARNING_SHARE && held.find(isHandled);
-      if (overdue) this.#options.onNearLimit(overdue.job);
       if (now - lease.sinceMs <= extendForMs) {
         this.#extendAll(held.filter(isHandled), lease.sinceMs, settler);
       }

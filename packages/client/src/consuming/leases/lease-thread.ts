@@ -112,7 +112,7 @@ interface WatchedLeases extends SharedLeaseMemory {
   readonly path: string;
   readonly leaseMs: number;
   /** How long the main thread may be blocked before the extensions stop. */
-  readonly extendForMs: number;
+  readonly blockedMsMax: number;
   /** A similar limit, which counts again from the start of each handler. */
   readonly jobTimeoutMs?: number | undefined;
 }
@@ -354,7 +354,7 @@ function keepLeases(
     },
 
     watch(leases: WatchedLeases): NodeJS.Timeout {
-      const { beats, starts, leaseMs, extendForMs, jobTimeoutMs = Infinity } = leases;
+      const { beats, starts, leaseMs, blockedMsMax, jobTimeoutMs = Infinity } = leases;
       extender.hasShort ||= leaseMs < shortMs;
       let [beat, blockedSinceMs, extendedMs] = [0, performance.now(), -Infinity];
       let [start, startedMs] = [0, -Infinity];
@@ -367,7 +367,7 @@ function keepLeases(
         const blockedMs = now - blockedSinceMs;
         // The timer of a job timeout cannot fire in a blocked process, so the lease must expire instead.
         if (Math.min(blockedMs, now - startedMs) > jobTimeoutMs) return;
-        if (blockedMs < leaseMs * 0.3 || blockedMs > extendForMs) return;
+        if (blockedMs < leaseMs * 0.3 || blockedMs > blockedMsMax) return;
         if (now - extendedMs < leaseMs * 0.3) return;
         extendedMs = now;
         // An earlier request may still be waiting for a stalled disk, which must not delay this one.
