@@ -1,4 +1,4 @@
-import { clearTimeout, setImmediate, setTimeout } from './timers.ts';
+import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.ts';
 
 interface DelayOptions {
   /** Ends the delay early. */
@@ -20,6 +20,15 @@ export function delay(ms: number, { signal, ref = true }: DelayOptions = {}): Pr
     if (!ref) timer.unref();
     signal?.addEventListener('abort', end);
   });
+}
+
+/** Any long interval would do, because its callback does nothing. */
+const KEEP_ALIVE_MS = 86_400_000;
+
+/** Keeps the process from exiting until the returned function is called. */
+export function keepProcessAlive(): () => void {
+  const timer = setInterval(() => undefined, KEEP_ALIVE_MS);
+  return () => clearInterval(timer);
 }
 
 /** Returns a function that runs `task` at the end of the event loop iteration, once for any number of calls. */

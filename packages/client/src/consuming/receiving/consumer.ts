@@ -1,3 +1,4 @@
+import { keepProcessAlive } from '../../platform/delay.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import type { JobRecord } from '../jobs/job-record.ts';
 import { Lifecycle } from '../lifecycle.ts';
@@ -27,6 +28,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   readonly #waiters: Waiter<Body>[] = [];
   readonly #lifecycle = new Lifecycle();
   #stopped: Promise<void> | undefined;
+  #allowExit: (() => void) | undefined;
 
   constructor(makePrefetcher: MakePrefetcher<Body>) {
     this.#prefetcher = makePrefetcher({
@@ -53,6 +55,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
    */
   stop(): Promise<void> {
     this.#lifecycle.send('stop');
+    this.#allowExit?.();
     this.#stopped ??= this.#prefetcher.end();
     return this.#stopped;
   }
@@ -62,6 +65,8 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   }
 
   #next(): Promise<Next<Body>> {
+    // While the loop's body runs, the consumer may have no request in flight.
+    if (!this.#lifecycle.isStopping) this.#allowExit ??= keepProcessAlive();
     const record = this.#prefetcher.take();
     if (record !== undefined) return this.#deliver(record);
     return new Promise((resolve, reject) => {

@@ -12,15 +12,8 @@ import {
 } from '../../handlers/handler-errors.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
 import type { RawJson } from '../../messages/json-value.ts';
-import { coalesce } from '../../platform/delay.ts';
-import {
-  type Timer,
-  clearInterval,
-  clearTimeout,
-  performance,
-  setInterval,
-  setTimeout,
-} from '../../platform/timers.ts';
+import { coalesce, keepProcessAlive } from '../../platform/delay.ts';
+import { type Timer, clearTimeout, performance, setTimeout } from '../../platform/timers.ts';
 import type { DurableOptions, Ending } from '../../steps/execution-host.ts';
 import type { Execution } from '../../steps/execution.ts';
 import type { Delivery } from '../jobs/delivery.ts';
@@ -155,10 +148,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #errors = new WeakMap<JobRecord, unknown>();
   readonly #companion: Companion | undefined;
   #concurrency: number;
-  /** Exists from `pause` until `resume`. The timer keeps the process alive, as receive requests otherwise do. */
-  #pause:
-    | { readonly timer: Timer; readonly ended: Promise<void>; readonly end: () => void }
-    | undefined;
+  /** Exists from `pause` until `resume`. */
+  #pause: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
   /** Number of occupied concurrency slots. A message also occupies a slot while it waits for its turn or its announcement. */
   #running = 0;
   /** Number of durable jobs that hold a lease but no slot. */
@@ -235,6 +226,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
         prepareJump: (keepsLeases) => this.#prepareJump(jobTimeoutMs, keepsLeases),
       });
     }
+    // A paused or busy consumer has no request in flight, and a handler's promise alone lets the process exit.
+    void this.#stopped.finally(keepProcessAlive());
     this.#work();
   }
 
@@ -254,7 +247,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     if (this.#pause === undefined) {
       let end = (): void => undefined;
       const ended = new Promise<void>((resolve) => (end = resolve));
-      this.#pause = { timer: setInterval(() => undefined, TIMER_MS_MAX), ended, end };
+      this.#pause = { ended, end };
     }
     const { ended } = this.#pause;
     const waits = [this.#prefetcher.flush()];
@@ -265,7 +258,6 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   /** Starts taking jobs again after `pause`. */
   resume(): void {
-    clearInterval(this.#pause?.timer);
     this.#pause?.end();
     this.#pause = undefined;
     this.#lifecycle.send('resume');
@@ -320,7 +312,6 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     await this.#idle(false);
     await this.#prefetcher.end();
     await this.#completions?.end();
-    clearInterval(this.#pause?.timer);
     this.#options.isolation.members.delete(this.#member);
     this.#context.end();
     this.#leaveEmbeddedQueue?.();
