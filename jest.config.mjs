@@ -2,7 +2,7 @@
 const UNIT = [
   'packages/backups/test/addresses',
   'packages/client/test/{calls,dns-cache,errors,failure-text,job-batcher,message-codec,options}',
-  'packages/client/test/{callback-parameter,prefetch-size,raw-json,receive-window,response-parser,response-shapes,utf8}',
+  'packages/client/test/{prefetch-size,raw-json,receive-window,response-parser,response-shapes,utf8}',
   'packages/contract/test/*',
   'packages/http-server/test/{accept-header,body-writer,open-responses,receive-lanes,recent-max}',
   'packages/http-server/test/v1-publish',

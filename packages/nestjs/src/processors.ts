@@ -1,11 +1,7 @@
 import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, MetadataScanner, ModuleRef } from '@nestjs/core';
 import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
-import type { Delivery } from '@rrmq/client';
-import { adaptHandler } from '@rrmq/client/internal';
-import { isObservable } from 'rxjs';
-import { type Role, decoratedClasses, readRoles } from './decorators.ts';
-import { subscribing } from './observables.ts';
+import { type Role, decoratedClasses, readRoles, wrongCall } from './decorators.ts';
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number];
 type Method = (job: object, ...rest: unknown[]) => unknown;
@@ -69,7 +65,7 @@ function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
     if (roles.length === 0) return [];
     const { name } = prototype.constructor;
     const owner = isSingleton(wrapper) ? (wrapper.instance as Methods) : prototype;
-    if (typeof owner[method] !== 'function') throw createMissingMethodError(name);
+    for (const role of roles) requireMethod(owner, name, method, role);
     const label = `${name}.${method}`;
     return roles.map((role) => ({
       ...role,
@@ -79,39 +75,23 @@ function listMethods(wrapper: Wrapper, prototype: Methods): FoundMethod[] {
   });
 }
 
-const createMissingMethodError = (name: string): TypeError =>
-  new TypeError(
-    `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
+/** Returns a method, unless it is missing or declares a parameter that it would never get, such as Bull's `done`. */
+function requireMethod(owner: Methods, name: string, method: string, role: Role): Method {
+  const declared = owner[method];
+  if (typeof declared !== 'function')
+    throw new TypeError(
+      `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
+    );
+  const parameters = role.decorator === 'OnCompleted' ? ['the job', 'its result'] : ['the job'];
+  if (declared.length <= parameters.length) return declared;
+  throw wrongCall(
+    `${name}.${method} declares ${declared.length} parameters, but it gets only ${parameters.join(' and ')}. If the last parameter is a callback such as done, rewrite the method as an async method that awaits its work. Otherwise, remove the parameter.`,
   );
-
-/** A method of an instance, and the arguments to call it with. */
-interface Invocation {
-  readonly instance: Methods;
-  readonly args: Parameters<Method>;
 }
 
 function createCaller(wrapper: Wrapper, name: string, method: string, role: Role): Method {
-  const invoke = ({ instance, args }: Invocation, ...callback: unknown[]): unknown => {
-    const result = instance[method]?.(...args, ...callback);
-    // A returned Observable counts as a promise, because the job ends with it.
-    if (!isObservable(result)) return result;
-    return role.decorator === 'Processor'
-      ? subscribing(() => result)(args[0] as Delivery)
-      : Promise.resolve(result);
-  };
-  const adaptation = {
-    jobTimeoutMs: role.options.jobTimeoutMs,
-    warn: (text: string) => new Logger(name).warn(`${name}.${method} ${text}`),
-  };
-  let adapted: ((invocation: Invocation) => unknown) | undefined;
-  const call = (instance: Methods, ...args: Parameters<Method>): unknown => {
-    const declared = instance[method];
-    if (typeof declared !== 'function') throw createMissingMethodError(name);
-    if (declared.length <= args.length) return declared.apply(instance, args);
-    // The consumer sees only a wrapper, so it cannot recognize the form `(job, done)` itself.
-    adapted ??= adaptHandler(declared, invoke, adaptation);
-    return adapted({ instance, args });
-  };
+  const call = (instance: Methods, ...args: Parameters<Method>): unknown =>
+    requireMethod(instance, name, method, role).apply(instance, args);
   const { host } = wrapper;
   if (host === undefined || isSingleton(wrapper))
     return (...args) => call(wrapper.instance as Methods, ...args);

@@ -5,9 +5,8 @@ import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { wholeNumber } from '../common/options.ts';
 import type { Validator } from '../common/schema.ts';
-import { type Adaptation, adaptHandler } from '../handlers/callback-handlers.ts';
+import { checkParameters } from '../handlers/handler-parameters.ts';
 import type { JobParts } from '../handlers/job.ts';
-import { emitWarning } from '../platform/runtime.ts';
 import {
   type BatchOptions,
   type ConsumeOptions,
@@ -75,14 +74,10 @@ function consume<Body>(
   const found = isCallable<Body>(first) ? first : findHandlers<Body>(args);
   if (found !== undefined) {
     checkOptions('consume()', options, OPTIONS.handle);
-    const adaptation = describeAdaptation(topic, options.jobTimeoutMs);
-    const wrap = (declared: Handler<Body>, bound = declared): Handler<Body> =>
-      validating(topic, adaptHandler(declared, bound, adaptation), schemas, options);
+    if (!Array.isArray(found)) checkParameters(found);
+    const wrap = (each: Handler<Body>): Handler<Body> => validating(topic, each, schemas, options);
     const inner = Array.isArray(found)
-      ? dispatchByName(
-          topic,
-          new Map(found.map(([name, each]) => [name, wrap(each, each.bind(first))])),
-        )
+      ? dispatchByName(topic, found, (each) => wrap(each.bind(first)))
       : wrap(found);
     const handler = tracingHandler(
       applyMiddleware(inner, options.middleware),
@@ -111,22 +106,16 @@ function consumeBatch<Body>(
   if (typeof handler !== 'function')
     throw wrongCall('consumeBatch', 'a function', 'async (jobs) => {}, { maxSize: 100 }');
   checkOptions('consumeBatch()', options, OPTIONS.batch);
-  const { maxSize = BATCH_SIZE, maxWaitMs = 0, jobTimeoutMs } = options;
-  const adapted = adaptHandler(handler, handler, describeAdaptation(topic, jobTimeoutMs));
+  checkParameters(handler);
+  const { maxSize = BATCH_SIZE, maxWaitMs = 0 } = options;
   const reportInvalid = invalidMessageReporter(topic, options);
   const work = {
     maxSize: wholeNumber('maxSize', maxSize, MESSAGES_PER_CALL_MAX),
     maxWaitMs: wholeNumber('maxWaitMs', maxWaitMs, BATCH_WAIT_MS_MAX, 0),
-    run: createBatchRunner<Body>(adapted, { topic, server: api.server, schema, reportInvalid }),
+    run: createBatchRunner<Body>(handler, { topic, server: api.server, schema, reportInvalid }),
   };
   return bindMethods(startHandlerConsumer<Body>({ ...shared, schema }, work, options));
 }
-
-const describeAdaptation = (topic: string, jobTimeoutMs: number | undefined): Adaptation => ({
-  jobTimeoutMs,
-  warn: (text) =>
-    emitWarning(`A handler of topic ${JSON.stringify(topic)} ${text}`, 'RRMQ_CALLBACK_HANDLER'),
-});
 
 /** Wraps a handler so that its bodies and results are validated. */
 function validating<Body>(

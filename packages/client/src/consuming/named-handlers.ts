@@ -4,6 +4,7 @@ import { invalidCall } from '../common/error.ts';
 import { describeUnknownName } from '../common/named-jobs.ts';
 import { describeType, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
+import { hasSecondParameter, secondParameterError } from '../handlers/handler-parameters.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import type { Handler } from './running/handler-consumer.ts';
 
@@ -86,14 +87,26 @@ export function findHandlers<Body>(
   return undefined;
 }
 
-/** Returns a handler that selects one by the job's name. An unknown name only fails the attempt, because a newer worker may know it. */
+/**
+ * Returns a handler that selects a function by the job's name. An unknown name only fails the attempt, because a newer worker
+ * may know it. A function with a second parameter may be a helper, so it is refused only when a job selects it.
+ * @throws {RrmqError} `invalid-parameter` if every function has a second parameter.
+ */
 export function dispatchByName<Body>(
   topic: string,
-  handlers: ReadonlyMap<string, Handler<Body>>,
+  functions: readonly (readonly [string, Handler<Body>])[],
+  wrap: (handler: Handler<Body>) => Handler<Body>,
 ): Handler<Body> {
+  const refused = functions.filter(([, each]) => hasSecondParameter(each)).map(([name]) => name);
+  const refuse = (name: string | undefined): Error =>
+    secondParameterError(`The handler ${JSON.stringify(name)}`);
+  const handlers = new Map<string, Handler<Body>>();
+  for (const [name, each] of functions) if (!refused.includes(name)) handlers.set(name, wrap(each));
+  if (handlers.size === 0) throw refuse(refused[0]);
   return (job) => {
     const handler = job.name === undefined ? undefined : handlers.get(job.name);
     if (handler !== undefined) return handler(job);
+    if (refused.some((name) => name === job.name)) throw refuse(job.name);
     throw new Error(describeUnknownName(topic, job.name, [...handlers.keys()]));
   };
 }

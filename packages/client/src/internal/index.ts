@@ -1,6 +1,5 @@
 // Only other RRMQ packages use these names. They can change or disappear in any release.
 
-export { adaptHandler } from '../handlers/callback-handlers.ts';
 export { checkServerIdentity } from '../platform/server-identity.ts';
 export { serializeMessage } from '../publishing/serialize-message.ts';
 export { createEnvProxyRequest } from '../transport/env-proxy.ts';

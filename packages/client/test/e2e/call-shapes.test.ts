@@ -1,4 +1,5 @@
 import { mock } from 'node:test';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import {
   type Delivery,
@@ -318,7 +319,7 @@ describe('a handler', () => {
   });
 
   it.each<[string, (job: Bound<Delivery>) => unknown]>([
-    ['takes a second argument', (job, token?: string) => token ?? job.body],
+    ['has a default for a second parameter', (job, token = '') => token || job.body],
     [
       'destructures the methods',
       async ({ body, step, progress, emit, sleep, update, results }) => {
@@ -369,57 +370,42 @@ describe('a handler', () => {
     await expect(topic.publishAndWait(1)).rejects.toThrow('Out of tea');
   });
 
-  type Done = (error?: unknown, value?: unknown) => void;
+  type Done = (error: unknown, value?: unknown) => void;
+  const convert = (_: unknown, done?: Done): void => void setImmediate(() => done?.(null, 'tea'));
 
-  it.each<[string, (job: Delivery, done?: Done) => unknown, string]>([
-    ['passes a result later', (_, done) => setImmediate(() => done?.(null, 'tea')), 'tea'],
-    ['passes an error later', (_, cb) => setImmediate(() => cb?.(new Error('No tea'))), 'No tea'],
-    ['passes nothing', (_, callback) => [setImmediate(() => callback?.()), 'tea'][1], 'tea'],
-    ['calls it twice', (_, done) => [done?.(null, 'tea'), done?.('No tea')], 'tea'],
-    ['returns an error', ({ body }, done) => (body ? new Error('No tea') : done?.()), 'No tea'],
-    ['resolves without it', async ({ body }, done) => (body ? 'tea' : done?.()), 'tea'],
-    ['passes a result and resolves', async (_, done) => done?.(null, 'tea'), 'tea'],
-    ['passes an error and resolves', async (_, done) => done?.(new Error('No tea')), 'No tea'],
-    [
-      'calls it and rejects',
-      (_, done) => Promise.reject(new Error('No tea', { cause: done?.() })),
-      'No tea',
-    ],
-  ])('that takes a callback and %s has that outcome', async (_label, each, expected) => {
-    for (const handlers of [each, { welcome: each }]) {
+  it.each<[string, (topic: Topic) => unknown]>([
+    ['a function', (topic) => topic.consume(convert)],
+    ['a bound function', (topic) => topic.consume(convert.bind(null))],
+    ['an async function', (topic) => topic.consume(async (job, token?: string) => [job, token])],
+    ['a batch handler', (topic) => topic.consumeBatch(convert)],
+    ['the only named handler', (topic) => topic.consume({ convert })],
+  ])('with a second parameter is refused if it is %s', async (_, start) => {
+    const topic = client.topic(await createTopic());
+    expect(() => start(topic)).toThrow(/declares a second parameter.*util\.promisify\(handler\)/);
+  });
+
+  it('with a callback runs after the conversion that the error advises', async () => {
+    for (const handlers of [promisify(convert), { convert: promisify(convert) }]) {
       const topic = client.topic(await createTopic());
-      await using _ = topic.consume(handlers);
-      const outcome = await topic
-        .publishAndWait(1, { name: 'welcome' })
-        .catch((error: Error) => error.message.split('failed: Error: ')[1]);
-      expect(outcome).toBe(expected);
+      await using _ = topic.consume(handlers as never, {});
+      expect(await topic.publishAndWait(1, { name: 'convert' })).toBe('tea');
     }
   });
 
-  it('that calls its callback after its promise has resolved causes a warning', async () => {
+  it('can have a helper with two parameters, which no job can select', async () => {
     const topic = client.topic(await createTopic());
-    const { calls } = jest.spyOn(process, 'emitWarning').mock;
-    let late: Done | undefined;
-    await using _ = topic.consume(async (_job, done?: Done) => void (late = done));
-    await topic.publishAndWait(1);
-    late?.(new Error('No tea'));
-    expect(calls).toMatchObject([
-      [expect.stringContaining('No tea'), { code: 'RRMQ_CALLBACK_HANDLER' }],
-    ]);
-  });
-
-  it('that may expect a callback causes one warning, and its first job is not acked at once', async () => {
-    const topic = client.topic(await createTopic());
-    const { calls } = jest.spyOn(process, 'emitWarning').mock;
-    const events: string[] = [];
-    await using _ = topic.consume(
-      (_job, finish?: () => void) => void setTimeout(() => events.push(typeof finish), 100),
-      { onCompleted: () => events.push('acked') },
+    const handlers = {
+      add: jest.fn((a: number, b: number) => a + b),
+      welcome(): number {
+        return this.add(1, 2);
+      },
+    };
+    await using _ = topic.consume(handlers as never, {});
+    expect(await topic.publishAndWait(1, { name: 'welcome' })).toBe(3);
+    await expect(topic.publishAndWait(1, { name: 'add' })).rejects.toThrow(
+      '"add" declares a second',
     );
-    await topic.publishAndWait(1);
-    expect(events[0]).toBe('undefined');
-    await topic.publishAndWait(2);
-    expect(calls).toMatchObject([[expect.any(String), { code: 'RRMQ_CALLBACK_HANDLER' }]]);
+    expect(handlers.add).toHaveBeenCalledTimes(1);
   });
 
   it('can call a child without a body', async () => {

@@ -402,34 +402,23 @@ describe('the NestJS module', () => {
     await expect(start([Empty])).rejects.toThrow('Empty has @Processor() but no process() method.');
   });
 
-  it('runs methods with a second parameter, and warns once of the one that has no promise or callback', async () => {
-    using warn = jest.spyOn(Logger.prototype, 'warn').mockImplementation(() => undefined);
-    const topic = defineTopic('callbacks', { settings });
+  it('refuses a processor or a hook with a parameter that it would never get', async () => {
     @Injectable()
-    class Worker {
-      @InjectClient() readonly client!: RrmqClient;
-
-      @Processor(topic, { name: 'async' })
-      async shared(_: unknown, callback?: () => string): Promise<string> {
-        return callback?.() ?? 'async';
-      }
-
-      @Processor(topic, { name: 'sync' })
-      immediate(_: unknown, token?: string): string {
-        return token ?? 'sync';
-      }
-
-      @Processor(topic, { name: 'callback' })
-      later(_: unknown, done?: (error: null, result: string) => void): void {
-        setImmediate(() => done?.(null, 'callback'));
+    class Converter {
+      @Processor('callbacks')
+      convert(_: unknown, done: () => void): void {
+        done();
       }
     }
-    const app = await start([Worker]);
-    const handle = app.get(Worker).client.topic(topic);
-    for (const name of ['async', 'sync', 'sync', 'callback'])
-      expect(await handle.publishAndWait([undefined], { name })).toBe(name);
-    await app.close();
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('Worker.immediate has a second')]]);
+    @Injectable()
+    class Alerts {
+      @OnDead('callbacks')
+      notify(_: unknown, done: () => void): void {
+        done();
+      }
+    }
+    await expect(start([Converter])).rejects.toThrow('Converter.convert declares 2 parameters');
+    await expect(start([Alerts])).rejects.toThrow('rewrite the method as an async method');
   });
 
   it('warns of options that are not an object, and injects a topic by any object with its name', () => {
