@@ -12,6 +12,7 @@ const SCHEDULE = { topic: 't', everyMs: 1000, message: { body: 1 } };
 
 const calls = {
   connect: (_, options) => connect(fixture().cluster.urls, options),
+  defineTopic: (_, options) => defineTopic('t', options),
   topic: (client, options) => client.topic('t', options),
   publish: (client, options) => client.topic('t').publish(1, options),
   'a message in publishMany': (client, options) =>
@@ -32,7 +33,7 @@ const calls = {
   'cluster.removeMembers': (client, options) => client.cluster.removeMembers([2], options),
 } satisfies Record<string, Call>;
 
-const DANGEROUS: [keyof typeof calls, object, string][] = [
+const REFUSED: [keyof typeof calls, object, string][] = [
   [
     'publish',
     { delay: 5 },
@@ -52,6 +53,16 @@ const DANGEROUS: [keyof typeof calls, object, string][] = [
   ['publish', { headers: {} }, 'Did you mean "attributes"?'],
   ['publish', { attempts: 1 }, 'Did you mean "maxFailures"?'],
   ['publish', { repeat: { every: 5 } }, 'client.schedules.put()'],
+  ['publish', { colour: 'red' }, 'has no option "colour". Its options are signal,'],
+  ['publish', { removeOnComplete: true }, "Set the topic's retention"],
+  ['publish', { timeout: 5 }, 'pass jobTimeoutMs to consume()'],
+  ['publish', { sequence: 1, publishedAt: '', delay: 5 }, 'Did you mean "delayMs"'],
+  ['connect', { prefix: 'staging' }, 'use a second server'],
+  ['topic', { prefix: 'staging' }, 'use a second server'],
+  ['defineTopic', { prefix: 'staging' }, 'use a second server'],
+  ['consume', { prefix: 'staging' }, 'use a second server'],
+  ['consume', { autorun: false }, 'call consume() later'],
+  ['publish', { dryRun: false }, 'does not support a dry run'],
   ['publish', { dryRun: true }, 'does not support a dry run'],
   ['a message in publishMany', { delay: 5 }, 'Did you mean "delayMs"'],
   ['a message in publishMany', { opts: { delay: 5 } }, 'without nesting'],
@@ -181,7 +192,7 @@ describe('a destructive call', () => {
 });
 
 describe('an unknown option', () => {
-  it.each(DANGEROUS)('is rejected by %s if it is %j', async (name, options, advice) => {
+  it.each(REFUSED)('is rejected by %s if it is %j', async (name, options, advice) => {
     const onRequest = jest.fn();
     const client = fixture().connect({ onRequest });
     const call = async (): Promise<unknown> => calls[name](client, options);
@@ -193,46 +204,16 @@ describe('an unknown option', () => {
     expect(onRequest).not.toHaveBeenCalled();
   });
 
-  it('causes one warning if it is harmless, and the call proceeds', async () => {
-    const warnings = spyOnWarnings();
-    fixture().cluster.topics.set('t', []);
-    const client = fixture().connect();
-    for (const _ of [1, 2]) await calls.publish(client, { removeOnComplete: true, timeout: 5 });
-    expect(fixture().cluster.topics.get('t')).toEqual([1, 1]);
-    expect(warnings()).toEqual([
-      'publish() has no option "removeOnComplete". The option is ignored.',
-      'publish() has no option "timeout". The option is ignored. To limit an attempt, pass jobTimeoutMs to consume(). To give up on a job that waits too long, use ttlMs.',
-    ]);
-  });
-
-  it('explains how to replace the prefix and autorun of BullMQ, and the worker still starts', async () => {
-    const warnings = spyOnWarnings();
-    const prefix: object = { prefix: 'staging' };
-    const onRequest = jest.fn();
-    const client = fixture().connect({ ...prefix, onRequest });
-    client.topic(defineTopic('t', prefix), prefix);
-    const options: object = { ...prefix, autorun: false };
-    client.topic('t').consume(() => undefined, { ...options, onReceiveError: () => undefined });
-    await until(() => onRequest.mock.calls.length > 0);
-    expect(warnings().filter((text) => String(text).includes('has no option'))).toEqual([
-      ...['connect()', 'defineTopic()', 'topic()', 'consume()'].map(
-        (method) =>
-          `${method} has no option "prefix". The option is ignored. All clients of a cluster share its topics and schedules. To separate environments, use a second server, or prefix the names of your topics and schedules.`,
-      ),
-      'consume() has no option "autorun". The option is ignored. A consumer starts at once. To start it later, call consume() later.',
-    ]);
-  });
-
   it('gives no advice about environments if a prefix is meant as a filter', async () => {
-    const warnings = spyOnWarnings();
     const options = { prefix: 'mail-', signal: AbortSignal.abort() };
-    await errorOf(fixture().connect().topics.list(options).next());
-    expect(warnings()).toEqual(['topics.list() has no option "prefix". The option is ignored.']);
+    const { message } = await errorOf(fixture().connect().topics.list(options).next());
+    expect(message).toBe(
+      'topics.list() has no option "prefix". Its options are signal, timeoutMs.',
+    );
   });
 
   it.each([
     ['it is undefined', { delay: undefined }],
-    ['it turns off a dry run', { dryRun: false }],
     ['it is a field of a stored message', { sequence: 1, publishedAt: '', expiresAt: '' }],
   ])('is accepted silently if %s', async (_, options) => {
     const warnings = spyOnWarnings();

@@ -53,7 +53,13 @@ function parseOptions(options: RelayOptions) {
     stallMs = 60_000,
     whenUncertain = 'publish',
     onError = warn,
+    ...others
   } = options;
+  const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
+  if (unknown !== undefined)
+    throw new TypeError(
+      `startRelay() has no option ${JSON.stringify(unknown)}. Its options are client, database, schema, pollMs, stallMs, whenUncertain, onError.`,
+    );
   if (typeof client?.topic !== 'function' || !database)
     throw new TypeError(
       'startRelay() needs an RRMQ client and a PostgreSQL connection string, as in { client, database }.',

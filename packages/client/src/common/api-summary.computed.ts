@@ -13,7 +13,9 @@ import {
   type OptionContext,
   type OptionIn,
   type RepeatRule,
+  deliverySchema,
   listOptions,
+  peekedSchema,
   repeatRuleOf,
   topicSettings,
 } from '@rrmq/contract/internal';
@@ -126,6 +128,12 @@ export const stepOptions = listNames('step');
 export const settingNames: readonly string[] = [
   ...new Set(topicSettings.map(({ path }) => path.replace(/\..*/, ''))),
 ];
+/** The fields of a delivery, a stored message and a search result that are not options of a publish. */
+export const storedFields: readonly string[] = Object.keys({
+  ...deliverySchema.shape,
+  ...peekedSchema.shape,
+  topic: true,
+}).filter((name) => !(name in publishOptions));
 export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toShape);
 export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);
 export const problemShape: Shape = toShape(problemSchema);

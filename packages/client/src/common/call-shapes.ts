@@ -1,13 +1,10 @@
 /** Detects calls with the argument order of another queue, which would otherwise lose a job's data. */
 import { type RrmqError, invalidCall } from './error.ts';
-import { type OptionRules, explainUnknown, isObject, warnOnce } from './option-check.ts';
+import { type OptionRules, adviseOn, isObject, isUnknown, warnOnce } from './option-check.ts';
 import { type TopicTarget, isTopicObject } from './topic-definition.ts';
 
 export const wrongCall = (method: string, expected: string, example: string): RrmqError =>
   invalidCall('invalid-parameter', `${method}() expects ${expected}, as in ${method}(${example}).`);
-
-/** Options of other queues that are safe to ignore, and that are unlikely fields of a job's data. */
-const FOREIGN_OPTION = /^(?:removeOn|keepLogs|singleton|stackTraceLimit|persistent$|timeout$)/;
 
 /** Matches a text that could be the name of a job or a queue, unlike serialized data. */
 const NAME = /^[^\n"{[<]{1,128}$/;
@@ -22,21 +19,13 @@ function isIteration(item: unknown, key: unknown, collection: unknown): boolean 
 }
 
 /** Returns why the argument after a name must be the job's data, or nothing if it could be options. */
-function explainData(second: unknown, third: unknown, rules: OptionRules): string | undefined {
+function explainData(second: unknown, rules: OptionRules): string | undefined {
   if (Array.isArray(second)) return 'expects options after the body, but received a list.';
   if (typeof second === 'string' && second !== '')
     return 'expects options after the body, but received a string.';
   if (!isObject(second)) return undefined;
-  const [field] =
-    Object.entries(second).find(
-      ([name, value]) => value !== undefined && rules.known[name] !== true,
-    ) ?? [];
-  if (field === undefined) return undefined;
-  const hasOption =
-    Object.keys(rules.known).some((name) => name in second) ||
-    Object.keys(second).some((name) => FOREIGN_OPTION.test(name));
-  if (hasOption && !isObject(third)) return undefined;
-  return `has no option ${JSON.stringify(field)}.${explainUnknown(field, rules).advice}`;
+  const field = Object.keys(second).find((name) => isUnknown(second, name, rules));
+  return field && `has no option ${JSON.stringify(field)}.${adviseOn(field, rules)}`;
 }
 
 const showBodyFirst = (method: string, leading: string): string =>
@@ -44,7 +33,7 @@ const showBodyFirst = (method: string, leading: string): string =>
 
 /**
  * Returns the options that follow a body, and warns of any other argument. `leading` shows the arguments before the body.
- * @throws {RrmqError} `invalid-parameter` for `publish(name, data)`.
+ * @throws {RrmqError} `invalid-parameter` for `publish(name, data)` and `publish(name, data, options)`.
  */
 export function selectOptions<Options extends object>(
   method: string,
@@ -56,7 +45,10 @@ export function selectOptions<Options extends object>(
     return {};
   const given: Partial<Options> = isObject(options) ? options : {};
   const isName = typeof body === 'string' && NAME.test(body);
-  const problem = isName ? explainData(options, extra, rules) : undefined;
+  const hasLateOptions = isObject(extra) && Object.keys(extra).length > 0;
+  const problem =
+    (isName ? explainData(options, rules) : undefined) ??
+    (hasLateOptions ? 'expects its options directly after the body.' : undefined);
   if (problem !== undefined)
     throw invalidCall(
       'invalid-parameter',

@@ -1,37 +1,24 @@
+/** Refuses options that the SDK does not know, and suggests what to use instead. */
 import { emitWarning } from '../platform/runtime.ts';
-/**
- * Detects options that the SDK does not know. An option is rejected if ignoring it would change what happens to a
- * message, as with BullMQ's `delay`. Any other unknown option causes one warning, except in a destructive call.
- */
-import { publishOptions } from './api-summary.computed.ts';
+import { storedFields } from './api-summary.computed.ts';
 import { type RrmqError, invalidCall } from './error.ts';
 
-/** Option names that a method always rejects, separated by spaces, and the advice for those names. */
+/** Option names that a method lacks, separated by spaces, and the advice for those names. */
 export type Unsupported = readonly [names: string, advice: string];
 
 export interface OptionRules {
   readonly known: Readonly<Record<string, true>>;
   readonly unsupported?: readonly Unsupported[];
-  /** Advice by name for options of other queues that the method ignores with a warning. */
-  readonly ignored?: ReadonlyMap<string, string>;
   /** An option that only shares its name with a message option, so that option's aliases do not apply. */
   readonly neverSuggested?: string;
   /**
-   * `strict` rejects every unknown option and every wrong type, because ignoring one could select too many jobs.
+   * `strict` also rejects every wrong type, because ignoring one could select too many jobs.
    * `selection` also rejects each filter that is present but `undefined`.
    */
   readonly policy?: 'strict' | 'selection';
-  /** The only options of this method that must not be misspelled. Default: the message options and `SIGNIFICANT`. */
-  readonly significant?: readonly string[];
   /** Replaces the error code `invalid-parameter` for a method whose options are the body of its request. */
   readonly code?: 'invalid-body';
 }
-
-/** The options that must not be dropped, in addition to the message options. */
-const SIGNIFICANT: ReadonlySet<string> = new Set(
-  `contentType leaseMs jobTimeoutMs ordered schema settings dryRun ifMatch ifNoneMatch paused only both to after runAnyway
-   result publish freeDedupId idempotencyKey`.split(/\s+/),
-);
 
 /** What other queues and common guesses call each option. Case, separators and time units do not matter. */
 export const ALIASES: Readonly<Record<string, string>> = {
@@ -125,14 +112,11 @@ const ADVICE: readonly (readonly [names: string, option: string, advice: string]
   ['batchSize', 'prefetch', 'A handler gets one job. For batches, call consumeBatch().'],
 ];
 
-/** Maximum number of different warnings. More can only come from data that is passed as options by mistake. */
-const WARNINGS_MAX = 100;
 const warned = new Set<string>();
-const UNKNOWN_OPTION = 'RRMQ_UNKNOWN_OPTION';
 
 /**
  * Checks the options passed to `method`. Properties that are `undefined` are ignored, except for filters.
- * @throws {RrmqError} `invalid-parameter` if ignoring an option would change what the call does to messages.
+ * @throws {RrmqError} `invalid-parameter` if an option is unknown.
  */
 export function checkOptions(method: string, options: object, rules: OptionRules): void {
   const { known, policy } = rules;
@@ -147,8 +131,8 @@ export function checkOptions(method: string, options: object, rules: OptionRules
     return warnOnce(`${problem} The argument is ignored. ${advice}`);
   }
   for (const name in options) {
-    if (known[name] !== true) checkUnknown(method, options, name, rules);
-    else if (policy !== undefined && name !== 'dryRun') checkType(options, name, rules.code);
+    if (isUnknown(options, name, rules)) throw unknownOption(method, options, name, rules);
+    if (policy !== undefined && name !== 'dryRun') checkType(options, name, rules.code);
   }
   if (known['priority'] && known['backoff']) checkBackoff(Reflect.get(options, 'backoff'));
   if (known['dryRun']) checkType(options, 'dryRun');
@@ -240,42 +224,35 @@ export function undefinedFilter(method: string, field: string): RrmqError {
   return invalidCall('invalid-parameter', text, field);
 }
 
-function checkUnknown(method: string, options: object, name: string, rules: OptionRules): void {
-  const [isStrict, code] = [rules.policy !== undefined, rules.code ?? 'invalid-parameter'] as const;
-  const value: unknown = Reflect.get(options, name);
-  // A delivery or a peeked message can be published again as it is, although it has more fields.
-  if (!isStrict && 'sequence' in options && 'publishedAt' in options) return;
+/** Returns whether a method must refuse a property of its options. */
+export function isUnknown(options: object, name: string, { known, policy }: OptionRules): boolean {
+  if (known[name] === true) return false;
   // A misspelled filter is a mistake even while it has no value.
-  if (value === undefined && !(rules.policy === 'selection' || (isStrict && rules.known['search'])))
-    return;
-  const problem = `${method} has no option ${JSON.stringify(name)}.`;
-  // The unknown field of a message without a body is probably its data.
-  const isData = rules.known['body'] && !isStrict && Reflect.get(options, 'body') === undefined;
-  if (!isStrict && !isData && warned.has(problem)) return;
-  const { advice, isFatal } = explainUnknown(name, rules);
-  if (isData) throw invalidCall(code, `${problem}${advice} Pass the job's data as { body: data }.`);
-  if (isFatal) {
-    // `dryRun: false` asks for what the method does anyway.
-    if (value === false && advice === ` ${NO_DRY_RUN_ADVICE}`) return;
-    throw invalidCall(code, problem + advice);
-  }
-  if (isStrict)
-    throw invalidCall(
-      code,
-      `${problem} Its options are ${Object.keys(rules.known).join(', ')}.${advice}`,
-    );
-  const specific = rules.ignored?.get(name);
-  const hint = specific === undefined ? advice : ` ${specific}`;
-  warnOnce(`${problem} The option is ignored.${hint}`, UNKNOWN_OPTION, problem);
+  if (policy === 'selection' || (policy === 'strict' && known['search'])) return true;
+  if (Reflect.get(options, name) === undefined) return false;
+  // A delivery or a peeked message can be published again as it is, although it has more fields.
+  const isStored = policy === undefined && 'sequence' in options && 'publishedAt' in options;
+  return !(isStored && storedFields.includes(name));
 }
 
-export const NO_DRY_RUN_ADVICE = 'This method does not support a dry run, so nothing was done.';
-
-/** Returns what to use instead of an unknown option, with a leading space, and whether ignoring the option is unsafe. */
-export function explainUnknown(
+function unknownOption(
+  method: string,
+  options: object,
   name: string,
   rules: OptionRules,
-): { readonly advice: string; readonly isFatal: boolean } {
+): RrmqError {
+  const { known, policy, code = 'invalid-parameter' } = rules;
+  const problem = `${method} has no option ${JSON.stringify(name)}.`;
+  const advice = adviseOn(name, rules);
+  // The unknown field of a message without a body is probably its data.
+  if (known['body'] && policy === undefined && Reflect.get(options, 'body') === undefined)
+    return invalidCall(code, `${problem}${advice} Pass the job's data as { body: data }.`);
+  const list = ` Its options are ${Object.keys(known).join(', ')}.`;
+  return invalidCall(code, problem + (policy !== undefined || advice === '' ? list : '') + advice);
+}
+
+/** Returns what to use instead of an unknown option, with a leading space, or an empty string. */
+export function adviseOn(name: string, rules: OptionRules): string {
   const resembles = (names: string): boolean =>
     names.split(/\s+/).some((other) => isSimilar(stemOf(name), stemOf(other)));
   const known = Object.keys(rules.known).filter((each) => each !== rules.neverSuggested);
@@ -285,21 +262,14 @@ export function explainUnknown(
   const advice =
     ADVICE.find(([names, option]) => rules.known[option] && resembles(names))?.[2] ??
     (meant === undefined ? unsupported : `Did you mean "${meant}"${unit}?`);
-  return {
-    advice: advice === undefined ? '' : ` ${advice}`,
-    isFatal:
-      meant === undefined
-        ? unsupported !== undefined
-        : (rules.significant?.some(resembles) ??
-          (meant in publishOptions || SIGNIFICANT.has(meant))),
-  };
+  return advice === undefined ? '' : ` ${advice}`;
 }
 
-/** Emits a process warning, unless there has been one for the same problem. */
-export function warnOnce(text: string, code = UNKNOWN_OPTION, problem = text): void {
-  if (warned.has(problem) || warned.size >= WARNINGS_MAX) return;
-  warned.add(problem);
-  emitWarning(text, code);
+/** Warns of an argument that a method ignores, once for each text. */
+export function warnOnce(text: string): void {
+  if (warned.has(text)) return;
+  warned.add(text);
+  emitWarning(text, 'RRMQ_UNKNOWN_OPTION');
 }
 
 /** Removes case, separators and a time unit, so that `delay`, `delayMs` and `DELAY_SECONDS` are equal. */

@@ -97,12 +97,12 @@ const SCHEDULE = 'schedules.put(name, { topic, cron, timeZone, message: { body }
 const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.publish', ['welcome', DATA], `publish(${NAME_FIRST}`],
   ['topic.publish', ['welcome', { userId: 7 }], NAME_FIRST],
-  ['topic.publish', ['welcome', { name: 'Ada', email: 'a@b' }], ['welcome']],
-  ['topic.publish', ['send mail', { ...DATA, priority: 1 }], ['send mail']],
+  ['topic.publish', ['welcome', { name: 'Ada', email: 'a@b' }], NAME_FIRST],
+  ['topic.publish', ['send mail', { ...DATA, priority: 1 }], NAME_FIRST],
   ['topic.publish', ['welcome', { metadata: {} }], NAME_FIRST],
   ['topic.publish', ['welcome', DATA, { attempts: 3 }], NAME_FIRST],
-  ['topic.publish', ['welcome', {}, { delay: 3 }], ['welcome']],
-  ['topic.publish', ['welcome', undefined, { delay: 3 }], ['welcome']],
+  ['topic.publish', ['welcome', {}, { delay: 3 }], NAME_FIRST],
+  ['topic.publish', ['welcome', undefined, { delay: 3 }], NAME_FIRST],
   ['topic.publish', ['welcome', 'text', { delay: 3 }], NAME_FIRST],
   ['topic.publish', ['welcome', 'text'], NAME_FIRST],
   ['topic.publish', ['welcome', ''], ['welcome']],
@@ -123,12 +123,12 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topic.publish', [DATA, { backoff: 5000 }], 'backoff: { initialMs, maxMs }'],
   ['topic.publish', [DATA, { backoff: { type: 'fixed', delay: 5 } }], 'make the two equal'],
   ['topic.publish', ['text', { key: 'k' }], ['text']],
-  ['topic.publish', ['text', { key: 'k', colour: 'red' }], ['text']],
-  ['topic.publish', ['text', { name: 'a', removeOnComplete: true }], ['text']],
+  ['topic.publish', ['text', { key: 'k', colour: 'red' }], 'no option "colour"'],
+  ['topic.publish', ['text', { name: 'a', removeOnComplete: true }], "topic's retention"],
   ['topic.publish', ['text', { colour: undefined }], ['text']],
-  ['topic.publish', ['{"a":1}', { colour: 'red' }], ['{"a":1}']],
+  ['topic.publish', ['{"a":1}', { colour: 'red' }], 'no option "colour"'],
   ['topic.publish', ['text', false], ['text']],
-  ['topic.publish', [DATA, { colour: 'red' }], [DATA]],
+  ['topic.publish', [DATA, { colour: 'red' }], 'no option "colour"'],
   ['topic.publish', [DATA, 3], [DATA]],
   ['topic.publish', ['b', 1, ['a', 'b']], ['b']],
   ['topic.publish', ['a', 'a', new Set('a')], ['a']],
@@ -165,7 +165,9 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
   ['topics.subscribe', [TOPIC, handler], 'topics.subscribe(topic, source, { filter })'],
   ['topics.ensure', [TOPIC, { settings: {} }], 'ensure(name, { maxFailures })'],
   ['topics.ensure', [TOPIC, { retentionMinutes: 1 }], '"retention"'],
-  ['topics.ensure', [TOPIC, { colour: 'red' }], []],
+  ['topics.ensure', [TOPIC, { colour: 'red' }], 'no option "colour"'],
+  ['topics.ensure', [TOPIC, { deadLetter: 'a' }], '"copyDeadTo"'],
+  ['topics.ensure', [TOPIC, {}, { maxFailures: 1 }], 'no option "maxFailures"'],
   ['topics.ensure', [TOPIC, 0, [TOPIC]], []],
   ['jobs.delete', ['1-1'], 'ids'],
   ['schedules.put', ['s', CRON, DATA], SCHEDULE],
@@ -195,15 +197,12 @@ const CALLS: [string, unknown[], string | unknown[]][] = [
 
 /** Each row has a method, its arguments and a part of its warning. A warning appears once, so no other test may cause it. */
 const SUSPICIOUS: [string, unknown[], string][] = [
-  ['topic.publish', ['user-1', { name: 'welcome', tags: ['trial'] }], 'no option "tags"'],
   ['topic.publish', ['user-1', 0], `publish(${NAME_FIRST}`],
   ['topic.consume', [handler, 5], 'Pass { prefetch'],
   ['topic.receive', [10], 'Pass { signal, timeoutMs, max'],
   ['topic.peek', ['dead'], 'state'],
   ['topic.peek', [['waiting'], 0, 10], 'state'],
   ['topics.pause', [TOPIC, 'receiving'], 'only }'],
-  ['topics.ensure', [TOPIC, { deadLetter: 'a' }], '"copyDeadTo"'],
-  ['topics.ensure', [TOPIC, {}, { maxFailures: 1 }], 'no option "maxFailures"'],
   ['job.publish', [TOPIC, 'user-1', ''], `job.publish(topic, ${NAME_FIRST}`],
   ['job.emit', ['token', DATA], 'job.emit({ type, data })'],
   ['job.nack', [0], 'Pass { delayMs, reason }'],
@@ -452,6 +451,18 @@ describe('a handle', () => {
     expect(await readyBodies(client, first.name)).toEqual([[1]]);
     expect(await readyBodies(client, second.name)).toEqual([[2]]);
   });
+});
+
+it('A delivery, a stored message and a search result can be published again', async () => {
+  const [topic, copies] = [client.topic(await createTopic()), client.topic(await createTopic())];
+  const { id } = await topic.publish('text', { name: 'a', key: 'k', ttlMs: 60_000 });
+  const [delivery] = await topic.receive();
+  await delivery?.nack({ reason: 'No tea' });
+  const jobs: unknown[] = [delivery, await topic.message(id)];
+  for await (const { job } of client.jobs.search({ topic, state: 'dead' })) jobs.push(job);
+  await copies.publishMany(jobs as Delivery[]);
+  for (const job of jobs) await copies.publish('text', job as Delivery);
+  expect(await client.jobs.count({ topic: copies, state: 'all' })).toMatchObject({ total: 6 });
 });
 
 it('A schedule needs no message', async () => {
