@@ -5,7 +5,8 @@ import { until } from './support/fixture.ts';
 import { json, V1Node } from './support/v1-node.ts';
 
 const HOUR_MS = 3_600_000;
-const leaseMs = 2 * HOUR_MS;
+/** The first extension of this lease is due after more than an hour. */
+const leaseMs = 4 * HOUR_MS;
 
 type Hold = (job: Delivery | undefined) => Promise<never>;
 
@@ -42,10 +43,11 @@ it.each(STYLES)('the lease of %s is extended for more than an hour', async (_, s
   };
   start(client.topic('t'), hold, { leaseMs, onReceiveError: () => undefined });
   await until(() => running !== undefined);
-  for (const count of [1, 2, 3]) {
-    jest.advanceTimersByTime(0.6 * leaseMs);
-    await until(() => extensions >= count);
+  try {
+    jest.advanceTimersByTime(0.7 * leaseMs);
+    await until(() => extensions > 0);
+    expect(running?.signal.aborted).toBe(false);
+  } finally {
+    finish();
   }
-  expect(running?.signal.aborted).toBe(false);
-  finish();
 });

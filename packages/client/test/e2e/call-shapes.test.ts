@@ -230,6 +230,12 @@ describe('a call', () => {
     onError(): void {}
   }
 
+  class WithoutFields {
+    welcome(): void {}
+
+    onError(): void {}
+  }
+
   class WithGetter {
     get welcome(): () => void {
       return handler;
@@ -250,7 +256,7 @@ describe('a call', () => {
     ['an undefined handler and options', [undefined, { concurrency: 2 }], 1],
     ['an undefined handler for a name', [{ welcome: undefined }], 1],
     ['the path of a module', ['./processor.js'], 1],
-    ['handlers that have a method named like an option', [new WithHook()], 1],
+    ['handlers that have a method named like an option', [new WithoutFields()], 1],
     ['a handler that is a getter', [new WithGetter()], 1],
   ])(
     'of consume with %s starts a loop, and warns if that may be a mistake',
@@ -462,7 +468,7 @@ it('A delivery, a stored message and a search result can be published again', as
   for await (const { job } of client.jobs.search({ topic, state: 'dead' })) jobs.push(job);
   await copies.publishMany(jobs as Delivery[]);
   for (const job of jobs) await copies.publish('text', job as Delivery);
-  expect(await client.jobs.count({ topic: copies, state: 'all' })).toMatchObject({ total: 6 });
+  expect((await client.topics.get(copies)).stats.published).toBe(6);
 });
 
 it('A schedule needs no message', async () => {
