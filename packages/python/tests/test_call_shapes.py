@@ -32,7 +32,7 @@ REFUSED: list[tuple[str, tuple[object, ...], dict[str, object], str]] = [
     ("publish", (1,), {"eta": 5}, "Use deliver_at"),
     ("publish", (1,), {"expires": 5}, "Use ttl"),
     ("publish", (1,), {"ttl": datetime.now(timezone.utc)}, "must be in seconds"),
-    ("publish", (1,), {"timeout": 5}, "pass --hard-timeout"),
+    ("publish", (1,), {"timeout": 5}, "Use job_timeout on the worker"),
     ("publish", (1,), {"queue": "a"}, "client.topic(name)"),
     ("publish_many", ("welcome", [DATA]), {}, "publish_many([data, data]"),
     ("publish_many", (None,), {}, "list of bodies"),

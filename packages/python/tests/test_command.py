@@ -30,7 +30,7 @@ class Command:
         self.process = subprocess.Popen(
             [sys.executable, "-m", "rrmq", *arguments],
             cwd=self.folder,
-            env={**os.environ, "PYTHONPATH": os.pathsep.join(paths)},
+            env={**os.environ, "PYTHONPATH": os.pathsep.join([*paths, str(self.folder)])},
             stderr=subprocess.PIPE,
             text=True,
             start_new_session=True,

@@ -31,6 +31,11 @@ class Story(Command):
     def run(self, function: str, *flags: str, grace: float = GRACE_SECONDS) -> None:
         self.start(f"kill_after_app:{function}", "--kill-after", str(grace), *flags)
 
+    def shorten(self, limit: str, seconds: float) -> None:
+        """Changes one of the supervisor's limits."""
+        code = f"from rrmq._command import job_tracker\njob_tracker.{limit} = {seconds}"
+        (self.folder / "sitecustomize.py").write_text(code)
+
     def list_starts(self, name: str, count: int = 0) -> list[int]:
         """Returns the process ID of each start, once there are at least `count`."""
         path = self.folder / f"{name}.started"
@@ -110,8 +115,6 @@ def names_a_neighbor_at_the_hard_timeout(story: Story) -> None:
 
 
 def ends_each_attempt(story: Story, *flags: str) -> None:
-    delay = (LONG_GRACE_SECONDS + 2) * 1000
-    story.cluster.api("PATCH", f"topics/{story.topic.name}", backoff={"initialMs": delay, "maxMs": delay})
     story.run("start_tasks", *flags, grace=LONG_GRACE_SECONDS)
     neighbor = story.enqueue("neighbor")
     story.list_starts("neighbor", 1)
@@ -271,10 +274,11 @@ def counts_once_at_the_hard_timeout(story: Story) -> None:
 
 def leaves_an_endless_freeze_to_the_lease(story: Story) -> None:
     story.cluster.api("PATCH", f"topics/{story.topic.name}", leaseMs=1000)
+    story.shorten("FROZEN_SECONDS_MAX", 2)
     story.run("start")
     story.wait_for(story.begin_job("freeze"), "dead")
     os.kill(story.list_starts("freeze", 1)[0], signal.SIGKILL)
-    story.end()
+    assert story.end().count("has been frozen for 2 s") == 1
 
 
 def kills_without_the_cluster(story: Story) -> None:
@@ -347,9 +351,11 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
 }
 
 
-@pytest.fixture(scope="module")
-def outcomes(
-    request: pytest.FixtureRequest, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
+def play_stories(
+    request: pytest.FixtureRequest,
+    cluster: Cluster,
+    folders: pytest.TempPathFactory,
+    scenarios: dict[str, Callable[[Story], None]],
 ) -> Iterator[dict[str, Future[None]]]:
     def play(scenario: Callable[[Story], None], folder: Path) -> None:
         with rrmq.connect(cluster.urls) as client:
@@ -363,9 +369,16 @@ def outcomes(
                 watchdog.cancel()
                 story.abort()
 
-    plays = {name: partial(play, each, tmp_path_factory.mktemp("kill")) for name, each in SCENARIOS.items()}
+    plays = {name: partial(play, each, folders.mktemp("kill")) for name, each in scenarios.items()}
     with run_selected(request, plays) as futures:
         yield futures
+
+
+@pytest.fixture(scope="module")
+def outcomes(
+    request: pytest.FixtureRequest, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[dict[str, Future[None]]]:
+    yield from play_stories(request, cluster, tmp_path_factory, SCENARIOS)
 
 
 @pytest.mark.parametrize("name", SCENARIOS)

@@ -1,16 +1,19 @@
 """The guards of `--kill-after` for races that the tests with real processes cannot arrange."""
 
-import math
 import os
 from collections.abc import Iterator
+from itertools import permutations
 from pathlib import Path
 
 import pytest
 
 import rrmq
 from rrmq._command import descendants
-from rrmq._command.hard_timeout import JobTracker
+from rrmq._command.job_tracker import JobTracker
+from rrmq._command.leases import WorkerClient
+from rrmq._command.roster import CANCELED, LEASED, OVERDUE, RUNNING, Roster, create_roster_file
 from rrmq._consuming.consumer import Consumer
+from rrmq._consuming.timeouts import TimeLimit
 from rrmq._messages.codec import TopicCodec
 from rrmq._messages.delivery import Delivery
 from rrmq.testing._execution import IdleConsumer
@@ -44,14 +47,58 @@ def test_only_descendants_in_the_own_pid_namespace_are_killed(
     assert signaled == groups
 
 
+@pytest.fixture
+def roster() -> Roster:
+    with create_roster_file() as file:
+        return Roster(file.fileno())
+
+
+def create_delivery(name: str | None = None) -> Delivery:
+    return Delivery(
+        {"id": "1-1", "token": "token", "attributes": {"name": name}}, None, b"", False, None, 0, 0
+    )
+
+
 @pytest.mark.parametrize("is_overdue", [False, True])
-def test_a_late_report_of_a_timeout_does_not_replace_the_grace_period(is_overdue: bool) -> None:
-    jobs = JobTracker(math.inf, 1)
-    jobs.note(["start", 1, 1, "1", "token", 30, "1", False])
+def test_a_late_report_of_a_timeout_does_not_replace_the_grace_period(
+    roster: Roster, is_overdue: bool
+) -> None:
+    jobs, delivery = JobTracker(roster, 600, 600), create_delivery()
+    jobs.workers[1] = WorkerClient("orders", {})
+    roster.start(1, delivery, None)
     if is_overdue:
-        jobs.note(["overdue", 1, "token", "1", "was canceled", None])
-    jobs.note(["limit", 1, [-math.inf, "nack", "The job has timed out."]])
-    assert bool(jobs.find_culprits([])) != is_overdue
+        roster.mark_overdue(1, delivery, CANCELED, None)
+    roster.set_limit(delivery, TimeLimit(-1000, "nack"))
+    jobs.review()
+    assert jobs.is_kill_due(has_stopped=False) != is_overdue
+
+
+@pytest.mark.parametrize(
+    "name", [None, "", "send mail", chr(233) * 1000], ids=["none", "empty", "space", "long"]
+)
+def test_the_roster_lists_a_job_until_its_lease_and_its_handler_have_ended(
+    roster: Roster, name: str | None
+) -> None:
+    for flags in permutations([LEASED, RUNNING, OVERDUE]):
+        delivery = create_delivery(name)
+        roster.hold(1, [delivery], 30)
+        roster.start(1, delivery, None)
+        roster.mark_overdue(1, delivery, 0, None)
+        for flag in flags:
+            [entry] = roster.read()
+            assert (entry.token, entry.name and entry.name[:200]) == ("token", name and name[:200])
+            roster.clear(delivery, flag)
+        assert (roster.read(), roster.has_overdue) == ([], False)
+
+
+def test_the_roster_has_the_new_token_of_a_resumed_job(roster: Roster) -> None:
+    delivery = create_delivery()
+    roster.hold(1, [delivery], 30)
+    roster.start(1, delivery, None)
+    roster.clear(delivery, LEASED)
+    delivery.renew("new", 0)
+    roster.hold(1, [delivery], 30)
+    assert [(each.token, each.has(LEASED | RUNNING)) for each in roster.read()] == [("new", True)]
 
 
 @pytest.fixture
@@ -70,7 +117,7 @@ def consumer(offline: rrmq.Topic, monkeypatch: pytest.MonkeyPatch) -> Iterator[C
 def test_a_missing_job_ends_only_a_handler_that_had_its_lease(
     consumer: Consumer, has_lease: bool, has_handler: bool, is_killed: bool
 ) -> None:
-    delivery = Delivery({"id": "1", "token": "token"}, None, b"", False, None, 0, 0)
+    delivery = create_delivery()
     if has_lease:
         consumer._leases.held.add(delivery)
     if has_handler:

@@ -258,7 +258,7 @@ def recover(side: RrmqSide) -> object:
 
 @row("Stop a slow task")
 def stop(side: RrmqSide) -> object:
-    tasks = side.work("--kill-after 0.5", start_limited)
+    tasks = side.work("", start_limited)
     return get(tasks, tasks.publish("limit", name="mail")), side.read_after_exit("limit")
 
 

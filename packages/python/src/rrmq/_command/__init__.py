@@ -59,7 +59,10 @@ def add_arguments(parser: argparse.ArgumentParser, *, needs_target: bool = True)
     add("--processes", type=_parse_count, default=1, metavar="N", help="Run N processes (default: 1).")
     text = "Kill a process whose handler runs for this long, and fail the job (default: no limit)."
     add("--hard-timeout", type=_parse_seconds, metavar="SECONDS", help=text)
-    text = "Kill a process whose handler runs this long after a timeout or a cancellation (default: never)."
+    text = (
+        "Kill a process whose handler runs this long after a timeout or a cancellation, even if it has "
+        "other jobs (default: only after a timeout, once the other jobs have finished)."
+    )
     add("--kill-after", type=_parse_seconds, metavar="SECONDS", help=text)
     text = "Replace a process after it has started N jobs (default: no limit)."
     add("--max-jobs", type=_parse_count, metavar="N", help=text)

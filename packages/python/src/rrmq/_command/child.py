@@ -22,15 +22,14 @@ from .._consuming.async_worker import AsyncWorker
 from .._consuming.consumer import Consumer, Observer
 from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
-from .._consuming.timeouts import TimeLimit
+from .._consuming.timeouts import UNWIND_SECONDS, TimeLimit
 from .._errors import RrmqError
-from .._handlers.reports import identify
 from .._messages.delivery import Delivery, suspect_ids
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now
 from .._platform.signals import stop_on_signals
-from .._tasks.loops import ping_task_loops, wait_for_cleanup
-from .hard_timeout import describe_client
+from .._tasks.loops import JobExecutor, ping_task_loops, wait_for_cleanup
+from .leases import describe_client
 from .pool_main import repeat_in_pools
 from .protocol import (
     BEAT_SECONDS,
@@ -44,7 +43,7 @@ from .protocol import (
 )
 from .reloader import Reloader
 from .retirement import finish_jobs, share_slots
-from .roster import Roster
+from .roster import CANCELED, FAILED, LEASED, OVERDUE, RUNNING, Roster
 
 # A frozen process that nothing has killed this long after the hard timeout ends itself.
 ORPHAN_SECONDS = 10
@@ -71,16 +70,19 @@ class Child(Observer):
         self._is_reloading = False
         self._settings = settings
         self.hard_timeout = settings.hard_timeout or self.hard_timeout
-        self.kill_after = settings.kill_after
+        self.kill_after = None if channel is None else settings.kill_after or 0
         self._consumers: list[Consumer] = []
         self._consumers_with_companions: list[Consumer] = []
         # The slots in which earlier processes still run jobs, by topic.
         self._busy = busy or {}
+        # The timed-out handlers that have not ended. A job that started now would delay their kill.
+        self._timed_out: set[Delivery] = set()
         self._sharing = threading.Lock()
         self._sending = threading.Lock()
         self._started_jobs = count(1)
         self._is_stopping = False
         self._is_retiring = False
+        self._is_replaced = False
         # These lines wait for the end of the setup, in which the application can configure logging.
         self._setup_lines: list[str] | None = []
 
@@ -105,59 +107,62 @@ class Child(Observer):
                 consumer.reserved_slots = share_slots([*self._consumers, consumer], self._busy)[-1]
                 self._consumers.append(consumer)
         self._consumers_with_companions.append(consumer)
-        client = describe_client(consumer.transport) if self._settings.tracks_jobs else None
-        self._send("worker", id(consumer), consumer.codec.name, client)
+        self._send("worker", id(consumer), consumer.codec.name, describe_client(consumer.transport))
         if self._is_stopping:
             consumer.stop()
         elif self._is_retiring:
             consumer.set_paused(True)
 
     def note_held(self, consumer: Consumer, deliveries: Iterable[Delivery]) -> None:
-        if self._settings.tracks_jobs and (tokens := [each.token for each in deliveries]):
-            self._send("hold", id(consumer), tokens)
+        if self._roster:
+            self._roster.hold(id(consumer), deliveries, consumer.lease)
 
     def note_dropped(self, delivery: Delivery) -> None:
-        if self._settings.tracks_jobs:
-            self._send("drop", delivery.token)
+        if self._roster:
+            self._roster.clear(delivery, LEASED)
 
     def note_started(self, consumer: Consumer, delivery: Delivery, *, is_new: bool) -> None:
         if self._roster:
-            self._roster.add(delivery, identify(delivery, consumer.codec.name))
-        if self._settings.tracks_jobs:
-            about = (identify(delivery, consumer.codec.name), delivery.is_last_attempt)
-            self._send(
-                "start", id(delivery), id(consumer), delivery.id, delivery.token, consumer.lease, *about
-            )
-            self.note_limit(consumer, delivery)
+            self._roster.start(id(consumer), delivery, consumer.find_limit(delivery))
         if is_new and next(self._started_jobs) == self._settings.max_jobs:
             log.info("The process has started %d jobs, and stops after them.", self._settings.max_jobs)
-            self._is_retiring = True
-            for each in self._consumers:
-                each.set_paused(True)
-            submit(self._retire())
+            self._start_retiring()
 
     def note_spared(self, delivery: Delivery) -> None:
-        if self._settings.tracks_jobs:
-            self._send("spare", delivery.token)
+        if self._roster:
+            self._roster.mark_spared(delivery)
 
     def note_ended(self, delivery: Delivery) -> None:
         if self._roster:
-            self._roster.remove(delivery)
-        if self._settings.tracks_jobs:
-            self._send("end", id(delivery))
+            self._roster.clear(delivery, RUNNING)
 
     def note_limit(self, consumer: Consumer, delivery: Delivery) -> None:
-        if self.kill_after and (limit := consumer.find_limit(delivery)):
-            self._send("limit", id(delivery), limit)
+        if self._roster:
+            self._roster.set_limit(delivery, consumer.find_limit(delivery))
 
     def note_overdue(
-        self, consumer: Consumer, delivery: Delivery, event: str, limit: TimeLimit | None
+        self, consumer: Consumer, delivery: Delivery, limit: TimeLimit | None, *, is_canceled: bool
     ) -> None:
-        label = identify(delivery, consumer.codec.name)
-        self._send("overdue", id(delivery), delivery.token, label, event, limit)
+        if self._roster:
+            flags = (CANCELED if is_canceled else 0) | (FAILED if limit else 0)
+            self._roster.mark_overdue(id(consumer), delivery, flags, limit)
+        if not self.kill_after:
+            self._timed_out.add(delivery)
+            self._reserve_slots()
 
     def note_returned(self, delivery: Delivery) -> None:
-        self._send("return", id(delivery))
+        if self._roster:
+            self._roster.clear(delivery, OVERDUE)
+        if delivery in self._timed_out:
+            self._timed_out.remove(delivery)
+            self._reserve_slots()
+
+    def has_hung_handler(self) -> bool:
+        cutoff = time.monotonic() - UNWIND_SECONDS
+        return any(not each.awaits_kill(cutoff) for each in self._timed_out.copy())
+
+    def get_kept_at(self) -> float:
+        return self._roster.kept_at if self._roster else super().get_kept_at()
 
     def run(self) -> int:
         """Runs the workers, and returns the exit code."""
@@ -203,7 +208,11 @@ class Child(Observer):
                 if kind == "suspects":
                     suspect_ids.update(value)
                 elif kind == "busy":
-                    self._reserve_slots(value)
+                    self._busy = value
+                    self._reserve_slots()
+                elif kind == "replaced":
+                    self._is_replaced = True
+                    self._start_retiring()
                 else:
                     self._stop_within(value)
         log.warning("The supervisor has gone, so this process stops.")
@@ -225,7 +234,6 @@ class Child(Observer):
         return asyncio.run(self._serve(started))
 
     def _send(self, *message: object) -> None:
-        # The message is out before the handler runs, because the handler may never release the GIL.
         if self._channel:
             with self._sending, suppress(OSError):
                 self._channel.sendall(to_line(*message))
@@ -237,14 +245,22 @@ class Child(Observer):
         if not self._consumers:
             self._exit_later(0)
 
-    def _reserve_slots(self, busy: Mapping[str, int]) -> None:
+    def _reserve_slots(self) -> None:
         with self._sharing:
-            self._busy = busy
-            for consumer, share in zip(self._consumers, share_slots(self._consumers, busy), strict=True):
-                consumer.reserve_slots(share)
+            shares = share_slots(self._consumers, self._busy)
+            for consumer, share in zip(self._consumers, shares, strict=True):
+                consumer.reserve_slots(consumer.concurrency if self._timed_out else share)
+
+    def _start_retiring(self) -> None:
+        if not self._is_retiring:
+            self._is_retiring = True
+            for each in self._consumers:
+                each.set_paused(True)
+            submit(self._retire())
 
     async def _retire(self) -> None:
-        await finish_jobs(self._consumers_with_companions, partial(self._send, "retire"))
+        hand_over = partial(self._send, "retire")
+        await finish_jobs(self._consumers_with_companions, hand_over, lambda: self._is_replaced)
         self.stop()
 
     def _enable_logging(self) -> None:
@@ -262,6 +278,7 @@ class Child(Observer):
             self._reloader.watch_failure(error)
 
     async def _serve(self, started: object) -> int:
+        asyncio.get_running_loop().set_default_executor(JobExecutor())
         try:
             self._check(await started if inspect.isawaitable(started) else started)
         except (Exception, SystemExit) as failure:
@@ -274,12 +291,16 @@ class Child(Observer):
         beating = asyncio.create_task(self._beat())
         await await_awake(wait_for_any(self._consumers))
         await await_awake(stop_all(self._consumers))
-        beating.cancel()
         errors = [error for each in self._consumers if (error := each.done.exception())]
         code = WORKER_REFUSED if any(isinstance(each, RrmqError) for each in errors) else int(bool(errors))
         # `asyncio.run` waits for tasks that ignore their cancellation.
         self._exit_later(code)
-        await wait_for_cleanup(CLEANUP_SECONDS)
+        await wait_for_cleanup(CLEANUP_SECONDS, self._timed_out)
+        self._send("stopped")
+        # Unlike an exit, the supervisor's kill also ends the subprocesses that have their own session.
+        while self._timed_out:
+            await asyncio.sleep(BEAT_SECONDS)
+        beating.cancel()
         return code
 
     def _check(self, started: object) -> None:
@@ -290,8 +311,8 @@ class Child(Observer):
 
     async def _beat(self) -> None:
         limit = self._settings.hard_timeout
-        while self._settings.tracks_jobs:
-            self._send("beat")
+        while self._roster:
+            self._roster.beat()
             if limit and signal.getsignal(signal.SIGALRM) is signal.SIG_DFL:
                 # The default action of the alarm needs neither the GIL nor a living supervisor.
                 signal.alarm(min(math.ceil(limit) + ORPHAN_SECONDS, 2**31 - 1))

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import math
 import os
 import signal
 import socket
@@ -16,7 +15,8 @@ from typing import Any
 
 from . import reaper
 from .descendants import kill_descendants
-from .hard_timeout import JobTracker
+from .job_tracker import JobTracker
+from .leases import WorkerClient
 from .protocol import EXIT_SECONDS, Settings, to_line
 from .roster import Roster, create_roster_file
 
@@ -53,18 +53,16 @@ def _start(command: list[str], **options: Any) -> subprocess.Popen[bytes]:
 
 class ChildProcess:
     def __init__(self, settings: Settings, suspects: list[str], busy: Mapping[str, int]) -> None:
-        self.has_worker = False
+        self.has_stopped = False
         self.is_killed = False
-        self.jobs = JobTracker(settings.hard_timeout or math.inf, settings.kill_after or math.inf)
-        self._kills_descendants = settings.kill_after is not None
-        # The slots that the child still uses, once it has asked for a replacement.
+        # The slots that the child still uses, once it needs a replacement.
         self.busy: Mapping[str, int] | None = None
         self._unread = b""
         self._channel, theirs = socket.socketpair()
         self._channel.setblocking(False)
         watched, lifeline = socket.socketpair()
         with theirs, watched, lifeline, create_roster_file() as file:
-            self.roster = Roster(file.fileno())
+            self.jobs = JobTracker(Roster(file.fileno()), settings.hard_timeout, settings.kill_after)
             descriptors = [theirs.fileno(), lifeline.fileno(), file.fileno()]
             command = build_command(descriptors, settings, suspects, busy)
             self.popen = _start(command, stdin=subprocess.DEVNULL, pass_fds=descriptors)
@@ -79,15 +77,13 @@ class ChildProcess:
         with suppress(OSError):
             self._channel.sendall(to_line(*message))
 
-    async def kill(self) -> None:
+    async def kill(self, *, with_descendants: bool) -> None:
         self.is_killed = True
-        if self._kills_descendants:
+        if with_descendants:
             self._groups |= kill_descendants(self.popen.pid)
         self._kill_group()
         while self.popen.poll() is None:
             await asyncio.sleep(TICK_SECONDS)
-        while self._read():
-            pass
 
     async def close(self) -> None:
         """Waits until the subprocesses of a child that has exited are gone too."""
@@ -129,8 +125,11 @@ class ChildProcess:
             asyncio.get_running_loop().remove_reader(self._channel)
         *lines, self._unread = (self._unread + data).split(b"\n")
         for message in map(json.loads, lines):
-            self.has_worker |= message[0] == "worker"
-            if message[0] == "retire":
-                self.busy = message[1]
-            self.jobs.note(message)
+            match message:
+                case ["worker", key, topic, client]:
+                    self.jobs.workers[key] = WorkerClient(topic, client)
+                case ["retire", busy]:
+                    self.busy = busy
+                case ["stopped"]:
+                    self.has_stopped = True
         return bool(data)

@@ -1,14 +1,14 @@
 """What the supervisor and its children share. They exchange JSON arrays on a socket, one per line.
 
 The supervisor sends `stop` with a timeout, `suspects` with the IDs of jobs that must run alone, and `busy`
-with the number of slots per topic that the child's predecessors still use.
+with the number of slots per topic that the child's predecessors still use. It sends `replaced` when it starts
+a replacement because of a timed-out handler.
 
-A child sends `worker` for each of its workers. After `--max-jobs`, it sends `retire` with its own busy slots
-to ask for a replacement, and again when they change. If the supervisor tracks its jobs, it also sends `beat`
-while it can run Python code, `hold` and `drop` for each lease, and `start` and `end` for each use of a slot.
+A child sends `worker` for each of its workers, and `stopped` once all of them have stopped. After
+`--max-jobs`, it sends `retire` with its own busy slots to ask for a replacement. Once it has one for either
+reason, it sends `retire` whenever those slots change.
 
-With `--kill-after`, a child also sends `limit` after the `start` of a job that has a timeout, `overdue` when
-a job has timed out or was canceled, and `return` when the handler of that job has ended.
+The child's jobs are in its roster instead of in messages.
 """
 
 import logging
@@ -37,11 +37,6 @@ class Settings:
     log_level: int
     reload: bool
     kill_after: float | None = None
-
-    @property
-    def tracks_jobs(self) -> bool:
-        """Whether the supervisor may kill a child because of one job, and must then settle all of them."""
-        return bool(self.hard_timeout or self.kill_after)
 
 
 def to_line(*message: object) -> bytes:

@@ -1,4 +1,7 @@
-"""Ends a child that has reached `--max-jobs`, without interrupting its jobs or leaving its slots idle."""
+"""Ends a child that has reached `--max-jobs` or has a hung handler.
+
+Its other jobs are not interrupted, and its slots do not stay idle.
+"""
 
 import asyncio
 from collections import Counter
@@ -23,7 +26,9 @@ def share_slots(consumers: list[Consumer], busy: Mapping[str, int]) -> list[int]
     return shares
 
 
-async def finish_jobs(consumers: list[Consumer], hand_over: Callable[[Mapping[str, int]], None]) -> None:
+async def finish_jobs(
+    consumers: list[Consumer], hand_over: Callable[[Mapping[str, int]], None], is_replaced: Callable[[], bool]
+) -> None:
     """Returns when paused workers can stop. It reports their busy slots once a replacement is needed.
 
     The workers cannot simply stop, because a stopping worker starts no step and has a `shutdown_timeout`.
@@ -44,7 +49,8 @@ async def finish_jobs(consumers: list[Consumer], hand_over: Callable[[Mapping[st
                 each.set_paused(True)
         has_jobs = is_working or any(each.waiting_count for each in workers)
         has_idle_slot = any(each.running_count + each.reserved_slots < each.concurrency for each in workers)
-        is_due = reported is not None or (has_jobs and has_idle_slot and seconds > HANDOVER_SECONDS)
+        needs_replacement = has_jobs and has_idle_slot and seconds > HANDOVER_SECONDS
+        is_due = reported is not None or is_replaced() or needs_replacement
         if is_due and busy != reported:
             hand_over(reported := busy)
         await asyncio.sleep(REVIEW_SECONDS)

@@ -1,16 +1,48 @@
-"""Memory in which a child lists its running jobs, so that the supervisor can name them after a crash.
+"""Memory in which a child lists its jobs, so that the supervisor can act for a child that is frozen or dead.
 
-A message for each job would wake the supervisor twice, which costs about as much as a small job.
+A message for each job would wake the supervisor twice, which costs about as much as a small job. The times
+come from the monotonic clock, which all processes share.
 """
 
+import math
 import mmap
 import os
 import tempfile
-from typing import IO
+import threading
+from collections.abc import Iterable
+from time import monotonic
+from typing import IO, NamedTuple
 
-# A process that runs more jobs at once omits the further ones.
-ENTRIES_MAX = 1024
-ENTRY_BYTES = 512
+from .._consuming.timeouts import TimeLimit
+from .._messages.delivery import Delivery
+
+# A process that holds more jobs at once omits the further ones. Only the used entries occupy memory.
+ENTRIES_MAX = 65_536
+TEXT_BYTES = 512
+
+# The job has a lease, and its handler has started.
+LEASED = 1
+STARTED = 2
+# The handler or a hook is using its time.
+RUNNING = 4
+# The handler has not ended since the job timed out or was canceled.
+OVERDUE = 8
+CANCELED = 16
+# The job has timed out, and that failure must be counted.
+FAILED = 32
+# The lease must stay marked as prefetched.
+SPARED = 64
+LAST_ATTEMPT = 128
+# A timeout is not retried.
+REJECTS = 256
+# An entry is free without any of these flags.
+_IN_USE = LEASED | RUNNING | OVERDUE
+
+_BEAT_AT, _KEPT_AT, _USED_COUNT, _OVERDUE_COUNT = _HEADER = range(4)
+_COLUMNS = 4
+_FLAGS_START = 8 * (len(_HEADER) + _COLUMNS * ENTRIES_MAX)
+_TEXTS_START = _FLAGS_START + 2 * ENTRIES_MAX
+_BYTES = _TEXTS_START + TEXT_BYTES * ENTRIES_MAX
 
 
 def create_roster_file() -> IO[bytes]:
@@ -20,31 +52,159 @@ def create_roster_file() -> IO[bytes]:
         file = os.fdopen(os.memfd_create("rrmq-roster"), "r+b")
     except (AttributeError, OSError):
         file = tempfile.TemporaryFile()  # noqa: SIM115
-    file.truncate(ENTRIES_MAX * ENTRY_BYTES)
+    file.truncate(_BYTES)
     return file
 
 
+class Entry(NamedTuple):
+    """A job or a call of a hook, as the supervisor has read it."""
+
+    worker: int
+    token: str
+    id: str
+    name: str | None
+    flags: int
+    lease: float
+    started_at: float
+    timeout: float
+    overdue_at: float
+
+    def has(self, flags: int) -> bool:
+        return self.flags & flags == flags
+
+    @property
+    def limit(self) -> TimeLimit:
+        return TimeLimit(self.timeout, "reject" if self.has(REJECTS) else "nack")
+
+
 class Roster:
+    """Any thread of the child may change the entries. The supervisor only reads them."""
+
     def __init__(self, descriptor: int) -> None:
-        self._memory = mmap.mmap(descriptor, ENTRIES_MAX * ENTRY_BYTES)
-        self._free = [index * ENTRY_BYTES for index in reversed(range(ENTRIES_MAX))]
-        self._offsets: dict[object, int] = {}
+        self._memory = mmap.mmap(descriptor, _BYTES)
+        # Assigning to a typed view writes a number in one piece, whereas `struct` clears it first.
+        numbers = memoryview(self._memory)[:_FLAGS_START].cast("d")
+        self._header = numbers[: len(_HEADER)]
+        starts = range(len(_HEADER), len(numbers), ENTRIES_MAX)
+        columns = (numbers[start : start + ENTRIES_MAX] for start in starts)
+        self._leases, self._started_at, self._timeouts, self._overdue_at = columns
+        self._flags = memoryview(self._memory)[_FLAGS_START:_TEXTS_START].cast("H")
+        self._lock = threading.Lock()
+        self._indexes: dict[Delivery, int] = {}
+        self._free: list[int] = []
 
-    def add(self, job: object, label: str) -> None:
-        if job not in self._offsets:
-            try:
-                start = self._offsets[job] = self._free.pop()
-            except IndexError:
+    @property
+    def beat_at(self) -> float:
+        """When the child could last run Python code on each of its event loops."""
+        return self._header[_BEAT_AT]
+
+    @property
+    def kept_at(self) -> float:
+        """When the supervisor last extended the leases of all started jobs."""
+        return self._header[_KEPT_AT]
+
+    @property
+    def has_overdue(self) -> bool:
+        return self._header[_OVERDUE_COUNT] > 0
+
+    def beat(self) -> None:
+        self._header[_BEAT_AT] = monotonic()
+
+    def note_kept(self, sent_at: float) -> None:
+        self._header[_KEPT_AT] = sent_at
+
+    def hold(self, worker: int, deliveries: Iterable[Delivery], lease: float) -> None:
+        with self._lock:
+            for delivery in deliveries:
+                if (index := self._indexes.get(delivery)) is None:
+                    index, flags = self._add(worker, delivery), 0
+                else:
+                    # The job has a new token after a suspension.
+                    flags, self._flags[index] = self._flags[index], 0
+                    self._write_text(index, worker, delivery)
+                if index is not None:
+                    self._leases[index] = lease
+                    self._flags[index] = flags | (LEASED | STARTED if delivery.started_at else LEASED)
+
+    def start(self, worker: int, delivery: Delivery, limit: TimeLimit | None) -> None:
+        with self._lock:
+            if (index := self._indexes.get(delivery)) is None:
+                index = self._add(worker, delivery)
+            if index is not None:
+                self._started_at[index] = monotonic()
+                flags = self._write_limit(index, limit) & ~LAST_ATTEMPT | STARTED | RUNNING
+                self._flags[index] = flags | LAST_ATTEMPT if delivery.is_last_attempt else flags
+
+    def set_limit(self, delivery: Delivery, limit: TimeLimit | None) -> None:
+        with self._lock:
+            if (index := self._indexes.get(delivery)) is not None:
+                self._flags[index] = self._write_limit(index, limit)
+
+    def mark_spared(self, delivery: Delivery) -> None:
+        with self._lock:
+            if (index := self._indexes.get(delivery)) is not None:
+                self._flags[index] |= SPARED
+
+    def mark_overdue(self, worker: int, delivery: Delivery, flags: int, limit: TimeLimit | None) -> None:
+        with self._lock:
+            if (index := self._indexes.get(delivery)) is None:
+                index = self._add(worker, delivery)
+            if index is not None:
+                self._overdue_at[index] = monotonic()
+                self._flags[index] = self._write_limit(index, limit) | flags | OVERDUE
+                self._header[_OVERDUE_COUNT] += 1
+
+    def clear(self, delivery: Delivery, flag: int) -> None:
+        with self._lock:
+            index = self._indexes.get(delivery)
+            if index is None or not (flags := self._flags[index]) & flag:
                 return
-            entry = label.encode(errors="replace")[: ENTRY_BYTES - 1] + b"\0"
-            self._memory[start : start + len(entry)] = entry
+            if flag == OVERDUE:
+                self._header[_OVERDUE_COUNT] -= 1
+            if flags & ~flag & _IN_USE:
+                self._flags[index] = flags & ~flag
+            else:
+                self._flags[index] = 0
+                self._free.append(self._indexes.pop(delivery))
 
-    def remove(self, job: object) -> None:
-        if (start := self._offsets.pop(job, None)) is not None:
-            self._memory[start] = 0
-            self._free.append(start)
+    def read(self, wanted: int = _IN_USE) -> list[Entry]:
+        """Returns the entries that have any of the flags in `wanted`, except those that are being written."""
+        used = self._flags[: int(self._header[_USED_COUNT])].tolist()
+        entries = (self._read_entry(index) for index, flags in enumerate(used) if flags & wanted)
+        return [each for each in entries if each]
 
-    def read(self) -> list[str]:
-        starts = range(0, len(self._memory), ENTRY_BYTES)
-        entries = (self._memory[start : start + ENTRY_BYTES].partition(b"\0")[0] for start in starts)
-        return [each.decode(errors="replace") for each in entries if each]
+    def _read_entry(self, index: int) -> Entry | None:
+        start = _TEXTS_START + index * TEXT_BYTES
+        text = self._memory[start : start + TEXT_BYTES]
+        # The child sets the flags last, and changes the text only while there are none.
+        flags = self._flags[index]
+        times = (self._leases[index], self._started_at[index], self._timeouts[index], self._overdue_at[index])
+        if not flags or text != self._memory[start : start + TEXT_BYTES]:
+            return None
+        worker, token, id, *name = text.partition(b"\0")[0].decode(errors="replace").split(" ", 3)
+        return Entry(int(worker), token, id, name[0] if name else None, flags, *times)
+
+    def _add(self, worker: int, delivery: Delivery) -> int | None:
+        if self._free:
+            index = self._free.pop()
+        elif (index := len(self._indexes)) < ENTRIES_MAX:
+            self._header[_USED_COUNT] = index + 1
+        else:
+            return None
+        self._indexes[delivery] = index
+        self._write_text(index, worker, delivery)
+        return index
+
+    def _write_text(self, index: int, worker: int, delivery: Delivery) -> None:
+        name = delivery.name
+        text = f"{worker} {delivery.token} {delivery.id}{'' if name is None else ' ' + name}\0"
+        data = text.encode(errors="replace")[:TEXT_BYTES]
+        start = _TEXTS_START + index * TEXT_BYTES
+        self._memory[start : start + len(data)] = data
+
+    def _write_limit(self, index: int, limit: TimeLimit | None) -> int:
+        """Returns the flags that the entry must get."""
+        if (flags := self._flags[index]) & FAILED:
+            return flags
+        self._timeouts[index] = limit.seconds if limit else math.inf
+        return flags | REJECTS if limit and limit.kind == "reject" else flags & ~REJECTS

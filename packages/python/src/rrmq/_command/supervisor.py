@@ -5,13 +5,13 @@ import logging
 import math
 import signal
 from collections import Counter, deque
-from collections.abc import Awaitable, Collection, Iterable
+from collections.abc import Awaitable, Iterable
 from time import monotonic
 
 from .._common.log import log
 from .child_process import TICK_SECONDS, ChildProcess
-from .hard_timeout import Overdue, Running
 from .protocol import EXIT_SECONDS, RELOADED, SETUP_FAILED, WORKER_REFUSED, Settings
+from .roster import CANCELED, OVERDUE, Entry
 
 # The pause before a restart doubles with each crash, and starts again after a process has lived this long.
 BACKOFF_SECONDS_MIN = 0.5
@@ -34,7 +34,7 @@ def _count_busy(processes: Iterable[ChildProcess]) -> Counter[str]:
     return sum((Counter(each.busy or {}) for each in processes), Counter())
 
 
-def _log_interrupted(process: ChildProcess, culprits: Collection[Running | Overdue]) -> None:
+def _log_interrupted(process: ChildProcess, culprits: list[Entry]) -> None:
     for label, is_released in process.jobs.list_interrupted(culprits):
         fate = " It runs again, unless it is past its TTL or was canceled." if is_released else ""
         log.warning("Job %s was interrupted by the kill of process %d.%s", label, process.popen.pid, fate)
@@ -45,7 +45,7 @@ async def _see_off(
 ) -> None:
     code = await watching
     del retired[process]
-    level = logging.INFO if code == 0 or process.is_killed else logging.ERROR
+    level = logging.INFO if code in (0, RELOADED) or process.is_killed else logging.ERROR
     log.log(level, "The replaced process %d %s.", process.popen.pid, _describe_exit(code))
 
 
@@ -70,7 +70,7 @@ class Supervisor:
 
     async def _keep_running(self) -> None:
         backoff, failed_starts_left = BACKOFF_SECONDS_MIN, 1
-        # The predecessors that are still finishing their jobs after `--max-jobs`.
+        # The predecessors that are still finishing their jobs after `--max-jobs` or a timeout.
         retired: dict[ChildProcess, asyncio.Task[None]] = {}
         while not self._is_stopping:
             busy, started_at, has_predecessor = _count_busy(retired), monotonic(), bool(retired)
@@ -87,7 +87,7 @@ class Supervisor:
                 continue
             code = watching.result()
             ending = f"Process {process.popen.pid} {_describe_exit(code)}"
-            has_started = process.has_worker and code != SETUP_FAILED
+            has_started = bool(process.jobs.workers) and code != SETUP_FAILED
             # A start can fail only because a predecessor still holds a resource, such as a port.
             is_counted = not (has_started or has_predecessor)
             failed_starts_left = failed_starts_left - 1 if is_counted else FAILED_STARTS_MAX
@@ -113,7 +113,8 @@ class Supervisor:
     async def _watch(self, process: ChildProcess) -> int:
         """Returns the exit code of a process."""
         self._processes.add(process)
-        is_told = is_hurried = False
+        jobs = process.jobs
+        is_told = is_hurried = is_replaced = False
         while (code := process.popen.poll()) is None:
             if self._kill_at < math.inf and not is_hurried:
                 is_told = is_hurried = True
@@ -125,48 +126,84 @@ class Supervisor:
                     "Process %d is finishing its jobs. A second signal releases them.", process.popen.pid
                 )
                 process.send("stop", None)
-            if overdue := process.jobs.find_overdue():
-                await self._end_grace_period(process, overdue)
-            elif culprits := process.jobs.find_culprits(self._suspects):
-                await self._enforce_timeout(process, culprits)
-            elif monotonic() >= self._kill_at:
-                await process.kill()
-                await process.jobs.settle(None)
-            else:
-                process.jobs.keep_leases()
-                await asyncio.sleep(TICK_SECONDS)
-        self._processes.remove(process)
+            jobs.review()
+            hung = jobs.list_hung()
+            if jobs.is_kill_due(has_stopped=process.has_stopped):
+                return await self._end_hung(process, hung)
+            if late := jobs.find_hard_timeout():
+                return await self._end_late(process, late, is_hard=True)
+            if monotonic() >= self._kill_at:
+                code = await self._kill(process)
+                await jobs.settle(None, is_hard=False, releases=True)
+                return code
+            if hung and not is_replaced:
+                is_replaced = True
+                self._replace(process, hung[0])
+            jobs.keep_leases()
+            await asyncio.sleep(TICK_SECONDS)
+        await self._close(process)
         # A process that has stopped in order can leave a handler behind, whose job it has released.
-        has_stopped = (is_told and code == 0) or (code == RELOADED and self._settings.reload)
-        if not (process.is_killed or has_stopped):
+        if not ((is_told and code == 0) or (code == RELOADED and self._settings.reload)):
             text = "Job %s was running when process %d %s. It counts as a crash when its lease expires."
-            for label in process.roster.read():
-                log.error(text, label, process.popen.pid, _describe_exit(code))
-        await process.close()
+            for job in jobs.list_running():
+                log.error(text, jobs.describe(job), process.popen.pid, _describe_exit(code))
+        await jobs.settle(None, is_hard=False, releases=False)
         return code
 
-    async def _end_grace_period(self, process: ChildProcess, overdue: Overdue) -> None:
-        await process.kill()
-        text = "Job %s was still running %g s after it %s, so process %d was killed."
-        log.error(text, overdue.label, self._settings.kill_after, overdue.event, process.popen.pid)
-        _log_interrupted(process, [overdue])
-        await process.jobs.settle(None)
+    def _replace(self, process: ChildProcess, hung: Entry) -> None:
+        """Lets a process with a hung handler finish its other jobs, while another one takes the new jobs."""
+        text = (
+            "Job %s is still running after its timeout. Process %d is killed when its other jobs have ended."
+        )
+        log.warning(text, process.jobs.describe(hung), process.popen.pid)
+        if not self._is_stopping:
+            process.busy = process.jobs.count_busy()
+            process.send("replaced", None)
 
-    async def _enforce_timeout(self, process: ChildProcess, culprits: list[Running]) -> None:
-        await process.kill()
-        names = ", ".join(each.label for each in culprits)
-        limit_name = culprits[0].limit_name
+    async def _close(self, process: ChildProcess) -> None:
+        """Waits for the subprocesses of an ended process, because no retry may start beside them."""
+        self._processes.remove(process)
+        await process.close()
+        process.jobs.read_remains()
+
+    async def _kill(self, process: ChildProcess) -> int:
+        has_timeout = self._settings.kill_after is not None or bool(process.jobs.list_hung())
+        await process.kill(with_descendants=has_timeout)
+        await self._close(process)
+        return process.popen.returncode
+
+    async def _end_hung(self, process: ChildProcess, hung: list[Entry]) -> int:
+        reported = [each for each in hung if each.has(OVERDUE)]
+        if not reported:
+            return await self._end_late(process, hung[0], is_hard=False)
+        code = await self._kill(process)
+        grace = f"{self._settings.kill_after:g} s " if self._settings.kill_after else ""
+        for job in reported:
+            event = "was canceled" if job.has(CANCELED) else "timed out"
+            text = "Job %s was still running %safter it %s, so process %d was killed."
+            log.error(text, process.jobs.describe(job), grace, event, process.popen.pid)
+        _log_interrupted(process, reported)
+        await process.jobs.settle(None, is_hard=False, releases=True)
+        return code
+
+    async def _end_late(self, process: ChildProcess, late: Entry, *, is_hard: bool) -> int:
+        """Enforces the hard timeout, or a job timeout that the process could not report."""
+        jobs = process.jobs
+        culprits = jobs.list_culprits(late, self._suspects)
+        code = await self._kill(process)
+        names = ", ".join(map(jobs.describe, culprits))
+        limit_name = "the hard timeout" if is_hard else "the job timeout"
         if len(culprits) == 1:
-            fate = " The job becomes a dead letter." if process.jobs.is_fatal(culprits[0]) else ""
+            fate = " The job becomes a dead letter." if jobs.is_fatal(late, is_hard=is_hard) else ""
             text = "Job %s exceeded %s, so process %d was killed.%s"
             log.error(text, names, limit_name, process.popen.pid, fate)
-            _log_interrupted(process, culprits)
-            return await process.jobs.settle(culprits[0])
-        text = "Process %d was frozen at %s and was killed. Each of these jobs will run alone: %s"
-        log.error(text, process.popen.pid, limit_name, names)
+        else:
+            text = "Process %d was frozen at %s and was killed. Each of these jobs will run alone: %s"
+            log.error(text, process.popen.pid, limit_name, names)
+            ids = [each.id for each in culprits]
+            self._suspects += ids
+            for other in self._processes:
+                other.send("suspects", ids)
         _log_interrupted(process, culprits)
-        ids = [each.id for each in culprits]
-        self._suspects += ids
-        for other in self._processes:
-            other.send("suspects", ids)
-        await process.jobs.settle(None)
+        await jobs.settle(late if len(culprits) == 1 else None, is_hard=is_hard, releases=True)
+        return code

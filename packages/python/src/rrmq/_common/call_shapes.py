@@ -15,15 +15,13 @@ START_USAGE = 'start(handler, concurrency=5) or start({"welcome": handler})'
 
 _RETRIES = "autoretry_for max_retries retries retry_limit"
 _TIME_LIMITS = "expire_in job_timeout soft_time_limit time_limit timeout"
-# A handler that ignores `job_timeout` would run beside its own retries.
+# Without the worker command, a handler that ignores `job_timeout` would run beside its own retries.
 _TIME_ADVICE = (
-    "To end a slow attempt, pass --hard-timeout to the worker command. Use job_timeout on the worker to "
-    "cancel an asyncio handler. With that option, a synchronous handler must check job.cancelled to stop, "
-    "unless you pass --kill-after to the command."
+    "Use job_timeout on the worker. A synchronous handler must check job.cancelled to stop, unless it runs "
+    "under rrmq-worker."
 )
 _TASK_TIME_ADVICE = (
-    "Use timeout. A synchronous task must check job.cancelled to stop, unless you pass --kill-after to the "
-    "worker command."
+    "Use timeout. A synchronous task must check job.cancelled to stop, unless it runs under rrmq-worker."
 )
 
 # The names of other queues, an option that the method must have, and the advice. The first match applies.

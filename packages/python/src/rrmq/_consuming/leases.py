@@ -38,8 +38,12 @@ class Leases:
         seconds: float,
         slots: Slots,
         on_lost: Callable[[Delivery, str], None],
+        get_kept_at: Callable[[], float],
     ) -> None:
-        """If `seconds` is infinite, leases have the duration that the topic sets."""
+        """If `seconds` is infinite, leases have the duration that the topic sets.
+
+        `get_kept_at` returns when another process last extended the leases, because this one was frozen.
+        """
         if seconds < LEASE_MS_MIN / 1000:
             raise ValueError("lease must be at least 1 second.")
         self.seconds = seconds
@@ -52,6 +56,7 @@ class Leases:
         self._topic = topic
         self._slots = slots
         self._on_lost = on_lost
+        self._get_kept_at = get_kept_at
         self._known_at = -math.inf
         self._extensions: set[asyncio.Task[bool]] = set()
         # Tells the leader how long a job may run, so that it does not report the job as stuck.
@@ -186,7 +191,8 @@ class Leases:
         except RrmqError:
             for each in deliveries:
                 # Another worker may have the job by now.
-                if each in self.held and monotonic() - each.confirmed_at > self.seconds:
+                extended_at = max(each.confirmed_at, self._get_kept_at())
+                if each in self.held and monotonic() - extended_at > self.seconds:
                     each.interrupt()
             return False
         for each, token, result in zip(deliveries, tokens, expand_results(response.json()), strict=True):

@@ -32,7 +32,9 @@ class WorkerOptions(TypedDict, total=False):
 
     A handler that ignores the timeout loses its slot after one second, and blocks neither later jobs nor a
     shutdown. Once a worker has 64 such handlers, it logs an error, and further ones keep their slots.
-    Under `rrmq-worker --kill-after`, the handler keeps its slot until it ends or its process is killed.
+
+    Under `rrmq-worker`, except on Windows, the job fails only once the handler has ended. The command
+    replaces and kills the process of a handler that ignores the timeout.
     """
     shutdown_timeout: Duration | None
     """The time after which a stopping worker releases its running jobs. By default, there is no limit."""
@@ -75,7 +77,8 @@ class WorkerOptions(TypedDict, total=False):
     """Works like `on_completed`, but gets the job and the exception of each failed attempt.
 
     That includes `RetryLater`, `Reject` and the `TimeoutError` of `job_timeout`, but not crashes or hard
-    timeouts.
+    timeouts. If a timed-out handler keeps running under `rrmq-worker`, the hook is called before the kill,
+    and thus before the cluster has counted the failure.
     """
     on_dead: Callable[[Any], object] | None
     """Gets a `DeadJob` at least once for each new dead letter, and is retried if it raises.

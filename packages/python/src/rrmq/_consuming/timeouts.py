@@ -7,7 +7,7 @@ from typing import NamedTuple
 from .._common.log import log
 from .._handlers.failures import is_rejection
 from .._handlers.reports import report_failure
-from .._handlers.settlements import Kind, Settlement, make_settlement
+from .._handlers.settlements import Kind
 from .._messages.delivery import Delivery
 from .slots import Slots
 
@@ -22,7 +22,10 @@ class TimeLimit(NamedTuple):
 
     seconds: float
     kind: Kind
-    reason: str
+
+    @property
+    def reason(self) -> str:
+        return f"The handler did not finish within the job timeout of {self.seconds:g} s."
 
 
 class JobTimeout:
@@ -31,15 +34,19 @@ class JobTimeout:
         topic: str,
         seconds: float,
         slots: Slots,
-        decide: Callable[[Settlement], None],
-        on_late: Callable[[Delivery, TimeLimit | None], None],
+        on_late: Callable[[Delivery, TimeLimit | None], bool],
+        *,
+        is_supervised: bool,
     ) -> None:
-        """`on_late` gets each interrupted handler that is past its limit, and the limit if that failed it."""
+        """`on_late` gets each handler that is past its limit, and the limit if the job has no outcome yet.
+
+        It returns whether it has failed the job.
+        """
         self._topic = topic
         self._seconds = seconds
         self._slots = slots
-        self._decide = decide
         self._on_late = on_late
+        self._is_supervised = is_supervised
         self._is_clogged = False
 
     def _get_seconds(self, delivery: Delivery) -> float:
@@ -49,9 +56,9 @@ class JobTimeout:
         seconds = self._get_seconds(delivery)
         if seconds == math.inf:
             return None
-        reason = f"The handler did not finish within the job timeout of {seconds:g} s."
-        is_final = is_rejection(TimeoutError(reason), delivery.retry_on)
-        return TimeLimit(seconds, "reject" if is_final else "nack", reason)
+        retry_on = delivery.retry_on
+        is_final = retry_on is not None and is_rejection(TimeoutError(), retry_on)
+        return TimeLimit(seconds, "reject" if is_final else "nack")
 
     def fail_late(self, now: float) -> None:
         with self._slots.lock:
@@ -60,13 +67,12 @@ class JobTimeout:
             has_started = not (delivery.awaits_turn or delivery.is_announcing)
             seconds = self._get_seconds(delivery)
             is_late = has_started and min(now, delivery.stalled_at) - delivery.started_at > seconds
-            if is_late and not delivery.is_decided and (limit := self.find_limit(delivery)):
-                self._decide(make_settlement(delivery, limit.kind, reason=limit.reason))
-                self._on_late(delivery, limit)
+            is_open = not delivery.is_decided and delivery.kill_at is None
+            if is_late and is_open and (limit := self.find_limit(delivery)):
                 # A slow report before the decision would give the handler time to complete the job.
-                report_failure(
-                    delivery, self._topic, TimeoutError(limit.reason), is_final=limit.kind == "reject"
-                )
+                if self._on_late(delivery, limit):
+                    error = TimeoutError(limit.reason)
+                    report_failure(delivery, self._topic, error, is_final=limit.kind == "reject")
                 delivery.interrupt()
             elif is_late and delivery.is_interrupted:
                 # The handler has lost its job in another way, but its time limit still applies.
@@ -84,15 +90,16 @@ class JobTimeout:
                 # A job that took over the slot would be killed together with the handler.
                 and not each.awaits_kill(cutoff)
             ]
-            replaced = overdue[: HUNG_MAX - len(slots.hung)]
+            # The worker command kills the process once no handler has a slot.
+            replaced = overdue if self._is_supervised else overdue[: HUNG_MAX - len(slots.hung)]
             for delivery in replaced:
                 slots.hung.add(delivery)
                 slots.leave(delivery)
-        for delivery in replaced:
+        for delivery in () if self._is_supervised else replaced:
             text = "The handler of job %s in %r has ignored its timeout, and keeps running without a slot."
             log.warning(text, delivery.id, self._topic)
         was_clogged, self._is_clogged = self._is_clogged, len(overdue) > len(replaced)
         if self._is_clogged and not was_clogged:
             text = "%d timed-out handlers in %r are still running, so further ones keep their slots. %s"
-            log.error(text, HUNG_MAX, self._topic, "Restart the process, or use rrmq-worker --kill-after.")
+            log.error(text, HUNG_MAX, self._topic, "Restart the process, or use rrmq-worker on Unix.")
         return bool(replaced)

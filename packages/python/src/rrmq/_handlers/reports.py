@@ -36,9 +36,12 @@ def capture(error: BaseException, **details: object) -> None:
         sentry._capture(error, **details)
 
 
+def describe_job(id: str, name: str | None, topic: str) -> str:
+    return f"{id} in {topic!r}" if name is None else f"{id} named {name!r} in {topic!r}"
+
+
 def identify(delivery: Delivery, topic: str) -> str:
-    name = "" if delivery.name is None else f" named {delivery.name!r}"
-    return f"{delivery.id}{name} in {topic!r}"
+    return describe_job(delivery.id, delivery.name, topic)
 
 
 @contextmanager

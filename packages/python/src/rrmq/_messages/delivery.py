@@ -4,10 +4,11 @@ import base64
 import io
 import math
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextvars import Context, ContextVar
 from dataclasses import dataclass
 from time import monotonic
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from .._common.json import Json, parse_response, parse_value, require_parsed
 from .._platform.http import Response
@@ -81,8 +82,10 @@ class Delivery:
     is_decided: bool = False
     is_interrupted: bool = False
     on_interrupt: Callable[[], object] | None = None
-    # When the worker command kills the process, unless the handler has ended. See `--kill-after`.
+    # From when the worker command may kill the process, unless the handler has ended.
     kill_at: float | None = None
+    # The functions that an async handler is running in the default executor.
+    thread_calls: set[Future[Any]] | None = None
     # Tells the job's durable steps about an interruption, a free slot or a shutdown.
     on_change: Callable[[], object] | None = None
     # Whether a new step has reset the failure count, and whether the handler was told that no retry follows.

@@ -4,20 +4,22 @@ import asyncio
 import math
 import os
 import threading
-from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
+from collections.abc import Awaitable, Callable, Container
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from functools import partial
 from queue import Empty
 from time import monotonic
-from typing import Any, NoReturn
+from typing import Any, NoReturn, ParamSpec, TypeVar
 
 from .._common.log import log
 from .._consuming.job import current_consumer
-from .._messages.delivery import current_delivery
+from .._messages.delivery import Delivery, current_delivery
 from .._platform.threads import SimpleQueue
 
+P = ParamSpec("P")
+T = TypeVar("T")
 Loop = asyncio.AbstractEventLoop
 Work = Callable[[], Awaitable[object]]
 
@@ -36,6 +38,21 @@ _calls: set["_Call"] = set()
 _tasks: set[asyncio.Task[None]] = set()
 
 
+class JobExecutor(ThreadPoolExecutor):
+    """Notes the calls of `asyncio.to_thread` in their jobs, because they outlast a canceled handler."""
+
+    def __init__(self) -> None:
+        super().__init__(thread_name_prefix="asyncio")
+
+    def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+        call = super().submit(function, *args, **kwargs)
+        if delivery := current_delivery.get():
+            calls = delivery.thread_calls = delivery.thread_calls or set()
+            calls.add(call)
+            call.add_done_callback(calls.discard)
+        return call
+
+
 def find_running_loop() -> Loop | None:
     try:
         return asyncio.get_running_loop()
@@ -47,6 +64,7 @@ def get_shared_loop(number: int = 0) -> Loop:
     """Returns the SDK's loop for async tasks. They share it, because a connection pool works on only one."""
     if (key := (os.getpid(), number)) not in _shared_loops:
         if _shared_loops.setdefault(key, loop := asyncio.new_event_loop()) is loop:
+            loop.set_default_executor(JobExecutor())
             threading.Thread(target=_keep_running, args=[loop], name=THREAD_NAME, daemon=True).start()
         else:
             loop.close()
@@ -75,10 +93,10 @@ async def ping_task_loops() -> None:
             await asyncio.sleep(REVIEW_SECONDS / 10)
 
 
-async def wait_for_cleanup(seconds: float) -> None:
+async def wait_for_cleanup(seconds: float, hung: Container[Delivery | None]) -> None:
     """Lets the tasks that a shutdown has canceled finish their `finally` blocks."""
     deadline = monotonic() + seconds
-    while _calls and monotonic() < deadline:
+    while any(each.delivery not in hung for each in _calls.copy()) and monotonic() < deadline:
         await asyncio.sleep(REVIEW_SECONDS)
 
 

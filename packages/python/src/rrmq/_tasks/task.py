@@ -68,7 +68,7 @@ class TopicTaskOptions(TaskOptions, total=False):
     timeout: Duration | None
     """Replaces the worker's `job_timeout`. It cancels an async task.
 
-    A regular function must check `job.cancelled`, unless the worker command runs with `--kill-after`.
+    A regular function must check `job.cancelled`, unless it runs under `rrmq-worker`, which kills it.
     """
     retry_on: type[BaseException] | Sequence[type[BaseException]] | None
     """The only exceptions to retry, besides `RetryLater`. With it, the default of `max_failures` is 4.

@@ -1,0 +1,183 @@
+"""The supervisor's view of one child's jobs. It outlives the child, and works while the child is frozen.
+
+Python can neither stop a thread nor run one during a native call that holds the GIL. Only another process can
+therefore end a timed-out handler, or keep the leases during such a call.
+"""
+
+import asyncio
+import math
+from collections import Counter
+from collections.abc import Collection
+from time import monotonic
+
+from .._common.log import log
+from .._consuming.timeouts import UNWIND_SECONDS
+from .._handlers.reports import describe_job
+from .._handlers.settlements import Kind
+from .leases import WorkerClient, extend_leases, settle_leases
+from .protocol import BEAT_SECONDS, EXIT_SECONDS
+from .roster import FAILED, LAST_ATTEMPT, LEASED, OVERDUE, REJECTS, RUNNING, STARTED, Entry, Roster
+
+# A child that is silent for this long has a handler that holds the GIL or blocks the event loop.
+FROZEN_SECONDS = 3 * BEAT_SECONDS
+# A frozen child without a time limit keeps its leases for this long, as a JavaScript worker does.
+FROZEN_SECONDS_MAX = 3600
+# A job without a timeout may delay the kill of a timed-out handler for this long.
+NEIGHBOR_SECONDS_MAX = 3600
+# A hook gets less time. It occupies no slot, so nothing else would limit the number of old processes.
+HOOK_SECONDS_MAX = 30
+# Reading a long roster takes at most this share of the supervisor's time.
+READING_SHARE_MAX = 0.05
+
+
+class JobTracker:
+    def __init__(self, roster: Roster, hard_timeout: float | None, kill_after: float | None) -> None:
+        self.workers: dict[int, WorkerClient] = {}
+        self._roster = roster
+        self._hard_timeout = hard_timeout or math.inf
+        self._kill_after = kill_after
+        self._grace = kill_after or UNWIND_SECONDS
+        # The jobs that may need the supervisor, oldest first, and the state of the child at that time.
+        self._jobs: list[Entry] = []
+        self._read_at = self._next_read_at = self._extended_at = -math.inf
+        self._silent_seconds = 0.0
+        self._has_given_up = False
+        self._extending: asyncio.Task[None] | None = None
+        roster.beat()
+
+    def review(self) -> None:
+        """Reads the roster, unless the child is healthy and has no hard timeout."""
+        now = monotonic()
+        if now < self._next_read_at:
+            return
+        self._read_at, self._silent_seconds = now, now - self._roster.beat_at
+        if self._is_frozen or self._roster.has_overdue:
+            self._read(STARTED | OVERDUE)
+        elif self._hard_timeout < math.inf:
+            self._read(RUNNING)
+        else:
+            self._jobs = []
+        self._next_read_at = now + (monotonic() - now) / READING_SHARE_MAX
+
+    def read_remains(self) -> None:
+        """Reads every job of a child that has exited."""
+        self._read(LEASED | RUNNING | OVERDUE)
+
+    def describe(self, job: Entry) -> str:
+        return describe_job(job.id, job.name, self.workers[job.worker].topic)
+
+    def list_hung(self) -> list[Entry]:
+        """Returns the handlers whose grace period is over, even if the child could not notice the timeout."""
+        return [each for each in self._jobs if self._read_at >= self._find_grace_end(each)]
+
+    def list_running(self) -> list[Entry]:
+        """Returns the handlers and hooks that are running, except for those of failed jobs."""
+        return [each for each in self._jobs if each.has(RUNNING) and not each.has(FAILED)]
+
+    def count_busy(self) -> Counter[str]:
+        """Returns the number of slots per topic that a replacement must leave to the jobs of the child."""
+        hung = set(self.list_hung())
+        working = (each for each in self._jobs if each.has(RUNNING | LEASED) and each not in hung)
+        return Counter(self.workers[each.worker].topic for each in working)
+
+    def is_kill_due(self, *, has_stopped: bool) -> bool:
+        """Returns whether a hung handler must be killed now. By default, the other jobs finish first."""
+        if not (hung := set(self.list_hung())):
+            return False
+        if self._kill_after is not None or has_stopped:
+            return True
+        others = [each for each in self._jobs if each not in hung]
+        handlers = [each for each in others if each.has(RUNNING | LEASED) or each.has(OVERDUE)]
+        if any(self._find_grace_end(each) < math.inf for each in handlers):
+            return False
+        hung_at = min(map(self._find_grace_end, hung))
+        ends = (
+            hung_at + NEIGHBOR_SECONDS_MAX
+            if each.has(LEASED)
+            else max(hung_at, each.started_at) + HOOK_SECONDS_MAX
+            for each in others
+        )
+        if self._read_at >= max(ends, default=hung_at + NEIGHBOR_SECONDS_MAX):
+            return True
+        # A frozen child cannot stop. After a short freeze, it can still send its acks and finish its hooks.
+        return not handlers and self._silent_seconds > (EXIT_SECONDS if others else FROZEN_SECONDS)
+
+    def find_hard_timeout(self) -> Entry | None:
+        cutoff = self._read_at - self._hard_timeout
+        return next((each for each in self._jobs if each.has(RUNNING) and each.started_at <= cutoff), None)
+
+    def list_culprits(self, late: Entry, suspects: Collection[str]) -> list[Entry]:
+        """Returns the job that has exceeded its limit, or all the jobs that may have frozen the process."""
+        # The late handler may only be waiting for the one that has frozen the process.
+        if self._is_frozen and late.id not in suspects:
+            return [late, *(each for each in self._jobs if each.has(RUNNING) and each != late)]
+        return [late]
+
+    def is_fatal(self, culprit: Entry, *, is_hard: bool) -> bool:
+        """Returns whether a kill makes the job a dead letter. The job of a hook has no lease anymore."""
+        is_final = culprit.has(LAST_ATTEMPT) or (culprit.has(REJECTS) and not is_hard)
+        return is_final and culprit.has(LEASED)
+
+    def list_interrupted(self, culprits: Collection[Entry]) -> list[tuple[str, bool]]:
+        """Returns the label of each other job that a kill has interrupted, and whether it is released."""
+        tokens = {each.token for each in culprits}
+        others = (each for each in self._jobs if each.has(STARTED) and each.token not in tokens)
+        return [(self.describe(each), each.has(LEASED) and not each.has(FAILED)) for each in others]
+
+    def keep_leases(self) -> None:
+        """Extends the leases of a frozen child, and those of hung handlers, whose worker may have stopped."""
+        jobs = [each for each in (self._jobs if self._is_frozen else self.list_hung()) if each.has(LEASED)]
+        if not jobs or (self._extending and not self._extending.done()):
+            return
+        had_given_up = self._has_given_up
+        self._has_given_up = self._silent_seconds > FROZEN_SECONDS_MAX and not self._may_kill
+        if self._has_given_up and not had_given_up:
+            text = "A process has been frozen for %g s, so the command stops extending these jobs: %s. %s"
+            fix = "To end such a process, set a timeout or pass --hard-timeout."
+            log.error(text, FROZEN_SECONDS_MAX, ", ".join(map(self.describe, jobs)), fix)
+        is_due = monotonic() - self._extended_at > min(each.lease for each in jobs) / 3
+        if is_due and not self._has_given_up:
+            self._extended_at = monotonic()
+            self._extending = asyncio.create_task(self._extend(jobs, is_complete=self._is_frozen))
+
+    async def settle(self, culprit: Entry | None, *, is_hard: bool, releases: bool) -> None:
+        """Fails the jobs of an ended child that have exceeded a limit, and can release the others."""
+        hard_reason = (
+            f"The handler exceeded the hard timeout of {self._hard_timeout:g} s, so its process was killed."
+        )
+        failures: dict[Entry, tuple[Kind, str]] = {}
+        released = []
+        for job in (each for each in self._jobs if each.has(LEASED)):
+            is_culprit = culprit is not None and job.token == culprit.token
+            if job.has(FAILED) or (is_culprit and not is_hard):
+                failures[job] = (job.limit.kind, job.limit.reason)
+            elif is_culprit:
+                failures[job] = ("nack", hard_reason)
+            elif releases:
+                released.append(job)
+        await settle_leases(self.workers, failures, released)
+
+    @property
+    def _is_frozen(self) -> bool:
+        return self._silent_seconds > FROZEN_SECONDS
+
+    @property
+    def _may_kill(self) -> bool:
+        """Whether a limit will end a freeze. Otherwise, only expiring leases get the jobs out of it."""
+        return min(self._hard_timeout, *map(self._find_grace_end, self._jobs)) < math.inf
+
+    def _find_grace_end(self, job: Entry) -> float:
+        if job.has(OVERDUE):
+            return job.overdue_at + self._grace
+        # If the handler holds the GIL, the child cannot report the timeout.
+        return job.started_at + job.timeout + FROZEN_SECONDS + self._grace if job.has(RUNNING) else math.inf
+
+    def _read(self, flags: int) -> None:
+        # A job can appear in the roster before the message about its worker has been read.
+        known = (each for each in self._roster.read(flags) if each.worker in self.workers)
+        self._jobs = sorted(known, key=lambda each: each.started_at)
+
+    async def _extend(self, jobs: list[Entry], *, is_complete: bool) -> None:
+        sent_at = monotonic()
+        if await extend_leases(self.workers, jobs) and is_complete:
+            self._roster.note_kept(sent_at)

@@ -1,0 +1,93 @@
+"""The requests with which the supervisor extends and ends the leases of a child."""
+
+import asyncio
+import ssl
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+
+from .._common.contract import MESSAGES_PER_CALL_MAX
+from .._common.durations import to_ms
+from .._common.json import Json
+from .._common.log import log
+from .._errors import RrmqError
+from .._handlers.settlements import Kind
+from .._messages.codec import encode
+from .._platform.connector import create_ssl_context
+from .._transport.transport import Transport, topic_path
+from .protocol import EXIT_SECONDS
+from .roster import SPARED, Entry
+
+
+def describe_client(transport: Transport) -> Json:
+    """Returns what the supervisor needs to connect. Python cannot export a client certificate."""
+    context, authorities = transport.options.get("ssl_context"), ""
+    with suppress(NotImplementedError):
+        authorities = "".join(map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(True))) if context else ""
+    token, header = transport.token, transport.worker_header
+    return {"urls": transport.urls, "token": token, "authorities": authorities, "header": header}
+
+
+@dataclass(frozen=True, eq=False)
+class WorkerClient:
+    """Sends requests in the name of one of the child's workers."""
+
+    topic: str
+    client: Json
+
+    async def post(self, action: str, *, is_ahead: bool = False, **body: object) -> bool:
+        """Returns whether the cluster has responded."""
+        headers = {**self.client["header"], **({"Prefer": "fetch=ahead"} if is_ahead else {})}
+        context = None
+        if self.client["authorities"]:
+            context = create_ssl_context()
+            context.load_verify_locations(cadata=self.client["authorities"])
+        token = self.client["token"]
+        transport = Transport(
+            self.client["urls"], {"token": token, "ssl_context": context, "timeout": EXIT_SECONDS}
+        )
+        try:
+            await transport.request(topic_path(self.topic, action), encode(body), headers=headers)
+        except RrmqError as error:
+            text = "The supervisor cannot %s jobs in %r, so their leases may expire: %s"
+            log.error(text, action, self.topic, error)
+            return False
+        finally:
+            await transport.close()
+        return True
+
+
+def _split(jobs: Iterable[Entry]) -> Iterator[list[Entry]]:
+    """Splits jobs into requests."""
+    groups: dict[object, list[Entry]] = {}
+    for job in jobs:
+        groups.setdefault((job.worker, job.lease, job.has(SPARED)), []).append(job)
+    for group in groups.values():
+        for start in range(0, len(group), MESSAGES_PER_CALL_MAX):
+            yield group[start : start + MESSAGES_PER_CALL_MAX]
+
+
+async def extend_leases(workers: Mapping[int, WorkerClient], jobs: Iterable[Entry]) -> bool:
+    """Returns whether the cluster has responded to every request."""
+    requests = []
+    for batch in _split(jobs):
+        first, tokens = batch[0], [each.token for each in batch]
+        body: Json = {"tokens": tokens, "leaseMs": to_ms(first.lease)}
+        requests.append(workers[first.worker].post("extend", is_ahead=first.has(SPARED), **body))
+    return all(await asyncio.gather(*requests))
+
+
+async def settle_leases(
+    workers: Mapping[int, WorkerClient], failures: Mapping[Entry, tuple[Kind, str]], released: Iterable[Entry]
+) -> None:
+    """Fails and releases jobs. If the child has sent the same failure, the cluster counts only one."""
+    requests = []
+    for batch in _split(failures):
+        body: Json = {}
+        for job in batch:
+            kind, reason = failures[job]
+            body.setdefault(kind, []).append({"token": job.token, "reason": reason})
+        requests.append(workers[batch[0].worker].post("settle", **body))
+    for batch in _split(released):
+        requests.append(workers[batch[0].worker].post("settle", release=[each.token for each in batch]))
+    await asyncio.gather(*requests)
