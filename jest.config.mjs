@@ -1,7 +1,7 @@
 /** Tests that need no build and start no server process. `npm test` runs them. */
 const UNIT = [
   'packages/backups/test/addresses',
-  'packages/client/test/{calls,dns-cache,errors,failure-text,job-batcher,message-codec,options}',
+  'packages/client/test/{calls,dns-cache,errors,exact-json,failure-text,job-batcher,message-codec,options}',
   'packages/client/test/{prefetch-size,raw-json,receive-window,response-parser,response-shapes,utf8}',
   'packages/contract/test/*',
   'packages/http-server/test/{accept-header,body-writer,open-responses,receive-lanes,recent-max}',

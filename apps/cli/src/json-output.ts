@@ -30,8 +30,10 @@ export function serializeJson(
 ): string {
   const sources: string[] = [];
   const replace = (_name: string, each: unknown): unknown => {
-    if (!(each instanceof JsonSource)) return each;
-    sources.push(isTerminal ? printable(each.line) : each.line);
+    if (typeof each === 'bigint') sources.push(String(each));
+    else if (each instanceof JsonSource)
+      sources.push(isTerminal ? printable(each.line) : each.line);
+    else return each;
     return PLACEHOLDER;
   };
   const parts = printable(JSON.stringify(value, replace, indent)).split(`"${PLACEHOLDER}"`);

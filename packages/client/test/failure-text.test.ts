@@ -29,6 +29,11 @@ const SHARED = JSON.parse(readFileSync('test/failure-reasons.json', 'utf8')) as 
   reason: string;
 }[];
 
+function createCycle(): object {
+  const value = { id: 1 };
+  return Object.assign(value, { value });
+}
+
 describe('describeFailure', () => {
   it.each(SHARED)('describes an error with $title', ({ errors, reason }) => {
     const thrown = errors.reduceRight<unknown>(
@@ -38,7 +43,7 @@ describe('describeFailure', () => {
     expect(describeFailure(thrown, errors[0]?.isReject)).toBe(reason);
   });
 
-  it.each([{ message: `${'x'.repeat(10_000)} late` }, { id: 1n }])(
+  it.each([{ message: `${'x'.repeat(10_000)} late` }, createCycle()])(
     'keeps the code of value %#',
     (fields) => {
       expect(describeFailure({ ...fields, code: 'late' })).toContain('[code: late]');
@@ -53,7 +58,8 @@ describe('describeFailure', () => {
     ['a symbol', () => Symbol('why'), 'Symbol(why)'],
     ['a plain object', () => ({ status: 503 }), '{"status":503}'],
     ['an object without a prototype', (): unknown => Object.create(null), '{}'],
-    ['an object that JSON rejects', () => ({ id: 1n }), '[object Object]'],
+    ['an object that JSON rejects', createCycle, '[object Object]'],
+    ['an object with a bigint', () => ({ id: 1n }), '{"id":1}'],
     ['a revoked proxy', revokedProxy, UNKNOWN],
     ['an error whose message is not a string', () => ({ message: 5 }), '{"message":5}'],
     ['an error that is its own cause', circular, 'Error: again\n    at a'],

@@ -55,7 +55,7 @@ export function compactJson(json: string): string {
 }
 
 /** Returns the offset of the quote that ends the string starting at `open`, or the end of the text if there is none. */
-function closingQuote(json: string, open: number): number {
+export function closingQuote(json: string, open: number): number {
   for (let at = json.indexOf('"', open + 1); at !== -1; at = json.indexOf('"', at + 1)) {
     let backslashes = 0;
     while (json[at - 1 - backslashes] === '\\') backslashes++;

@@ -1,4 +1,5 @@
 import type { NewMessage, RrmqClient, RrmqError } from '@rrmq/client';
+import { parseExact } from '@rrmq/client/internal';
 import { GENERATED_ID_PREFIX } from './schema.ts';
 import { LEASE_MS, type Outcome, type Row } from './store.ts';
 import { waitAtMost } from './waiting.ts';
@@ -49,7 +50,7 @@ function parseMessage(row: Row): NewMessage {
     topic: _,
     bodyBase64,
     ...message
-  } = JSON.parse(row.message) as NewMessage & { topic: string; bodyBase64?: string };
+  } = parseExact(row.message) as NewMessage & { topic: string; bodyBase64?: string };
   return bodyBase64 === undefined
     ? message
     : { ...message, body: Buffer.from(bodyBase64, 'base64') };

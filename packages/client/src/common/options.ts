@@ -75,10 +75,15 @@ export interface ConnectOptions extends NetworkOptions {
   readonly maxPendingBytes?: number | undefined;
   /**
    * Returns each JSON body, result and progress value as a string that holds its exact source text. Use this for values
-   * that `JSON.parse` would change, such as those with 64-bit integers. Publishing is not affected. Default: `false`.
+   * that parsing would change, such as decimals with many digits. Publishing is not affected. Default: `false`.
    * It also applies to a job's output.
    */
   readonly rawJson?: boolean | undefined;
+  /**
+   * Whether an integer in a JSON value becomes a `bigint` if a number would change its digits, as with most 64-bit IDs.
+   * With `false`, such an integer is rounded. You can publish a `bigint` either way. Default: `true`.
+   */
+  readonly bigints?: boolean | undefined;
   /**
    * Name of this client (1 to 128 bytes) in the list of workers and on the messages that it completes. Default:
    * `hostname:pid`. In browsers, edge runtimes and Deno, the node uses the client's address instead.
@@ -121,6 +126,7 @@ export interface Settings extends Pick<Addresses, 'logins'> {
   readonly maxPendingCalls: number;
   readonly maxPendingBytes: number;
   readonly rawJson: boolean;
+  readonly bigints: boolean;
   /** The percent-encoded worker name. */
   readonly worker: string | undefined;
   /** The token for ordinary requests, which is the admin token if the client has no other. */
@@ -162,6 +168,7 @@ export function parseOptions(options: ConnectOptions): Omit<Settings, 'logins'> 
       2 ** 40,
     ),
     rawJson: options.rawJson ?? false,
+    bigints: options.bigints ?? true,
     worker: parseWorker(options.worker),
     token: parseToken('token', options.token) ?? adminToken,
     adminToken,

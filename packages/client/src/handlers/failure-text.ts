@@ -1,4 +1,5 @@
 import { FAILURE_REASON_BYTES_MAX } from '@rrmq/contract';
+import { stringifyExact } from '../messages/exact-json.ts';
 import { decodeUtf8, encodeUtf8, utf8Length } from '../platform/bytes.ts';
 
 /** Maximum number of errors to describe, including causes. With more, too little of each would fit in a reason. */
@@ -14,9 +15,9 @@ const ELLIPSIS = '…';
 
 /**
  * Describes a thrown value with its code, stack trace and causes, in at most `FAILURE_REASON_BYTES_MAX` bytes. Never throws,
- * whatever the value is. If `isExpected` is true, the value's own name and stack trace are left out.
+ * whatever the value is. If `isExpected` is true, the value's own name and stack trace are left out. A `note` is appended.
  */
-export function describeFailure(thrown: unknown, isExpected = false): string {
+export function describeFailure(thrown: unknown, isExpected = false, note?: string): string {
   const errors = withCauses(thrown);
   const pieces = errors.flatMap((error, index) => {
     const prefix = index === 0 ? '' : '\nCaused by: ';
@@ -27,6 +28,7 @@ export function describeFailure(thrown: unknown, isExpected = false): string {
     const title = [typeof name === 'string' ? name : '', message].filter(Boolean).join(': ');
     return [...withCode(prefix, title, error), framesOf(error, title)];
   });
+  if (note !== undefined) pieces.push(`\n${note}`);
   return fit(pieces).trim() || 'unknown error';
 }
 
@@ -80,7 +82,7 @@ function framesOf(error: unknown, title: string): string {
 
 /** Formats a value that is not an error. Objects are formatted as JSON if possible. */
 function valueText(value: unknown): string {
-  for (const format of typeof value === 'object' ? [JSON.stringify, String] : [String]) {
+  for (const format of typeof value === 'object' ? [stringifyExact, String] : [String]) {
     try {
       const text: unknown = format(value);
       if (typeof text === 'string') return text;

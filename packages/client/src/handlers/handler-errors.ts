@@ -105,12 +105,12 @@ export function classNameOf(thrown: unknown): 'Reject' | 'RetryLater' | undefine
 export const retryDelayOf = (thrown: unknown): number | undefined =>
   classNameOf(thrown) === 'RetryLater' ? delayOf(propertyOf(thrown, 'delayMs')).delayMs : undefined;
 
-/** Returns the settlement for a handler that threw. */
-export function settlementOf(thrown: unknown, token: string): SettlementOf<never> {
+/** Returns the settlement for a handler that threw. A `note` is appended to the reason. */
+export function settlementOf(thrown: unknown, token: string, note?: string): SettlementOf<never> {
   const kind = propertyOf(thrown, KIND);
   if (kind === 'snooze') return releaseOf(token, delayOf(propertyOf(thrown, 'delayMs')).delayMs);
   if (isOutdated(thrown)) return releaseOf(token, OUTDATED_DELAY_MS);
-  const reason = describeFailure(thrown, typeof kind === 'string');
+  const reason = describeFailure(thrown, typeof kind === 'string', note);
   if (kind === 'reject') return { kind: 'reject', item: { token, reason } };
   const delayMs = retryDelayOf(thrown);
   return { kind: 'nack', item: { token, reason, ...(delayMs !== undefined && { delayMs }) } };

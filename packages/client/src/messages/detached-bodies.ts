@@ -1,6 +1,7 @@
 import { type DeliveryBody, encodeLengthLine } from '@rrmq/contract/internal';
 import { concatBytes, decodeUtf8, encodeBase64, encodeUtf8 } from '../platform/bytes.ts';
 import { parseJson } from '../transport/reply.ts';
+import type { Parse } from './exact-json.ts';
 
 /** A delivery's position in a batch of messages that were leased together under one token. */
 export interface RunPosition {
@@ -105,7 +106,11 @@ function fill(
  * Attaches each raw body to its message. The bodies follow the JSON in the response. Returns `false` if the sizes do not
  * add up or a body is malformed.
  */
-export function takeBodies(messages: readonly ReceivedMessage[], bodies: Uint8Array): boolean {
+export function takeBodies(
+  messages: readonly ReceivedMessage[],
+  bodies: Uint8Array,
+  parse: Parse,
+): boolean {
   const group = new JsonGroup();
   let taken = 0;
   for (const message of messages) {
@@ -115,9 +120,9 @@ export function takeBodies(messages: readonly ReceivedMessage[], bodies: Uint8Ar
     const bytes = bodies.subarray(taken, taken + size);
     taken += size;
     if (message.contentType !== JSON_TYPE || size >= LARGE_BODY) message.bytes = bytes;
-    else if (group.add(message, bytes) >= GROUP_BYTES && !group.parse()) return false;
+    else if (group.add(message, bytes) >= GROUP_BYTES && !group.parse(parse)) return false;
   }
-  return taken === bodies.length && group.parse();
+  return taken === bodies.length && group.parse(parse);
 }
 
 const [OPEN_BRACKET, COMMA, CLOSE_BRACKET] = [0x5b, 0x2c, 0x5d];
@@ -140,11 +145,11 @@ class JsonGroup {
   }
 
   /** Sets the `body` of each message and empties the group. Returns `false` if a body is malformed. */
-  parse(): boolean {
+  parse(parseText: Parse): boolean {
     const messages = this.#messages;
     if (messages.length === 0) return true;
     this.#memory[this.#length] = CLOSE_BRACKET;
-    const values = parseJson(decodeUtf8(this.#memory.subarray(0, this.#length + 1)));
+    const values = parseJson(decodeUtf8(this.#memory.subarray(0, this.#length + 1)), parseText);
     this.#messages = [];
     this.#length = 0;
     if (!Array.isArray(values) || values.length !== messages.length) return false;

@@ -17,7 +17,7 @@ const DEPTH_MAX = 508;
 
 const RULES = { refusesBuffers: true };
 
-/** A result, progress or output value that is sent as the given JSON text, so that large integers keep their precision. */
+/** A result, progress or output value that is sent as the given JSON text, so that its numbers keep their exact form. */
 export class RawJson {
   readonly #text: string;
 

@@ -1,3 +1,4 @@
+import { stringifyExact } from '../messages/exact-json.ts';
 import type { RaceFailure } from './operations.ts';
 import type { RaceLosers } from './race-losers.ts';
 import type { Scope, StepCall } from './step-call.ts';
@@ -54,7 +55,7 @@ export class FailedRaces {
   undo({ call, failure }: FailedRace): void {
     this.#races.delete(failure);
     this.#losers.reopen(call);
-    const members = `,"error":${JSON.stringify(failure.error)},"caught":false`;
+    const members = `,"error":${stringifyExact(failure.error)},"caught":false`;
     this.#recorder.add({ name: call.name, kind: call.kind, members, isBarrier: true });
   }
 }

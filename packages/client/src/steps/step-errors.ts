@@ -7,6 +7,7 @@ import {
 } from '../handlers/failure-text.ts';
 import { Reject, RetryLater, classNameOf } from '../handlers/handler-errors.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
+import { parseExact, stringifyExact } from '../messages/exact-json.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
 import { utf8Length } from '../platform/bytes.ts';
@@ -49,7 +50,7 @@ const PRIORITY_DEFAULT = 4;
 
 function shorten(text: string, bytesMax: number): string {
   let short = text.slice(0, bytesMax);
-  while (utf8Length(JSON.stringify(short)) > bytesMax)
+  while (utf8Length(stringifyExact(short)) > bytesMax)
     short = short.slice(0, Math.floor(short.length * 0.9));
   return short.toWellFormed();
 }
@@ -95,7 +96,7 @@ function copyProperties(
       // The property is not a JSON value.
     }
   }
-  return JSON.parse(`{${members.join(',')}}`) as Record<string, unknown>;
+  return parseExact(`{${members.join(',')}}`) as Record<string, unknown>;
 }
 
 /** Lists `code` first, because it matters most and can be inherited, as in a `DOMException`. */
@@ -135,7 +136,7 @@ function recordOrigin(thrown: unknown, name: string, left: Set<unknown>): { [ORI
 export function recordError(thrown: unknown): StepError {
   const name = readText(thrown, 'name', BYTES_MAX.name) ?? 'Error';
   const origin = recordOrigin(thrown, name, new Set(withCauses(thrown).slice(1)));
-  const leftBytes = BYTES_MAX.data - utf8Length(JSON.stringify(origin));
+  const leftBytes = BYTES_MAX.data - utf8Length(stringifyExact(origin));
   const data = { ...copyProperties(thrown, listProperties(thrown), leftBytes), ...origin };
   return {
     name,

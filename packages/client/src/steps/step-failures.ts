@@ -1,5 +1,6 @@
 import { withCauses } from '../handlers/failure-text.ts';
 import { Reject, classNameOf, isExpected } from '../handlers/handler-errors.ts';
+import { stringifyExact } from '../messages/exact-json.ts';
 import type { FailedRace, FailedRaces } from './failed-races.ts';
 import { type Scope, type StepCall, hasPolicy } from './step-call.ts';
 import { type StepError, firstLineOf, recordChildError, restoreError } from './step-errors.ts';
@@ -160,7 +161,7 @@ export class StepFailures {
     if (failure.isCaught === isCaught) return;
     failure.isCaught = isCaught;
     const { name, kind } = failure.call;
-    const members = `,"error":${JSON.stringify(failure.error)},"caught":${isCaught}`;
+    const members = `,"error":${stringifyExact(failure.error)},"caught":${isCaught}`;
     this.#recorder.add({ name, kind, members, isBarrier: true });
   }
 }

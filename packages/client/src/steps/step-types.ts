@@ -10,21 +10,23 @@ export type Recorded<Value> = unknown extends Value
     ? unknown
     : Value extends { toJSON(): infer Json }
       ? Json
-      : Value extends string | number | boolean
-        ? Value
-        : Value extends readonly unknown[]
-          ? { [Index in keyof Value]: RecordedItem<Value[Index]> }
-          : Value extends object
-            ? {
-                [
-                  Name in keyof Value as Value[Name] extends (...args: never[]) => unknown
-                    ? unknown extends Value[Name]
-                      ? Name
-                      : never
-                    : Name
-                ]: Recorded<Value[Name]>;
-              }
-            : Value;
+      : Value extends bigint
+        ? bigint | number
+        : Value extends string | number | boolean
+          ? Value
+          : Value extends readonly unknown[]
+            ? { [Index in keyof Value]: RecordedItem<Value[Index]> }
+            : Value extends object
+              ? {
+                  [
+                    Name in keyof Value as Value[Name] extends (...args: never[]) => unknown
+                      ? unknown extends Value[Name]
+                        ? Name
+                        : never
+                      : Name
+                  ]: Recorded<Value[Name]>;
+                }
+              : Value;
 
 /** JSON stores `undefined` in an array as `null`. */
 type RecordedItem<Item> = Item extends void ? null : Recorded<Item>;

@@ -11,6 +11,7 @@ import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
+import { ValueParser } from '../messages/exact-json.ts';
 import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';
@@ -130,6 +131,7 @@ interface GuardedOperation<Value> extends Omit<Operation<Value>, 'attempt'> {
 export class ApiCaller {
   readonly pending: PendingCalls;
   readonly server: ServerAttributes;
+  readonly values: ValueParser;
   readonly #caller: RetryingCaller;
   readonly #settings: Settings;
   readonly #responseTimeout: AdaptiveTimeout;
@@ -149,6 +151,7 @@ export class ApiCaller {
 
   constructor(caller: RetryingCaller, settings: Settings, server: ServerAttributes) {
     this.server = server;
+    this.values = new ValueParser(settings.bigints);
     this.pending = new PendingCalls(settings);
     this.#caller = caller;
     this.#settings = settings;
@@ -311,7 +314,9 @@ export class ApiCaller {
           { ...request, responseTimeoutMs, dueMs },
           scope,
         );
-        return asked.kind === 'failure' ? asked : parseRootReply('pop', asked.value);
+        return asked.kind === 'failure'
+          ? asked
+          : parseRootReply('pop', asked.value, this.values.parse);
       };
       // The root API removes a message with a GET.
       const guard = new RepeatGuard('never', describeSubject(request.path, { topic }));
@@ -347,7 +352,9 @@ export class ApiCaller {
     const { answerTimeoutMs } = this.#settings;
     const raw = this.#encode({ request, scope, answerTimeoutMs });
     const asked = await this.#caller.ask(url, raw, scope);
-    return asked.kind === 'failure' ? asked : parseV1Reply(request.name, asked.value);
+    return asked.kind === 'failure'
+      ? asked
+      : parseV1Reply(request.name, asked.value, this.values.parse);
   }
 
   /** Sends one attempt. For leader-only endpoints, the attempt is abandoned if another node becomes the leader. */
@@ -366,7 +373,9 @@ export class ApiCaller {
     const tried = isLeaderOnly
       ? await this.#caller.askLeader(url, { ...raw, dueMs }, scope)
       : await this.#caller.ask(url, raw, scope);
-    return tried.kind === 'failure' ? tried : parseV1Reply(request.name, tried.value);
+    return tried.kind === 'failure'
+      ? tried
+      : parseV1Reply(request.name, tried.value, this.values.parse);
   }
 
   /** Returns the authorization and forwarding headers for an endpoint. */

@@ -1,9 +1,10 @@
 import { asSentence, hasCode, RrmqError } from '../common/error.ts';
+import { stringifyWith } from '../messages/exact-json.ts';
 
 /**
  * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or
  * `{}`, so such values are rejected here. As usual, `undefined` properties and symbol keys are omitted, and
- * `undefined` in an array becomes `null`.
+ * `undefined` in an array becomes `null`. A `bigint` is written as an integer.
  */
 
 /** Values nested deeper than this are checked on the slow path, which detects circular references. */
@@ -155,7 +156,7 @@ export function encodeJson(name: string, value: unknown, rules?: JsonRules): str
     return serialized;
   }
   try {
-    return JSON.stringify(value, checked);
+    return stringifyWith(value, checked);
   } catch (error) {
     if (error instanceof RrmqError) throw error;
     throw notJson(error instanceof Error ? error.message : String(error), error);
@@ -175,8 +176,6 @@ function describeLoss(value: unknown, serialized: unknown): string | undefined {
   switch (typeof serialized) {
     case 'number':
       return Number.isFinite(serialized) ? undefined : String(serialized);
-    case 'bigint':
-      return 'a BigInt. Convert it with String(), or with Number() if it is small enough';
     case 'function':
     case 'symbol':
       return `a ${typeof serialized}`;

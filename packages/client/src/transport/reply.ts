@@ -10,6 +10,7 @@ import {
 import { outcomeOfStatus } from '@rrmq/contract/internal';
 import { isProblemCode, parseProblem, parseRootBody, replyParser } from '../common/api-schemas.ts';
 import { asSentence, RrmqError } from '../common/error.ts';
+import type { Parse } from '../messages/exact-json.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';
 
 export interface ReplyBody {
@@ -45,9 +46,10 @@ export function failed(error: RrmqError, leaderHint?: string): Failure {
 export function parseRootReply<Name extends EndpointName>(
   name: Name,
   reply: RawReply,
+  parseText?: Parse,
 ): AttemptResult<ReplyOf<Name>> {
   if (reply.status !== 200) return failed(rootError(reply), header(reply, headers.leader));
-  const body = parseRootBody(name, parseJson(reply.body));
+  const body = parseRootBody(name, parseJson(reply.body, parseText));
   if (body === undefined) return failed(unexpected(reply, 'unknown'));
   return { kind: 'success', value: body as ReplyOf<Name> };
 }
@@ -64,10 +66,11 @@ export interface V1Success<Name extends V1EndpointName> {
 export function parseV1Reply<Name extends V1EndpointName>(
   name: Name,
   reply: RawReply,
+  parseText?: Parse,
 ): AttemptResult<V1Success<Name>> {
   const parse = replyParser(name, reply.status);
   if (parse === undefined) return v1Failure(reply);
-  const body = parse(parseJson(reply.body));
+  const body = parse(parseJson(reply.body, parseText));
   if (body === undefined) return failed(unexpected(reply, 'unknown'));
   const { status, url } = reply;
   return { kind: 'success', value: { status, body: body as V1ReplyOf<Name>, url } };
@@ -122,9 +125,10 @@ function header(reply: RawReply, name: string): string | undefined {
   return typeof value === 'string' ? value : undefined;
 }
 
-export function parseJson(text: string): unknown {
+/** Returns `undefined` if the text is invalid. Pass the client's `parse` if the text can hold the application's values. */
+export function parseJson(text: string, parse: Parse = JSON.parse): unknown {
   try {
-    return JSON.parse(text);
+    return parse(text);
   } catch {
     return undefined;
   }

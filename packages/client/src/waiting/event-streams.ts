@@ -53,6 +53,11 @@ export class EventStreams {
     this.#transport = transport;
   }
 
+  /** Parses the data of an event. */
+  parse(data: string): unknown {
+    return this.#api.values.parse(data);
+  }
+
   /**
    * Yields events until the stream is done. `describe` returns the request for each connection. Throws only after a
    * permanent error or an abort.

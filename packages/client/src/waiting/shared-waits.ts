@@ -91,7 +91,7 @@ export class SharedWaits {
     const { signal } = stream.controller;
     try {
       for await (const { data, url } of this.#events.read(describe, signal)) {
-        const outcome = JSON.parse(data) as WaitOutcomeBody;
+        const outcome = this.#events.parse(data) as WaitOutcomeBody;
         const waiter = sent[outcome.index];
         if (!('error' in outcome)) waiter?.resolve('job' in outcome ? outcome.job : outcome.flow);
         else if (outcome.error.retryable) waiter?.resolve(undefined);

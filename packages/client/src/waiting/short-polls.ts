@@ -83,7 +83,7 @@ export class ShortPolls {
       topic,
       encode: () => ({ text: JSON.stringify({ ids, waitMs }), waitMs }),
       decode: ({ body }) => {
-        const reply = parseJson(body) as Results | undefined;
+        const reply = parseJson(body, this.#api.values.parse) as Results | undefined;
         return Array.isArray(reply?.completed) && Array.isArray(reply.unfinished)
           ? reply
           : undefined;

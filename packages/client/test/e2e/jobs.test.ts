@@ -125,7 +125,7 @@ describe("a handler's return value", () => {
       })(),
       'invalid-body',
     ],
-    ['a BigInt', { id: 1n }, 'invalid-body'],
+    ['a Map', { ids: new Map() }, 'invalid-body'],
     ['not JSON', { at: new Map() }, 'invalid-body'],
     ['a Buffer', Buffer.from('hi'), 'invalid-body'],
     ['an object with a Buffer', { image: Buffer.from('hi') }, 'invalid-body'],

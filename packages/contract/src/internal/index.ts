@@ -144,6 +144,7 @@ export { DEDUP_PREFIX } from '../headers.ts';
 export { HOLD } from '../held-receives.ts';
 export { explainJsonError, findJsonError } from '../json-error.ts';
 export {
+  closingQuote,
   compactJson,
   exportedBodyFields,
   jsonMembers,

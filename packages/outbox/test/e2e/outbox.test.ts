@@ -617,3 +617,14 @@ async function publishWithoutDeleting(): Promise<void> {
     });
   });
 });
+
+it('a 64-bit integer keeps its digits in the outbox', async () => {
+  const body = { id: 1234567890123456789n };
+  await enqueue(pool, topic, body);
+  await using _ = await relay();
+  expect(await untilBodies(1)).toEqual([body]);
+});
+
+it('the relay refuses an unknown option', async () => {
+  await expect(relay({ pollInterval: 20 } as object)).rejects.toThrow('no option "pollInterval"');
+});

@@ -591,7 +591,9 @@ const countBytes = ({ body, bodies }: ReplyBody): number => body.length + (bodie
 function recallFrom(reply: ReplyBody, settled: number, origin: Origin): Lease['recall'] {
   let messages: ReadonlyMap<string, ReceivedMessage> | undefined;
   return (token) => {
-    const again = messages === undefined ? decodeReceived(reply, settled)?.messages : undefined;
+    const { parse } = origin.settler.parts.api.values;
+    const again =
+      messages === undefined ? decodeReceived(reply, settled, parse)?.messages : undefined;
     messages ??= new Map(again?.map((each) => [each.token, each]));
     const message = messages.get(token);
     return message && new JobRecord(message, origin);

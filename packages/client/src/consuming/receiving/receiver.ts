@@ -199,7 +199,7 @@ export class Receiver {
           ? (fields) => onInterim(scope, fields)
           : undefined,
       decode: (reply) => {
-        const received = decodeReceived(reply, carried);
+        const received = decodeReceived(reply, carried, api.values.parse);
         return received && { ...received, reply, sentMs, respondedMs };
       },
       shouldRetry: (error) => {

@@ -2,6 +2,7 @@ import { RrmqError } from '../../common/error.ts';
 import { checkOptions } from '../../common/option-check.ts';
 import { OPTIONS } from '../../common/option-names.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../../common/options.ts';
+import { noteBigints } from '../../handlers/bigint-note.ts';
 import {
   Reject,
   type RetryLater,
@@ -676,7 +677,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     // If the handler has settled the delivery itself, its error may still be the reason.
     if (this.#options.onFailed !== undefined && !this.#errors.has(record) && !isSnooze(error))
       this.#errors.set(record, error);
-    leases.conclude({ ...settlementOf(error, record.token), record }, record);
+    const note = noteBigints(leases.parts.api.values, record.job.body, error);
+    leases.conclude({ ...settlementOf(error, record.token, note), record }, record);
     if (!isExpected(error) && !leases.wasReported(error)) this.#options.onError(error, record.job);
   }
 

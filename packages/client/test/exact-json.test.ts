@@ -1,0 +1,48 @@
+import { describe, expect, it } from '@jest/globals';
+import { parseExact, stringifyExact } from '../src/messages/exact-json.ts';
+import { encodeJson } from '../src/transport/body-json.ts';
+
+describe('parseExact', () => {
+  it.each<[string, unknown]>([
+    ['1234567890123456789', 1234567890123456789n],
+    ['9007199254740993', 9007199254740993n],
+    ['[-9223372036854775808,\n18446744073709551615]', [-(2n ** 63n), 2n ** 64n - 1n]],
+    ['1000000000000000000000', 10n ** 21n],
+    [
+      '{"a\\\\":{"b\\"":[1,"2",9007199254740993]}}',
+      { 'a\\': { 'b"': [1, '2', 9007199254740993n] } },
+    ],
+    ['[" 9007199254740993",9007199254740993]', [' 9007199254740993', 9007199254740993n]],
+    ['{"a":"x","a":9007199254740993}', { a: 9007199254740993n }],
+  ])('keeps the digits of %s at every offset', (json, expected) => {
+    for (let offset = 0; offset <= 16; offset++)
+      for (const prefix of [' '.repeat(offset), `${'1'.repeat(offset + 1)},`])
+        expect((parseExact(`[${prefix}${json}]`) as unknown[]).at(-1)).toEqual(expected);
+  });
+
+  it.each([
+    '[9007199254740992,1799137000123000000,100000000000000000000]',
+    '[0.12345678901234567891,12345678901234567891.5,12345678901234567891e2,1e-12345678901234567891]',
+    '[1E+00000000000000000002,1e00000000000000000002]',
+    '{"1234567890123456789":"1234567890123456789","a":"\\":1234567890123456789,"}',
+  ])('agrees with JSON.parse on %s', (json) => {
+    expect(parseExact(json)).toEqual(JSON.parse(json));
+  });
+
+  it('keeps __proto__ as an ordinary property', () => {
+    const json = '{"__proto__":{"id":1234567890123456789}}';
+    expect(stringifyExact(parseExact(json))).toBe(json);
+  });
+});
+
+it('a toJSON method of BigInt applies to the values of the application, but not to those that the SDK copies', () => {
+  const value = { id: -1234567890123456789n };
+  expect(encodeJson('body', value)).toBe('{"id":-1234567890123456789}');
+  Reflect.set(BigInt.prototype, 'toJSON', () => 'custom');
+  try {
+    expect(encodeJson('body', value)).toBe('{"id":"custom"}');
+    expect(stringifyExact(value)).toBe('{"id":-1234567890123456789}');
+  } finally {
+    Reflect.deleteProperty(BigInt.prototype, 'toJSON');
+  }
+});
