@@ -71,6 +71,19 @@ describe('rrmq show --follow', () => {
     expect((await show(['-f', '--after', records[1]?.cursor ?? ''])).out).toBe('second\n');
   });
 
+  it('never prints two attempts as plain text', async () => {
+    const stdout = new Captured();
+    const following = show(['-f'], { stdout });
+    const first = await emit('first');
+    await prints(stdout, 'first');
+    await first.nack();
+    await (await emit('second')).ack();
+    expect(await following).toMatchObject({ code: 1, err: expect.stringContaining('-o table') });
+    expect(stdout.text).toBe('first\n');
+    expect(await show(['-f'])).toEqual({ code: 0, out: 'second\n', err: '' });
+    expect((await show(['-f', '-o', 'table'])).out).toMatch(/attempt 1\nfirst.*attempt 2\nsecond/s);
+  });
+
   it.each(['table', 'json'])('ends quietly when the pipe of -o %s closes', async (format) => {
     await emit('a', 'b');
     expect(await show(['-f', '-o', format], { stdout: new ClosedPipe(1) })).toMatchObject({

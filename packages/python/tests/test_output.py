@@ -70,6 +70,31 @@ def test_a_reader_continues_from_a_cursor(topic: rrmq.Topic, values: Queue[objec
 
 
 @pytest.mark.anyio
+async def test_a_reader_never_gets_two_attempts(topic: rrmq.Topic, async_topic: rrmq.AsyncTopic) -> None:
+    gate: Queue[None] = Queue()
+
+    def handle(job: rrmq.Job) -> None:
+        job.emit(job.attempt)
+        gate.get(timeout=TIMEOUT)
+        # The notice arrives long after the first value.
+        job.emit("x" * 1_000_000 if job.attempt == 1 else "end")
+        assert job.attempt == 2
+
+    topic.start(handle)
+    id = topic.publish(1).id
+    first = next(live := topic.output(id, timeout=TIMEOUT))
+    gate.put(None)
+    for events in live, topic.output(id, after=first.cursor, timeout=TIMEOUT):
+        with pytest.raises(rrmq.RrmqError) as raised:
+            list(events)
+        assert raised.value.code == "output-superseded"
+    assert next(late := topic.output(id, timeout=TIMEOUT)).value == 2
+    gate.put(None)
+    assert [each.value for each in late] == ["end"]
+    assert [each.value async for each in async_topic.output(id)] == [2, "end"]
+
+
+@pytest.mark.anyio
 async def test_notices_arrive_in_order(topic: rrmq.Topic, async_topic: rrmq.AsyncTopic) -> None:
     seen: list[object] = []
 

@@ -1,5 +1,7 @@
 // Prints the output of a job for `rrmq show --follow`.
+import { RrmqError } from '@rrmq/client';
 import type { OutputEventBody, SupersededBody } from '@rrmq/contract/internal';
+import { Failure } from '../failure.ts';
 import { idArgument, topicArgument } from '../hints.ts';
 import { JsonSource } from '../json-output.ts';
 import { isJsonString, textOf } from '../message-content.ts';
@@ -39,7 +41,11 @@ export async function followOutput(
   const events = client.topic(topic).output(id, {
     after,
     signal: AbortSignal.any([session.io.stop, failed.signal]),
-    onSuperseded: (notice) => add({ kind: 'superseded', ...notice }),
+    // Plain text has no headings that would keep the attempts apart.
+    onSuperseded:
+      output.isJson || output.isTable
+        ? (notice) => add({ kind: 'superseded', ...notice })
+        : undefined,
     onTruncated: (notice) => add({ kind: 'truncated', ...notice }),
   });
   try {
@@ -48,6 +54,11 @@ export async function followOutput(
       await written;
     }
   } catch (error) {
+    if (error instanceof RrmqError && error.code === 'output-superseded')
+      throw new Failure(
+        `A retry has replaced earlier output of job ${id}. [${error.code}]`,
+        `Discard the output and run \`${resume}\` again, or add -o table to see every attempt.`,
+      );
     throw unfinished(error, what, resume);
   } finally {
     await written;

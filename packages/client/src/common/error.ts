@@ -21,6 +21,7 @@ import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
  * - `closed`: the client is closed.
  * - `too-many-pending`: the call would exceed `maxPendingCalls` or `maxPendingBytes`.
  * - `unexpected-reply`: the response was not recognized. The URL may point to another service.
+ * - `output-superseded`: a retry has replaced output that the reader may already have. Read it again from the start.
  * - `result-dropped`: an awaited job has completed, but its result could not be stored. Do not publish the job again.
  */
 export type RrmqErrorCode =
@@ -40,6 +41,7 @@ export type RrmqErrorCode =
   | 'closed'
   | 'too-many-pending'
   | 'unexpected-reply'
+  | 'output-superseded'
   | 'result-dropped';
 
 /** The properties used to construct an {@link RrmqError}. */

@@ -80,13 +80,16 @@ export class EventStreams {
       signal.addEventListener('abort', stream.close);
       try {
         signal.throwIfAborted();
-        for await (const { event: type = '', id, data } of parseEvents(stream))
+        for await (const { event: type = '', id, data } of parseEvents(stream)) {
+          // Only a reader of output needs to know why its stream is done.
+          if (type === 'done' && name !== 'readOutput') return;
           yield {
             type,
             id,
             url: stream.url,
             data: this.#api.isRawJson ? quoteEventValues(name, data) : data,
           };
+        }
         return;
       } catch (cause) {
         const error = toStreamError(cause, stream.url);
@@ -140,8 +143,12 @@ export class EventStreams {
   }
 }
 
-/** Yields the events that carry data. Throws if the stream ends without a `done` event. */
-async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<EventSourceMessage> {
+/** Yields the events that carry data, and then the `done` event. Throws if the stream ends without it. */
+async function* parseEvents({
+  url,
+  body,
+  close,
+}: OpenStream): AsyncGenerator<EventSourceMessage, void, undefined> {
   const events: EventSourceMessage[] = [];
   let keepAliveMs = KEEP_ALIVE_MS;
   const parser = createParser({
@@ -161,7 +168,7 @@ async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<Ev
       parser.feed(decoder.decode(chunk, { stream: true }));
       for (const message of events.splice(0)) {
         const { event = '', data } = message;
-        if (event === 'done') return;
+        if (event === 'done') return yield message;
         if (event === 'end') throw toProblemError(JSON.parse(data) as { status: number }, url);
         if (DATA_EVENTS.has(event)) yield message;
       }

@@ -1,4 +1,5 @@
 import type { OutputEventBody, SupersededBody } from '@rrmq/contract/internal';
+import { invalidCall } from '../common/error.ts';
 import { Fifo } from '../common/fifo.ts';
 import type { CallOptions } from '../common/options.ts';
 import { emitWarning } from '../platform/runtime.ts';
@@ -21,7 +22,10 @@ export interface OutputOptions extends CallOptions {
   readonly after?: string | undefined;
   /** Whether to wait for more output until the job has finished. Default: `true`. */
   readonly follow?: boolean | undefined;
-  /** Called, in order with the values, when a retry replaces earlier values. Discard those of the notice's `section`. */
+  /**
+   * Called, in order with the values, when a retry replaces earlier values. Discard those of the notice's `section`.
+   * Without this callback, the loop skips replaced values, and throws `output-superseded` if you may already have one.
+   */
   readonly onSuperseded?: ((notice: SupersededOutput) => unknown) | undefined;
   /**
    * Called, in order with the values, where values were dropped because of a limit. Default: emits the warning
@@ -30,15 +34,47 @@ export interface OutputOptions extends CallOptions {
   readonly onTruncated?: ((notice: { readonly cursor: string }) => unknown) | undefined;
 }
 
-/**
- * Yields the events of a job's output. It downloads them as fast as they arrive, because the cluster keeps the output of
- * a deleted job only briefly. The limit on a job's output bounds the buffer.
- */
-export async function* readAhead(
+/** Yields the values of a job's output, and passes its notices to the callbacks. */
+export async function* readOutput<Value>(
   streams: EventStreams,
   params: WaitTarget,
-  { after, follow }: OutputOptions,
+  options: OutputOptions,
   signal: AbortSignal,
+  parse: (json: string) => OutputEvent<Value>,
+): AsyncGenerator<OutputEvent<Value>, void, undefined> {
+  const { after, onSuperseded, onTruncated } = options;
+  const skipped = onSuperseded === undefined ? new Set<number>() : undefined;
+  const yielded = new Set<number>();
+  const describe = (): string => `of job ${params.id} in topic ${JSON.stringify(params.topic)}`;
+  for await (const { type, data } of readAhead(streams, params, options, signal, skipped)) {
+    const event = parse(data);
+    if (type === 'output') {
+      if (skipped?.has(event.section) === true) continue;
+      yielded.add(event.section);
+      yield event;
+    } else if (type === 'truncated') {
+      const text = `Some output ${describe()} was dropped because of a size limit or a full disk. Pass onTruncated to output() to handle this.`;
+      await (onTruncated ? onTruncated(event) : emitWarning(text, 'RRMQ_OUTPUT_TRUNCATED'));
+    } else if (onSuperseded !== undefined) await onSuperseded(event);
+    // A section can have values before the cursor.
+    else if (after || yielded.has(event.section)) {
+      const text = `A retry has replaced earlier output ${describe()}. Discard the values that you have and read the output again from the start, or pass onSuperseded to output().`;
+      throw invalidCall('output-superseded', text);
+    }
+  }
+}
+
+/**
+ * Yields the events of a job's output. It downloads them as fast as they arrive, because the cluster keeps the output of
+ * a deleted job only briefly. The limit on a job's output bounds the buffer. With `superseded`, it downloads all stored
+ * events before it yields the first, and adds each superseded section to that set as soon as its notice arrives.
+ */
+async function* readAhead(
+  streams: EventStreams,
+  params: WaitTarget,
+  { after, follow = true }: OutputOptions,
+  signal: AbortSignal,
+  superseded: Set<number> | undefined,
 ): AsyncGenerator<StreamEvent, void, undefined> {
   const buffer = new Fifo<StreamEvent | 'end'>();
   let wake: (() => void) | undefined;
@@ -47,33 +83,33 @@ export async function* readAhead(
     wake?.();
   };
   // A missing header or search parameter gives an application `null` or an empty string.
-  const query = { after: after || undefined, follow: follow === false ? 'false' : undefined };
-  const download = async (): Promise<void> => {
-    for await (const event of streams.read(() => ({ name: 'readOutput', params, query }), signal)) {
-      query.after = event.id ?? query.after;
-      if (event.type === 'job') pinId(params, JSON.parse(event.data) as { id: string });
+  let cursor = after || undefined;
+  let isFinished = false;
+  const download = async (follows: boolean): Promise<void> => {
+    const request = () => {
+      const query = { after: cursor, follow: follows ? undefined : 'false' };
+      return { name: 'readOutput', params, query } as const;
+    };
+    for await (const event of streams.read(request, signal)) {
+      const { type, id = cursor, data } = event;
+      cursor = id;
+      if (type === 'superseded') superseded?.add((JSON.parse(data) as SupersededOutput).section);
+      if (type === 'job') pinId(params, JSON.parse(data) as { id: string });
+      else if (type === 'done') isFinished = 'state' in (JSON.parse(data) as object);
       else push(event);
     }
   };
-  const downloaded = download().finally(() => push('end'));
+  const stored = superseded && download(false);
+  const downloaded = Promise.resolve(stored)
+    .then(() => (stored && (isFinished || !follow) ? undefined : download(follow)))
+    .finally(() => push('end'));
   // The loop gets the error after the events that preceded it.
   downloaded.catch(() => undefined);
+  await stored?.catch(() => undefined);
   for (let entry = buffer.shift(); entry !== 'end'; entry = buffer.shift()) {
     signal.throwIfAborted();
     if (entry === undefined) await new Promise<void>((resolve) => (wake = resolve));
     else yield entry;
   }
   await downloaded;
-}
-
-/** Passes a notice to the application's callback, and returns the callback's result. */
-export function announceNotice(
-  { type, data }: StreamEvent,
-  { topic, id }: WaitTarget,
-  { onSuperseded, onTruncated }: OutputOptions,
-): unknown {
-  if (type === 'superseded') return onSuperseded?.(JSON.parse(data) as SupersededOutput);
-  if (onTruncated !== undefined) return onTruncated(JSON.parse(data) as { cursor: string });
-  const text = `Some output of job ${id} in topic ${JSON.stringify(topic)} was dropped because of a size limit or a full disk. Pass onTruncated to output() to handle this.`;
-  return emitWarning(text, 'RRMQ_OUTPUT_TRUNCATED');
 }

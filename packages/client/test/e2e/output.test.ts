@@ -374,6 +374,39 @@ describe('topic.output', () => {
     });
   });
 
+  it.each([true, false])(
+    'skips a stored attempt that a retry has replaced (follow: %s)',
+    async (follow) => {
+      await client.topics.update(topic, { maxFailures: 2 });
+      const first = await receive();
+      // The notice arrives long after the first value.
+      for (const value of ['first', MEGABYTE, MEGABYTE]) first.emit(value);
+      await first.nack({ delayMs: 0 });
+      const second = await receive();
+      second.emit('second');
+      await waitForValue({ topic, id }, 'second');
+      const output = topic.output(id, { follow });
+      expect((await output.next()).value).toMatchObject({ value: 'second' });
+      if (follow) second.emit('end');
+      await second.ack();
+      expect(await collect(output)).toEqual(follow ? ['end'] : []);
+    },
+  );
+
+  it('throws if a retry replaces a value that it or an earlier loop has yielded', async () => {
+    const first = await receive();
+    first.emit('first');
+    const output = topic.output(id);
+    const { value: event } = await output.next();
+    await first.release();
+    const second = await receive();
+    second.emit('second');
+    await second.ack();
+    for (const rest of [output, topic.output(id, { after: event?.cursor })])
+      await expect(rest.next()).rejects.toMatchObject({ code: 'output-superseded' });
+    expect(await collect(topic.output(id))).toEqual(['second']);
+  });
+
   it('gives a paused loop all output of a job that has been deleted', async () => {
     await client.topics.update(topic, { retention: null });
     topic.consume(async (job) => {

@@ -23,8 +23,8 @@ export async function readOutput({ topic, id }: Job): Promise<OutputEntry[]> {
 }
 
 export async function waitForValue({ topic, id }: Job, wanted: string): Promise<void> {
-  for await (const { value } of topic.output(id, { timeoutMs: PATIENCE_MS }))
-    if (value === wanted) return;
+  const options = { timeoutMs: PATIENCE_MS, onSuperseded: () => undefined };
+  for await (const { value } of topic.output(id, options)) if (value === wanted) return;
   throw new Error('The job ended without emitting this value.');
 }
 

@@ -225,7 +225,8 @@ export const JOBS: Scenarios<BullSide> = {
       });
       await side.finish();
       let log = '';
-      for await (const { value } of side.topic.output(id, { follow: false })) log += String(value);
+      const options = { follow: false, onSuperseded() {} };
+      for await (const { value } of side.topic.output(id, options)) log += String(value);
       return log.trimEnd().split('\n');
     },
   },

@@ -5,7 +5,7 @@ import inspect
 import math
 import queue
 import threading
-from collections.abc import AsyncGenerator, Callable, Generator
+from collections.abc import AsyncGenerator, Callable, Generator, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
@@ -66,7 +66,11 @@ class OutputOptions(TypedDict, total=False):
     timeout: Duration | None
     """The time after which the loop raises `RrmqError`. Without it, the loop outlasts any outage."""
     on_superseded: Callable[[Superseded], object] | None
-    """Called when a retry replaces earlier values. Discard the events with the notice's `section`."""
+    """Called when a retry replaces earlier values. Discard the events with the notice's `section`.
+
+    Without it, the loop skips replaced values. If you may already have one, it raises `RrmqError` with the
+    code "output-superseded".
+    """
     on_truncated: Callable[[Truncated], object] | None
     """Called where values were dropped. By default, the SDK logs a warning."""
 
@@ -81,7 +85,16 @@ class OutputReader:
         self._transport = transport
         self._subject = f'The output of job {id} in topic "{topic}"'
         self._options = options
-        self._open = partial(OutputStream, topic, id, options.get("after"), options.get("follow", True))
+        self._skips = options.get("on_superseded") is None
+        self._yielded: set[int] = set()
+        self._open = partial(
+            OutputStream,
+            topic,
+            id,
+            after=options.get("after"),
+            follow=options.get("follow", True),
+            holds_stored=self._skips,
+        )
 
     def read(self) -> Generator[OutputEvent, None, None]:
         # Unlike the background loop, a plain thread and this kind of queue also work under gevent.
@@ -93,11 +106,11 @@ class OutputReader:
             while events := self._take(items):
                 if isinstance(events, Exception):
                     raise events
-                for kind, data in events:
-                    if kind == b"output":
-                        yield _parse_event(data)
+                for event in self._select(events):
+                    if isinstance(event, OutputEvent):
+                        yield event
                     else:
-                        self._notify(kind, data)
+                        self._notify(*event)
         finally:
             # The thread closes its connection at the next event or keep-alive.
             stream.is_closed = True
@@ -114,16 +127,27 @@ class OutputReader:
                 if isinstance(events, Exception):
                     raise events
                 self._check_deadline()
-                for kind, data in events:
-                    if kind == b"output":
-                        yield _parse_event(data)
-                    elif inspect.isawaitable(result := self._notify(kind, data)):
+                for event in self._select(events):
+                    if isinstance(event, OutputEvent):
+                        yield event
+                    elif inspect.isawaitable(result := self._notify(*event)):
                         await result
         finally:
             stream.is_closed = True
             download.cancel()
             if timer:
                 timer.cancel()
+
+    def _select(self, events: list[tuple[bytes, bytes]]) -> Iterator[OutputEvent | tuple[bytes, bytes]]:
+        """Yields the notices, and the values that the caller should get."""
+        notices = (data for kind, data in events if self._skips and kind == b"superseded")
+        skipped = {parse_value(data)["section"] for data in notices}
+        for kind, data in events:
+            if kind != b"output":
+                yield kind, data
+            elif (event := _parse_event(data)).section not in skipped:
+                self._yielded.add(event.section)
+                yield event
 
     def _take(self, items: queue.Queue[Item]) -> Item:
         while True:
@@ -144,7 +168,16 @@ class OutputReader:
         if kind == b"truncated":
             return (self._options.get("on_truncated") or self._warn)(Truncated(fields["cursor"]))
         notice = Superseded(fields.get("step"), fields["attempt"], fields["section"], fields["cursor"])
-        return on_superseded(notice) if (on_superseded := self._options.get("on_superseded")) else None
+        if (on_superseded := self._options.get("on_superseded")) is not None:
+            return on_superseded(notice)
+        # A section can have values before the cursor.
+        if self._options.get("after") or notice.section in self._yielded:
+            raise RrmqError(
+                f"{self._subject} has been replaced by a retry. Discard the values that you have and read "
+                "the output again from the start, or pass on_superseded.",
+                "output-superseded",
+            )
+        return None
 
     def _warn(self, _: Truncated) -> object:
         log.warning("%s is truncated. Pass on_truncated to handle missing values.", self._subject)
